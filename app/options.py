@@ -117,6 +117,10 @@ class SearchOptions(QuestionOptions):
     database: str | None
     compare: int
     mutant: str | None
+    generate: int | None
+    brokers: int
+    subscribers: int
+    budget: int
 
 
 BAD_INPUT = (ScenarioError, FileError, QuestionError, CannotBegin)

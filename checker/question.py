@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from types import ModuleType
 from typing import Any
+from warnings import warn
 
 from roamcheck.model.interface import Model
 from roamcheck.model.pubsub.bounds import has_ring
@@ -19,9 +20,9 @@ from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Assumptions, Move, Sce
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY, Protocol
 from roamcheck.spec.readings import (
+    ALL_READINGS,
     NAMED_SETS,
     PRINTED,
-    READINGS,
     Readings,
     check_asked,
     check_reading,
@@ -36,7 +37,9 @@ class QuestionError(ValueError):
 PERIODS = (
     4  # to look at where the overlay never settles, and the protocol may have no end of states
 )
-KNOWN_READINGS: dict[str, tuple[str, ...]] = {reading.name: reading.values for reading in READINGS}
+KNOWN_READINGS: dict[str, tuple[str, ...]] = {
+    reading.name: reading.values for reading in ALL_READINGS
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +65,10 @@ class Question:
         """Where everything lives; `algorithms` replaces those printed (a
         mutant, or an instrumented copy).
         """
+        if self.readings.removed:
+            from .lines.ablations import ablated
+
+            algorithms = ablated(self.readings.removed, algorithms)
         return World(
             self.scenario, KNOWN_PROTOCOLS[self.protocol], self.readings, self.assume, algorithms
         )
@@ -154,6 +161,12 @@ def question(
         check_asked(name, values, by_messages)
     except ValueError as error:
         raise QuestionError(str(error)) from None
+    if values.removed:
+        warn(
+            f"reading {min(values.removed)} is deprecated; use --mutant (`roamcheck list mutants`)",
+            DeprecationWarning,
+            stacklevel=2,
+        )
     if values.priority == "oldest":
         raise QuestionError(
             "priority = oldest needs a count of rounds, which never ends: the checker knows"

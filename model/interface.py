@@ -12,12 +12,14 @@ it.  What short cuts rely on besides is in `promises.py`.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import InitVar, dataclass, field
 from enum import Enum
-from typing import Any
+from typing import TYPE_CHECKING, Any
+from warnings import warn
 
 from roamcheck.spec.breach import Breach
 
+from . import deprecated
 from .promises import NONE, Promises
 
 Slot = int  # an index into the state vector
@@ -147,8 +149,10 @@ class Disabled:
 
     guard: str
     for_good: bool = field(default=False, compare=False, repr=False)
+    slot: InitVar[Slot | None] = None  # deprecated reduction hint, no longer used
 
 
+@deprecated.former_keywords("within", "guard", "narrows", react="act", fixed="touches")
 @dataclass(frozen=True, slots=True)
 class Step:
     """A transition of the model.
@@ -191,6 +195,7 @@ class Predicate:
     blind: tuple[Slot, ...] = ()  # of `reads`: words appended there never change the answer
 
 
+@deprecated.former_keywords("mendable")
 @dataclass(frozen=True, slots=True)
 class Property:
     """What must hold, as predicates that an engine asks by `scope`.
@@ -237,6 +242,7 @@ def not_said(slot: Slot, value: Value) -> bool:
     raise AssertionError("asked of a model that does not say which slots are idle")
 
 
+@deprecated.former_keywords("unordered", "symmetries")
 @dataclass(frozen=True, slots=True)
 class Model:
     """A finite transition system with properties.
@@ -357,3 +363,12 @@ def state_after(model: Model, initial: int, steps: Iterable[int]) -> State:
         assert not isinstance(after, Disabled), f"{model.steps[step]} cannot fire"
         state = after
     return state
+
+
+if not TYPE_CHECKING:  # a visible __getattr__ would hide misspelt imports from type checkers
+
+    def __getattr__(name: str) -> type:
+        if name != "Effect":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        warn("Effect is deprecated; write a roamcheck.Network", DeprecationWarning, stacklevel=2)
+        return deprecated.Effect

@@ -269,6 +269,41 @@ READINGS: tuple[Reading, ...] = (
     ),
 )
 
+# Deprecated readings. Each removes one mechanism of the repaired protocol; the checker implements
+# them as mutations (`checker/lines/ablations.py`).
+ABLATIONS: dict[str, Reading] = {
+    name: Reading(
+        name,
+        f"MFTR {lines}",
+        f"deprecated: {text}",
+        ("in", "taken-out"),
+        None,
+        (REPAIRED,),
+        late=True,
+    )
+    for name, lines, text in (
+        ("pub-targets", "Alg. 2 l.29", "PUB names its targets"),
+        ("home-refuses", "Alg. 1 l.3", "the home broker refuses a reversal"),
+        ("home-answers", "Alg. 1 l.4", "a refused reversal is answered with TURN"),
+        ("fallen-is-lost", "Alg. 1 l.18–20", "a next hop over a failed link becomes `lost`"),
+        ("greet-first", "Alg. 3 l.41, 51, 63", "the host floods over a new link only after BMIG"),
+        ("lost-in-o", "Alg. 4 l.74", "O holds the subscribers whose next hop is lost"),
+        ("o-to-host", "Alg. 4 l.76", "the joiner routes the subscribers in O to the host"),
+        ("host-claims", "Alg. 4 l.94–96", "the host claims subscribers that BMIG omits"),
+        ("joiner-ignores", "Alg. 1 l.13", "the joiner ignores the host's crossing claim"),
+        ("host-accepts", "Alg. 1 l.13", "the host accepts the joiner's crossing claim"),
+        ("bmig-notes", "Alg. 4 l.87–88", "the host records unknown subscribers in BMIG"),
+        ("reroot-is-nothing", "Alg. 4", "reversing an existing link is not a migration"),
+        ("hop-outlives-filters", "Alg. 3 l.39", "the next hop outlives the last filter"),
+        ("base-number", "Alg. 3 l.46", "SUB and UNS apply only to their base number"),
+        ("second-filters", "Alg. 3 l.53, 65", "the home broker resends FILTERS after an update"),
+        ("bmig-numbers", "Alg. 4 l.89–93", "the host compares the numbers in BMIG"),
+        ("return-routed", "Alg. 2 l.31–32", "a returned event is routed at once"),
+        ("flush-at-turn", "Alg. 1 l.2, 7", "every reversal flushes the queue"),
+    )
+}
+ALL_READINGS = (*READINGS, *ABLATIONS.values())
+
 
 class ReadingError(ValueError):
     """No such reading or value; the message names the choices."""
@@ -309,30 +344,36 @@ class Readings:
     path_change: str = "next-hop"
     priority: str = "name"
     joined: str = "known"
+    removed: frozenset[str] = frozenset()  # the ABLATIONS whose value is "taken-out"
 
     def with_values(self, values: Mapping[str, str]) -> Readings:
         """These readings with some of them (by printed name) replaced; raises ReadingError."""
         for name, value in values.items():
             check_reading(name, value)
-        return replace(self, **{_field(name): value for name, value in values.items()})
+        changes = {_field(name): value for name, value in values.items() if name not in ABLATIONS}
+        removed = {name for name, value in values.items() if value == "taken-out"}
+        return replace(self, **changes, removed=self.removed.difference(values) | removed)
 
     def as_dict(self, protocol: str | None = None, by_messages: bool = False) -> dict[str, str]:
         """Printed name → value, in the registry's order; for one protocol,
         without those that only others ask for; and those of an overlay by messages.
         """
-        asked = (reading for reading in READINGS if reading.asked_by(protocol, by_messages))
-        return {reading.name: getattr(self, _field(reading.name)) for reading in asked}
+        asked = (reading for reading in ALL_READINGS if reading.asked_by(protocol, by_messages))
+        return {reading.name: self.value(reading.name) for reading in asked}
 
     def value(self, name: str) -> str:
         """The value of the reading with this printed name."""
+        if name in ABLATIONS:
+            return "taken-out" if name in self.removed else "in"
         return str(getattr(self, _field(name)))
 
 
 def check_reading(name: str, value: str) -> None:
     """Raise ReadingError unless `name` is a reading and `value` one of its values."""
-    known = {reading.name: reading for reading in READINGS}
+    known = {reading.name: reading for reading in ALL_READINGS}
     if name not in known:
-        raise ReadingError(f"no reading is called {name!r}; readings are {', '.join(known)}")
+        current = ", ".join(reading.name for reading in READINGS)
+        raise ReadingError(f"no reading is called {name!r}; readings are {current}")
     if value not in known[name].values:
         raise ReadingError(
             f"reading {name} has no value {value!r}; values are {', '.join(known[name].values)}"
@@ -343,7 +384,7 @@ def check_asked(protocol: str, readings: Readings, by_messages: bool) -> None:
     """Raise ReadingError if a reading is not as printed that only another protocol asks for, or an
     overlay by messages.
     """
-    for reading in READINGS:
+    for reading in ALL_READINGS:
         asked = reading.asked_by(protocol, by_messages)
         if not asked and readings.value(reading.name) != reading.printed:
             other = "" if reading.only == HEARTBEATS else f", not of {protocol}"
@@ -370,4 +411,6 @@ def named_set(name: str, by_messages: bool) -> Readings:
     return NAMED_SETS[name].with_values(amended if by_messages and name == "amended" else {})
 
 
-assert [field.name for field in fields(Readings)] == [_field(reading.name) for reading in READINGS]
+assert [field.name for field in fields(Readings)[:-1]] == [
+    _field(reading.name) for reading in READINGS
+]

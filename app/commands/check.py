@@ -89,6 +89,9 @@ FIRST_OF = (
     ),
 )
 @click.option(
+    "--without", multiple=True, type=click.Choice(["partial-order", "symmetry"]), hidden=True
+)
+@click.option(
     "--fingerprint-bits",
     type=click.Choice(["64", "128"]),
     default="64",
@@ -145,6 +148,7 @@ def check(
     tell: str,
     opens: bool,
     given: tuple[str, ...],
+    without: tuple[str, ...],
     **options: Unpack[CheckOptions],
 ) -> None:
     """Explore all interleavings of each SCENARIO and give a verdict per property.  SCENARIO is a
@@ -154,6 +158,9 @@ def check(
     """
     from .enumerate import check_all
 
+    if without:  # partial order is the only reduction, so "symmetry" is already off
+        report.warn("warning: --without is deprecated; use --no-reduction")
+        options["no_reduction"] |= "partial-order" in without
     see_to_options(scenarios, options)
     if options["enumerating"]:
         check_all(options, json_to, traces)

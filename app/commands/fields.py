@@ -67,7 +67,10 @@ def readings_of(protocol: str, label: str, given: Mapping[str, str]) -> Readings
     label = label or "printed"
     if label not in NAMED_SETS:
         raise QuestionError(f"no set of readings is called {label!r}; choose from printed, amended")
-    return named_set(label, True).with_values({**PROTOCOLS[protocol].printed(), **given})
+    readings = named_set(label, True).with_values({**PROTOCOLS[protocol].printed(), **given})
+    if readings.removed:
+        raise QuestionError(f"reading {min(readings.removed)} is deprecated; use --mutant here")
+    return readings
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
-from roamcheck.spec.readings import READINGS
+from roamcheck.spec.readings import ABLATIONS, ALL_READINGS
 
 
 @click.command("list", epilog="Example: roamcheck list readings --json -")
@@ -36,6 +36,7 @@ def list_command(what: str, json_to: str | None) -> None:
     except BAD_INPUT as error:
         sys.exit(refuse(error))
     if not lines.quiet:
+        rows = [row for row in rows if row["name"] not in ABLATIONS]  # deprecated: JSON only
         columns = list(rows[0])
         report.table(columns, [[cell_text(row[column]) for column in columns] for row in rows])
 
@@ -81,7 +82,7 @@ def reading_rows() -> list[dict[str, Any]]:
             "question": r.question,
             "source": r.source,
         }
-        for r in READINGS
+        for r in ALL_READINGS
     ]
 
 

@@ -10,6 +10,7 @@ from typing import Any, Unpack
 import click
 from click.core import ParameterSource
 
+from roamcheck.app.deprecated import generate
 from roamcheck.app.options import (
     BAD_INPUT,
     SEED,
@@ -23,6 +24,7 @@ from roamcheck.app.options import (
 )
 from roamcheck.checker.files import FileError, load_scenario, writable
 from roamcheck.checker.verdict import ExitCode
+from roamcheck.model.scenario import Scenario
 
 STRATEGIES = ("hypothesis", "random", "swarm")
 SOLUTIONS = 200  # of Z3, which takes its time
@@ -30,7 +32,7 @@ LONGEST = 500  # steps of a run: what Hypothesis can hold
 
 
 @click.command(epilog="Example: roamcheck search hunt-child-above-parent --strategy swarm --seed 7")
-@click.argument("scenarios", nargs=-1, required=True, metavar="SCENARIO…")
+@click.argument("scenarios", nargs=-1, metavar="SCENARIO…")
 @world_option()
 @question_options
 @click.option(
@@ -94,6 +96,7 @@ LONGEST = 500  # steps of a run: what Hypothesis can hold
     help="Look for the shortest in N states.",
 )
 @trace_options
+@generate.generation_options
 @everywhere
 @click.pass_context
 def search(
@@ -123,6 +126,12 @@ def search(
         for name in options
         if context.get_parameter_source(name) is ParameterSource.COMMANDLINE
     }
+    if bool(scenarios) == (options["generate"] is not None):
+        raise click.UsageError(
+            "--generate takes no SCENARIO" if scenarios else "Missing argument 'SCENARIO…'"
+        )
+    for bound in sorted(chosen.intersection(generate.BOUNDS)) if scenarios else ():
+        report.warn(f"warning: --{bound} has no effect without --generate")
     see_to_options(options, chosen)
     if options["reach"] is not None:
         from .reach import reach_all
@@ -140,11 +149,19 @@ def search(
             writable(Path(options["database"]))
         if folder is not None and not can_write(folder, asked=traces is not None):
             folder = None
-        for name in scenarios:
+        targets: list[str | Scenario] = [*scenarios]
+        if options["generate"] is not None:
+            if "examples" not in chosen:
+                options["examples"] = generate.RUNS_PER_SCENARIO
+            failing = generate.find_failing_scenario(options, to_effort(options), lines, folder)
+            if failing is None:
+                sys.exit(ExitCode.UNDECIDED)
+            targets, options["properties"], options["strategy"] = [failing[0]], failing[1:], "swarm"
+        for name in targets:
             codes.append(search_one(name, lines, folder, written, tell, options, apart=bool(codes)))
             if codes[-1] is ExitCode.INTERRUPTED:
                 break
-    except FileError as error:
+    except BAD_INPUT as error:
         codes.append(refuse(error))
     if ExitCode.INTERRUPTED in codes:
         report.warn("interrupted; this is what was found so far")
@@ -167,6 +184,7 @@ def see_to_options(options: SearchOptions, chosen: set[str]) -> None:
             "mutant",
             "no_targets",
             "database",
+            "generate",
         )
         if option in chosen
     ]
@@ -180,7 +198,7 @@ def see_to_options(options: SearchOptions, chosen: set[str]) -> None:
 
 
 def search_one(
-    name: str,
+    target: str | Scenario,
     lines: Any,
     folder: str | None,
     written: set[Path],
@@ -198,8 +216,9 @@ def search_one(
 
     from .check import tell_counterexamples
 
+    name = target if isinstance(target, str) else target.name
     try:
-        asked = to_question(load_scenario(name), options)
+        asked = to_question(load_scenario(target) if isinstance(target, str) else target, options)
         with report.status(asked.scenario.name) as tick:
             named, observe = frozenset(options["properties"]), observer(tick)
             given = searching.search(

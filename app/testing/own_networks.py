@@ -5,14 +5,15 @@ from __future__ import annotations
 from functools import partial
 from pathlib import Path
 
+from roamcheck.app.deprecated.models import adapt_model
 from roamcheck.checker import networks
-from roamcheck.checker.engines import default, enabled
+from roamcheck.checker.engines import default, enabled, reference
 from roamcheck.checker.files import FileError
 from roamcheck.checker.traces import own as own_traces
 from roamcheck.checker.traces import retelling
-from roamcheck.checker.verdict import Counterexample, Verdict
+from roamcheck.checker.verdict import Counterexample, Exploration, Verdict
 from roamcheck.model.closing import Many
-from roamcheck.model.interface import Disabled, Scope, fire
+from roamcheck.model.interface import Disabled, Model, Scope, fire
 from roamcheck.model.network import Network
 from roamcheck.spec.node import Mistake
 
@@ -28,6 +29,24 @@ def of_network(net: Network, search: Search) -> Findings:
         model, found = networks.explore(net, engine=engine, max_states=search.max_states)
     except Mistake as error:
         raise ClaimError(str(error)) from None
+    return to_findings("the network", model, found, search)
+
+
+def of_model(model: Model, search: Search) -> Findings:
+    """Explore a deprecated hand-written transition system. Raises ClaimError."""
+    try:
+        model = adapt_model(model)
+    except Mistake as error:
+        raise ClaimError(str(error)) from None
+    engine = (
+        reference.explore
+        if search.engine == "reference"
+        else partial(default.explore, debug=search.debug)
+    )
+    return to_findings(model.name, model, engine(model, max_states=search.max_states), search)
+
+
+def to_findings(title: str, model: Model, found: Exploration, search: Search) -> Findings:
     if found.interrupted:
         raise KeyboardInterrupt
 
@@ -39,9 +58,9 @@ def of_network(net: Network, search: Search) -> Findings:
     if found.failed is not None:
         failed = f"{found.failed.step} raised {retelling.raised(found.failed.cause)}"
     return Findings(
-        "the network",
+        title,
         found.verdicts,
-        tuple(found.verdicts),
+        tuple(prop.name for prop in model.properties if prop.decisive),
         search,
         extent(found),
         tell,

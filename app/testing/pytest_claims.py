@@ -15,6 +15,7 @@ from functools import partial
 from hashlib import sha256
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+from warnings import warn
 
 import pytest
 
@@ -23,6 +24,7 @@ from roamcheck.checker.check import trace_paths
 from roamcheck.checker.files import load_scenario, write_text
 from roamcheck.checker.question import Question, question
 from roamcheck.checker.verdict import Counterexample, HoldsWithin, Unknown, Verdict
+from roamcheck.model.interface import Model
 from roamcheck.model.network import Network
 from roamcheck.model.scenario import Expectation, Expected, Scenario
 from roamcheck.spec.properties import PROPERTIES
@@ -32,7 +34,7 @@ from roamcheck.spec.readings import NAMED_SETS
 from . import findings
 from .findings import ClaimError, Findings, Search
 from .names import SAMPLED, TRACE
-from .own_networks import cannot_run, of_network, still_fails
+from .own_networks import cannot_run, of_model, of_network, still_fails
 
 if TYPE_CHECKING:
     from .logs import LogClaim
@@ -294,6 +296,24 @@ class Asker:
         from .logs import LogClaim
 
         return self._given(LogClaim(Path(folder), of, partial(fail, where=claimed_at(self._item))))
+
+    def model(
+        self,
+        model: Model,
+        *,
+        engine: str | None = None,
+        max_states: int | None = None,
+        debug: bool | None = None,
+    ) -> Claim:
+        """Check a hand-written transition system. Deprecated: write a `Network` instead."""
+        warn(
+            "roamcheck.model(...) is deprecated; pass a Network to roamcheck(...)",
+            DeprecationWarning,
+            stacklevel=2,
+        )
+        config = self._item.config
+        bound = max_states or config.option.roamcheck_max_states or STATES_OF_ONES_OWN
+        return Claim(self._item, lambda: of_model(model, to_search(config, engine, bound, debug)))
 
     def _given(self, claim: T) -> T:
         self.claims.append(claim)

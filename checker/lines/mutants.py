@@ -133,16 +133,17 @@ def apply(name: str) -> Mapping[str, ModuleType]:
     if name not in MUTANTS:
         raise MutantError(f"no mutant is called {name!r}; `roamcheck list mutants` names them")
     mutant = MUTANTS[name]
-    changed = planted(mutant)
-    return recompile(lambda module, text: changed if module == mutant.module else text)
+    return recompile(
+        lambda module, text: planted(mutant, text) if module == mutant.module else text
+    )
 
 
-def planted(mutant: Mutant) -> str:
+def planted(mutant: Mutant, text: str | None = None) -> str:
     """The module's text with the fault.
 
     Raises MutantError unless the original stands there exactly once.
     """
-    lines = source(mutant.module).splitlines(keepends=True)
+    lines = (text or source(mutant.module)).splitlines(keepends=True)
     hits = [
         number
         for number in lines_of(mutant)

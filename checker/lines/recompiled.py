@@ -41,6 +41,14 @@ def source(module: str) -> str:
         raise ImportError(f"{module} is installed without its source") from error
 
 
+class Recompiled(dict[str, ModuleType]):
+    """Copies of the algorithm modules by name, with the arguments that produced them."""
+
+    def __init__(self, transform: Transform, builtins: Mapping[str, object] | None) -> None:
+        super().__init__()
+        self.transform, self.builtins = transform, builtins
+
+
 def recompile(
     transform: Transform, given: Mapping[str, object] | None = None
 ) -> dict[str, ModuleType]:
@@ -48,7 +56,7 @@ def recompile(
 
     `given` are names that the copies see besides Python's own.
     """
-    copies: dict[str, ModuleType] = {}
+    copies = Recompiled(transform, given)
     scope = {**vars(builtins), **(given or {}), "__import__": _importer(copies)}
     for name, real in ALGORITHMS.items():
         copy = ModuleType(real.__name__, real.__doc__)

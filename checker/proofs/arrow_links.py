@@ -380,6 +380,8 @@ def _at(w: World, here: Here) -> Iterator[Case]:
         for kind in ("MIG", "SUB", "UNS") if here.attached else ():
             yield Case(f"{kind} from its subscriber", here, _delivered(w, S1, kind), z, links[z])
         yield Case("detach" if here.attached else "attach", here, _come_or_gone(w), z, links[z])
+        if "reroot-is-nothing" in w.rules.readings.removed:
+            yield Case("turn", here, _rerooted(w, z), z, links[z])
     for y in near[1:]:
         yield Case("link-down", here, _fallen(w, near[0]), y, links[y])
         if opens:
@@ -470,3 +472,10 @@ def _opened(w: World, old: BrokerId | None) -> React:
 def _moved(w: World, old: BrokerId) -> React:
     opened = _opened(w, old)
     return lambda i, oracle: opened(cast(ArrowBroker, BrokerNode(i, w.family).dropped(old)), oracle)
+
+
+def _rerooted(w: World, z: BrokerId) -> React:
+    """Return the reaction that treats reversing the existing link to `z` as a migration."""
+    migrate = w.acts.migrate
+    assert migrate is not None
+    return lambda i, oracle: (migrate(i, None, z, w.rules), None)

@@ -234,6 +234,7 @@ def turn(w: World, b: BrokerId) -> Happening:
     migrates).
     """
     migrates = w.protocol.turns_migrate and w.rules.readings.reroot == "every-changed-hop"
+    migrates |= "reroot-is-nothing" in w.rules.readings.removed
     not_yet = "the heartbeat of a new leader has reached its neighbour"
     not_yet = not_yet if may_merge(w.scenario) else Never(not_yet)
 

@@ -1,0 +1,1 @@
+"""Deprecated features of earlier releases, kept as thin layers over current code."""

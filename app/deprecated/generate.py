@@ -1,0 +1,99 @@
+"""The deprecated `search --generate N`: find a small random scenario that violates a property."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import click
+
+from roamcheck.app import report
+from roamcheck.app.options import SearchOptions, to_question
+from roamcheck.checker.files import write_text
+from roamcheck.checker.question import QuestionError
+from roamcheck.checker.runs import searching
+from roamcheck.checker.runs.generating import Bounds, draw
+from roamcheck.model.scenario import Scenario, as_data, to_toml
+from roamcheck.spec.properties import PROPERTIES
+from roamcheck.spec.protocols import PROTOCOLS
+
+RUNS_PER_SCENARIO = 100  # unless --examples is given
+BOUNDS = ("brokers", "subscribers", "budget")
+
+
+def generation_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    for option in (
+        click.option("--generate", type=click.IntRange(1, 100_000), hidden=True),
+        click.option("--brokers", type=click.IntRange(2, 12), default=4, hidden=True),
+        click.option("--subscribers", type=click.IntRange(1, 6), default=1, hidden=True),
+        click.option("--budget", type=click.IntRange(0, 5), default=1, hidden=True),
+    ):
+        command = option(command)
+    return command
+
+
+def draw_scenarios(options: SearchOptions) -> list[Scenario]:
+    """Return the random scenarios, smallest first."""
+    count, protocol = options["generate"] or 0, options["protocol"] or "mft-pubsub"
+    if protocol not in PROTOCOLS:
+        raise QuestionError(f"unknown protocol {protocol!r}; choose from {', '.join(PROTOCOLS)}")
+    bounds = Bounds(count, options["brokers"], options["subscribers"], options["budget"])
+    make = partial(draw, bounds=bounds, protocol=protocol)
+    if options["strategy"] == "hypothesis":
+        scenarios: list[Scenario] = searching.imported().drawn(make, count, options["seed"])
+    else:
+        random = Random(options["seed"])
+        scenarios = [make(random.randrange) for _ in range(count)]
+    return sorted(scenarios, key=size)
+
+
+def size(scenario: Scenario) -> tuple[int, int, int]:
+    free = scenario.free
+    moves = free.publish + free.broker_moves + free.client_moves
+    return len(scenario.brokers), len(scenario.subscribers), moves
+
+
+def find_failing_scenario(
+    options: SearchOptions, effort: searching.Effort, lines: report.JsonLines, folder: str | None
+) -> tuple[Scenario, str] | None:
+    """Report and return the smallest drawn scenario that fails, with the violated property."""
+    report.warn("warning: --generate is deprecated; use `check --enumerate` or `sweep --generate`")
+    scenarios, effort = draw_scenarios(options), replace(effort, strategy="swarm", compare=0)
+
+    def violated(scenario: Scenario, properties: tuple[str, ...]) -> list[str]:
+        system = to_question(scenario, {**options, "properties": properties})  # type: ignore[typeddict-unknown-key]
+        result = searching.search(system, effort, mutant=options["mutant"])
+        if result.interrupted:
+            raise KeyboardInterrupt
+        return [name for name in result.hits if properties or PROPERTIES[name].decisive]
+
+    with report.status("generating") as show:
+        for count, scenario in enumerate(scenarios, 1):
+            show(f"{count:,} of {len(scenarios):,} scenarios")
+            for name in violated(scenario, options["properties"]):
+                if violated(scenario, (name,)):  # as the search that follows will check it
+                    report_scenario(scenario, name, count, lines, folder)
+                    return scenario, name
+    bound = (
+        f"{len(scenarios):,} scenarios of at most {options['brokers']} brokers,"
+        f" {effort.examples:,} runs of each by swarm, seed {effort.seed}"
+    )
+    lines.add({"scenario": None, "drawn": len(scenarios), "bound": bound})
+    if not lines.quiet:
+        report.say(f"nothing was found within {bound}")
+    return None
+
+
+def report_scenario(
+    scenario: Scenario, violated: str, count: int, lines: report.JsonLines, folder: str | None
+) -> None:
+    data = as_data(scenario)
+    lines.add({"scenario": scenario.name, "drawn": count, "breaches": violated, "generated": data})
+    if not lines.quiet:
+        report.say(f"scenario {count:,} violates {violated}:\n\n{to_toml(scenario)}")
+    if folder is not None:
+        write_text(Path(folder) / f"{scenario.name}.toml", to_toml(scenario))

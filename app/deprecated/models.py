@@ -1,0 +1,77 @@
+"""Hand-written transition systems, as the pytest fixture's deprecated `.model(...)` takes them.
+
+Their steps are functions `react(head, values)` that return an `Effect` or `Disabled`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from roamcheck.model.deprecated import Effect, SelectedFootprint
+from roamcheck.model.interface import At, Disabled, Footprint, Model, Step, fire
+from roamcheck.spec.node import Mistake, see_that_it_is_frozen
+
+
+def adapt_model(model: Model) -> Model:
+    """Return `model` with steps that follow the current interface. Raises Mistake."""
+    if not isinstance(model, Model):
+        raise Mistake(
+            f"roamcheck.model takes a roamcheck.model.interface.Model, not {type(model).__name__}"
+        )
+    slots, names = len(model.layout.slots), [prop.name for prop in model.properties]
+    if not model.initial_states or any(len(state) != slots for state in model.initial_states):
+        raise Mistake(f"{model.name}: expected at least one initial state, each of {slots} values")
+    if len(set(names)) < len(names):
+        raise Mistake(f"{model.name}: property names must be unique, got {', '.join(names)}")
+    see_that_it_is_frozen(tuple(model.initial_states), model.name)
+    return replace(
+        model,
+        steps=tuple(adapt_step(model, step) for step in model.steps),
+        properties=tuple(replace(prop, lasting=False) for prop in model.properties),
+    )
+
+
+def adapt_step(model: Model, step: Step) -> Step:
+    footprint: object = step.touches
+    step = replace(step, claims=None)  # only a hint in release 0.1
+    if isinstance(footprint, SelectedFootprint):
+        every_slot = Footprint(reads=tuple(range(len(model.layout.slots))))
+        return replace(
+            step, act=partial(apply_selected, model, step, footprint), touches=every_slot
+        )
+    return replace(step, act=partial(apply_effect, step))
+
+
+def apply_effect(step: Step, at: At) -> Disabled | None:
+    """Call the step's `react` and write its `Effect` to `at`."""
+    react: Callable[..., Any] = step.act
+    values = tuple(at[slot] for slot in step.touches.reads)
+    effect = react(at.head, values)
+    if effect != react(at.head, values):
+        raise Mistake(f"{step} is not pure: two calls with {values} returned different results")
+    if isinstance(effect, Disabled):
+        return Disabled(effect.guard)
+    if not isinstance(effect, Effect) or len(effect.values) != len(values):
+        raise Mistake(
+            f"{step} must return Disabled or an Effect with {len(values)} values, got {effect!r}"
+        )
+    see_that_it_is_frozen(effect, str(step))
+    at.update(zip(step.touches.reads, effect.values, strict=True))
+    for slot, messages in effect.appended:
+        at.send(slot, *messages)
+    return None
+
+
+def apply_selected(model: Model, step: Step, choice: SelectedFootprint, at: At) -> Disabled | None:
+    """Execute a step whose footprint depends on the state; `at` holds every slot."""
+    footprint = choice.select(at[choice.selector])
+    if isinstance(footprint, Disabled):
+        return Disabled(footprint.guard)
+    after = fire(model, adapt_step(model, replace(step, touches=footprint)), tuple(at.values()))
+    if isinstance(after, Disabled):
+        return after
+    at.update(enumerate(after))
+    return None

@@ -1,0 +1,50 @@
+"""Names and keywords with which release 0.1 built transition systems by hand.
+
+`roamcheck.app.deprecated.models` converts such a model to today's step interface.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable
+from dataclasses import dataclass
+from functools import wraps
+from typing import Any, TypeVar
+
+Class = TypeVar("Class", bound=type)
+
+
+@dataclass(frozen=True, slots=True)
+class Effect:
+    """A step's result: new values for the slots that it reads, and messages to append."""
+
+    values: tuple[Hashable, ...]
+    appended: tuple[tuple[int, tuple[Hashable, ...]], ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class SelectedFootprint:
+    """The footprint of a step that was declared with `selector` and `select`."""
+
+    selector: int
+    select: Callable[[Hashable], Any]
+
+
+def former_keywords(*hints: str, **renamed: str) -> Callable[[Class], Class]:
+    """Let a class accept former keywords: `renamed` ones, and `hints` that affect only speed."""
+
+    def decorate(cls: Class) -> Class:
+        init = vars(cls)["__init__"]
+
+        @wraps(init)
+        def translate(self: object, *args: Any, **keywords: Any) -> None:
+            if "selector" in keywords and "select" in keywords:
+                keywords["fixed"] = SelectedFootprint(
+                    keywords.pop("selector"), keywords.pop("select")
+                )
+            current = {renamed.get(k, k): v for k, v in keywords.items() if k not in hints}
+            init(self, *args, **current)
+
+        cls.__init__ = translate  # type: ignore[misc]
+        return cls
+
+    return decorate

@@ -1,0 +1,161 @@
+"""Programs written against release 0.1 keep working through the deprecated shims."""
+
+import json
+from importlib import import_module
+
+import pytest
+
+from roamcheck.app.cli import main
+from roamcheck.checker.lines.ablations import EDITS
+from roamcheck.model import interface
+from roamcheck.model.interface import (
+    Disabled,
+    Footprint,
+    Kind,
+    Layout,
+    Model,
+    Predicate,
+    Property,
+    Scope,
+    SlotSpec,
+    Step,
+)
+from roamcheck.spec.breach import Breach
+from roamcheck.spec.readings import ABLATIONS
+from support.commands import roamcheck as run
+
+pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
+
+# Reading, scenario, and a counterexample length that commit e5db5db reports.
+REMOVED_READINGS = [
+    ("pub-targets", "broker-moves-under-shared-filter", "no-duplicate", 9),
+    ("home-refuses", "client-there-and-back-instant", "routing-converged", 5),
+    ("home-answers", "client-there-and-back-instant", "routing-converged", 5),
+    ("fallen-is-lost", "crash-then-reached-again", "eventual-quiescence", 6),
+    ("greet-first", "three-trees-two-merges", "routing-converged", 10),
+    ("lost-in-o", "merge-from-below", "routing-converged", 4),
+    ("o-to-host", "free-star", "routing-converged", 2),
+    ("host-claims", "free-merge", "routing-converged", 2),
+    ("joiner-ignores", "subscribe-here-then-there", "eventual-quiescence", 11),
+    ("host-accepts", "late-joiner", "routing-converged", 12),
+    ("bmig-notes", "migrate-to-strangers", "eventual-quiescence", 7),
+    ("reroot-is-nothing", "merge-below-a-crash", "eventual-quiescence", 8),
+    ("hop-outlives-filters", "event-returns-after-unsubscribe", "no-stranded-event", 6),
+    ("base-number", "filters-change-twice", "routing-converged", 8),
+    ("second-filters", "gives-up-while-away", "routing-converged", 9),
+    ("bmig-numbers", "merge-at-leaders", "routing-converged", 4),
+    ("return-routed", "loss-detected", "no-stranded-event", 3),
+    ("flush-at-turn", "publish-while-cut", "no-stranded-event", 4),
+]
+
+
+def test_old_cli_module_exports_main_with_a_warning():
+    with pytest.deprecated_call():
+        assert import_module("roamcheck.checker.cli").main is main
+
+
+@pytest.mark.parametrize(("reading", "scenario", "prop", "length"), REMOVED_READINGS)
+def test_removed_reading_gives_the_released_counterexample(
+    reading, scenario, prop, length, tmp_path
+):
+    options = f"--protocol mft-pubsub-r --world ideal --property {prop} --first --json -".split()
+    checked = run(
+        "check", scenario, "--reading", f"{reading}=taken-out", "--traces", tmp_path, *options
+    )
+    record = json.loads(checked.stdout)
+    assert record["readings"][reading] == "taken-out"
+    assert record["properties"][prop]["length"] == length
+    assert run("replay", record["properties"][prop]["trace"]).returncode == 0
+
+
+def test_all_removed_readings_can_be_combined_with_coverage():
+    assert EDITS.keys() == ABLATIONS.keys() == {row[0] for row in REMOVED_READINGS}
+    readings = [f"--reading={name}=taken-out" for name in ABLATIONS]
+    options = ["--protocol=mft-pubsub-r", "--counts", "--json=-"]
+    assert run("check", "merge-from-below", *readings, *options).returncode == 1
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("reading", ["reroot-is-nothing", "home-answers"])
+def test_removed_reading_breaks_the_inductive_proof(reading):
+    options = [
+        "--property=arrow",
+        "--readings=printed",
+        f"--reading={reading}=taken-out",
+        "--json=-",
+    ]
+    assert json.loads(run("prove", "mft-pubsub-r", *options).stdout)["verdict"] != "proved"
+
+
+def test_without_partial_order_explores_every_state():
+    checked = run("check", "peers-b", "--world=ideal", "--without=partial-order", "--json=-")
+    assert json.loads(checked.stdout)["states"] == 29_463
+    assert "deprecated" in checked.stderr
+
+
+@pytest.mark.parametrize("strategy", ["hypothesis", "swarm"])
+def test_generate_writes_a_scenario_that_violates_the_property(strategy, tmp_path):
+    options = ["--brokers=3", "--subscribers=1", "--budget=1", "--examples=20", "--json=-"]
+    searched = run(
+        "search", "--generate=20", "--strategy", strategy, "--traces", tmp_path, *options
+    )
+    drawn, result = map(json.loads, searched.stdout.splitlines())
+    assert searched.returncode == 1
+    assert result["properties"][drawn["breaches"]]["verdict"] == "violated"
+    assert run("check", tmp_path / f"{drawn['scenario']}.toml", "--json=-").returncode == 1
+
+
+def test_generate_is_undecided_when_no_scenario_fails():
+    searched = run("search", "--generate=3", "--budget=0", "--examples=5", "--json=-")
+    assert (searched.returncode, json.loads(searched.stdout)["scenario"]) == (3, None)
+
+
+@pytest.mark.parametrize(("command", "flag"), [("check", "--without"), ("search", "--generate")])
+def test_deprecated_flags_are_hidden(command, flag):
+    text = run(command, "--help").stdout
+    assert "--json" in text
+    assert flag not in text
+
+
+def adder(limit):
+    """A sender counts down from 2; a receiver sums what arrives."""
+
+    def send(_, values):
+        if not values[0]:
+            return Disabled("a number is left", slot=0)
+        return interface.Effect((values[0] - 1,), ((1, values),))
+
+    def receive(head, values):
+        return interface.Effect((values[0] + head,))
+
+    steps = (
+        Step("send", (), Kind.PROTOCOL, send, Footprint(reads=(0,), appends=(1,)), serves=0),
+        Step(
+            "add",
+            (),
+            Kind.PROTOCOL,
+            react=receive,
+            selector=0,
+            select=lambda _: Footprint(1, (2,)),
+            serves=1,
+        ),
+    )
+    small = Predicate((2,), lambda values: Breach("too large") if values[0] > limit else None)
+    properties = (Property("small", Scope.EVERY_STATE, (small,), mendable=True),)
+    layout = Layout(tuple(map(SlotSpec, ("sender", "channel", "sum"))))
+    return Model(
+        "adder",
+        layout,
+        ((2, (), 0),),
+        steps,
+        properties,
+        lambda slot, value: slot == 2 or not value,
+    )
+
+
+@pytest.mark.parametrize("engine", ["tabled", "reference", "search"])
+def test_fixture_checks_a_hand_written_model(roamcheck, engine):
+    with pytest.deprecated_call():
+        roamcheck.model(adder(3), engine=engine).holds()
+    claim = roamcheck.model(adder(2), engine=engine).violated("small", within=4)
+    assert "sum: 2 → 3" in claim.story("small")

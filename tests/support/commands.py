@@ -1,0 +1,37 @@
+"""Run the `roamcheck` command in the test process.
+
+Tests of signals, pipes, start-up and Spark use a subprocess instead.
+"""
+
+import io
+import logging
+import signal
+import sys
+from contextlib import ExitStack, chdir
+from subprocess import CompletedProcess
+from unittest.mock import patch
+
+from roamcheck.app.cli import main
+
+
+def roamcheck(*args, cwd=None, feed=None):
+    """Return the exit code and output of `roamcheck ARGS`; `feed` is its standard input."""
+    argv = ["roamcheck", *map(str, args)]
+    stdin, stdout, stderr = io.StringIO(feed or ""), io.StringIO(), io.StringIO()
+    with ExitStack() as stack:
+        stack.enter_context(chdir(cwd or "."))
+        stack.enter_context(
+            patch.multiple(
+                sys, argv=argv, stdin=stdin, stdout=stdout, stderr=stderr, path=[*sys.path]
+            )
+        )
+        for logger in (logging.getLogger(), logging.getLogger("roamcheck")):
+            stack.enter_context(patch.object(logger, "handlers", []))
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            stack.callback(signal.signal, number, signal.getsignal(number))
+        try:
+            main()
+            code = 0
+        except SystemExit as exited:
+            code = int(exited.code or 0)
+    return CompletedProcess(argv, code, stdout.getvalue(), stderr.getvalue())

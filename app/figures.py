@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from roamcheck.checker.extras import install_hint
 from roamcheck.checker.files import FileError
 from roamcheck.checker.verdict import CannotBegin
 
@@ -26,7 +27,7 @@ def saved(folder: Path, figures: Mapping[str, Callable[[], Any]]) -> list[Path]:
         import matplotlib
     except ModuleNotFoundError:
         raise CannotBegin(
-            "matplotlib is not installed: pip install 'roamcheck[spark]', or leave out --figures"
+            f"matplotlib is not installed: {install_hint('spark')}, or leave out --figures"
         ) from None
     matplotlib.use("agg")
     matplotlib.rcParams.update(

@@ -9,6 +9,7 @@ from typing import Any, TypedDict
 
 import click
 
+from roamcheck.checker.extras import install_hint
 from roamcheck.checker.files import FileError
 from roamcheck.checker.question import Question, QuestionError, question
 from roamcheck.checker.verdict import CannotBegin, ExitCode
@@ -316,7 +317,7 @@ def is_python(name: str) -> bool:
 def need_z3(what: str) -> None:
     """Raises CannotBegin, with what to do, where Z3 is not installed."""
     if find_spec("z3") is None:
-        raise CannotBegin(f"{what} needs Z3; install it: pip install 'roamcheck[guides]'")
+        raise CannotBegin(f"{what} needs Z3; install it: {install_hint('guides')}")
 
 
 def pairs(given: tuple[str, ...], option: str) -> dict[str, str]:

@@ -24,6 +24,7 @@ from roamcheck.app.options import (
     pairs,
     refuse,
 )
+from roamcheck.checker.extras import install_hint
 from roamcheck.checker.files import FileError
 from roamcheck.checker.question import QuestionError
 from roamcheck.checker.sources import version
@@ -226,6 +227,7 @@ def sweep(
 
     Each job is explored to its end, or within --max-states and then searched by runs of several
     seeds.  The results are Parquet files in DIR, which `roamcheck report DIR` reads.
+    For FILE.py there are no seeded runs, and the results go to DIR/grid.jsonl instead.
 
     Exit code: 0 all hold, 1 something is violated, 2 bad input, 3 undecided, 130 interrupted;
     what is finished is kept.
@@ -282,7 +284,7 @@ def sweep(
 def need_parquet() -> None:
     """Exits with one line where pyarrow is not installed."""
     if find_spec("pyarrow") is None:
-        sys.exit(refuse(CannotBegin("pyarrow is not installed: pip install 'roamcheck[spark]'")))
+        sys.exit(refuse(CannotBegin(f"pyarrow is not installed: {install_hint('spark')}")))
 
 
 # ---- what is asked -------------------------------------------------------------------------------

@@ -14,6 +14,7 @@ import numpy as np
 
 from roamcheck.checker.engines.tabled.search import Enough
 from roamcheck.checker.engines.tabled.store import StoreError
+from roamcheck.checker.extras import install_hint
 from roamcheck.checker.interrupts import held_back
 from roamcheck.checker.scratch import scratch
 from roamcheck.checker.verdict import (
@@ -68,7 +69,7 @@ def explore(
     have been found.  Without a session, which is Spark's, one begins and ends here.  Raises
     CannotBegin.
     """
-    from roamcheck.checker.spark.gateway import INSTALL, spark_home
+    from roamcheck.checker.spark.gateway import spark_home
     from roamcheck.checker.spark.session import spark_session
 
     if again := [of.name for of in model.properties if of.scope in AGAIN]:
@@ -78,7 +79,7 @@ def explore(
         )
     spark_home()
     if find_spec("pyarrow") is None:
-        raise CannotBegin(f"pyarrow is not installed; {INSTALL}")
+        raise CannotBegin(f"pyarrow is not installed; {install_hint('spark')}")
     from roamcheck.checker.engines.distributed.files import Folder
     from roamcheck.checker.engines.distributed.frontier import Frontier
     from roamcheck.checker.engines.distributed.jobs import Cluster

@@ -19,8 +19,10 @@ from roamcheck.checker.check import (
     verdicts_asked,
 )
 from roamcheck.checker.engines import default
+from roamcheck.checker.extras import install_hint
 from roamcheck.checker.interrupts import held_back
 from roamcheck.checker.lines.mutants import apply
+from roamcheck.checker.manifests import read_manifest, write_manifest
 from roamcheck.checker.question import Question
 from roamcheck.checker.traces.breaches import why_not
 from roamcheck.checker.traces.trace import Trace, assumptions_data, record
@@ -34,6 +36,7 @@ from roamcheck.checker.verdict import (
     Verdict,
     Violated,
 )
+from roamcheck.model import formats
 from roamcheck.model.interface import Disabled, Model, Property, Scope, fire
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.measures import measures
@@ -135,6 +138,8 @@ def search(
         seconds=effort.seconds,
         observe=observe,
     )
+    if effort.database is not None:
+        prepare_database(effort.database)
     interrupted = run(
         sampler, effort, None if effort.database is None else effort.database / label(question)
     )
@@ -162,6 +167,13 @@ def search(
         sampler.failed,
         disagreements,
     )
+
+
+def prepare_database(folder: Path) -> None:
+    """Check the format marker of an example database, or add it. Raises FileError."""
+    path = folder / "roamcheck-database.json"
+    if read_manifest(path, formats.DATABASE) is None:
+        write_manifest(path, {"format": formats.DATABASE})
 
 
 def run(sampler: Sampler, effort: Effort, folder: Path | None = None) -> bool:
@@ -198,8 +210,7 @@ def imported() -> ModuleType:
         from . import hypothesis_guide  # slow to import, and optional
     except ModuleNotFoundError as missing:
         raise CannotBegin(
-            f"{missing.name} is not installed: pip install 'roamcheck[guides]', or choose"
-            " --strategy swarm"
+            f"{missing.name} is not installed: {install_hint('guides')}, or choose --strategy swarm"
         ) from None
     return hypothesis_guide
 

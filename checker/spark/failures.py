@@ -37,7 +37,7 @@ HINTS = (
     ),
     (
         r"No module named '([\w.]+)'",
-        "executors have no {0}: install there what roamcheck[spark] needs",
+        "executors have no {0}: install the dependencies of roamcheck's spark extra there",
     ),
     (r"Python in worker has different version: ([\d.]+) than that in driver: ([\d.]+)", UNLIKE),
 )

@@ -120,9 +120,11 @@ def begin(
             f"no Spark session on {master or 'the master of spark-submit'}:"
             f" {why}{f' ({said})' if said else ''}"
         ) from None
-    # else it shows a stack where Java has ended, which whoever asks Java tells
-    server = session.sparkContext._accumulatorServer
-    server.handle_error = lambda *_: None  # type: ignore[method-assign]
+    # Silence the traceback that this private server prints when the JVM dies. The next call to
+    # Spark reports the failure, so nothing is lost if the attribute disappears.
+    with suppress(AttributeError):
+        server = session.sparkContext._accumulatorServer
+        server.handle_error = lambda *_: None  # type: ignore[method-assign]
     if gateway is None:
         session.sparkContext.setLogLevel("ERROR")
     return session

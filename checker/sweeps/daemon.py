@@ -20,12 +20,15 @@ USED = (
 
 
 def main() -> None:
-    """Load, and be the daemon."""
+    """Preload the engine, then run PySpark's worker daemon."""
     from pyspark.daemon import manager
 
-    with suppress(Exception):  # a task tells what is missing here; a daemon that ends does not
-        for name in USED:
+    # Preloading is optional: PySpark's internal modules vary between versions, and a task can
+    # report a missing dependency while a dead daemon cannot.
+    for name in USED:
+        with suppress(Exception):
             import_module(name)
+    with suppress(Exception):
         from .on_spark import warm
 
         warm()

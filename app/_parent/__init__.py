@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from roamcheck.spec.node import Open as Open
     from roamcheck.spec.node import Sends as Sends
 
-__version__ = "0.1.0"  # as in pyproject.toml: a test holds the two equal
+__version__ = "0.2.0"  # as in pyproject.toml: a test holds the two equal
 
 WORDS = {
     **dict.fromkeys(("LATER", "Answer", "Close", "Note", "Open", "Sends"), "roamcheck.spec.node"),

@@ -18,6 +18,7 @@ validation:
   anchors: warn
 nav:
   - roamcheck: README.md
+  - Installation: docs/install.md
   - Tutorial: docs/tutorial.md
   - Guides:
       - A protocol of your own: docs/your-protocol.md

@@ -3,6 +3,7 @@ commands, faults with their charts, tables.
 
     python benchmarks/readme.py            # rewrite them
     python benchmarks/readme.py --check    # exit 1 when they differ from what is there
+    python benchmarks/readme.py --only speed    # only the parts whose WHAT starts with this
 
 A generated part stands between `<!-- generated: WHAT -->` and `<!-- end -->`.  WHAT is one of
 these:
@@ -19,8 +20,9 @@ these:
     sweep printed|amended|asked
             a table from benchmarks/results/sweep_table.json, or the command that it is of
     engines                               a table from benchmarks/results/engines.json
-    speed SCENARIO                        one sentence of it
+    speed headlines|table                 the comparison with Spin, from whole_command.json too
     evaluation                            a table from benchmarks/results/evaluation.json
+    deliveries                            from the same file: the repaired protocol against AODV
     runs                                  a table from benchmarks/results/runs.json
     listing families costs ingredients large              what repaired_tables.py makes
     roaming handoffs                      what roaming.py makes
@@ -28,6 +30,7 @@ these:
 
 from __future__ import annotations
 
+import argparse
 import json
 import os
 import re
@@ -36,6 +39,7 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from statistics import median
 from typing import Any
 
 import click
@@ -55,6 +59,7 @@ TABLE, IDEAL = (ROOT / "tests" / "agreement" / f"{world}.json" for world in ("re
 RESULTS = ROOT / "benchmarks" / "results" / "engines.json"
 EVALUATION = ROOT / "benchmarks" / "results" / "evaluation.json"
 RUNS = ROOT / "benchmarks" / "results" / "runs.json"
+WHOLE_COMMAND = ROOT / "benchmarks" / "results" / "whole_command.json"
 OWN = ("mft-pubsub", "aodv")  # what the papers measured
 SWEEP = ROOT / "benchmarks" / "results" / "sweep_table.json"
 PART = re.compile(r"<!-- generated: (.*?) -->\n.*?<!-- end -->", re.DOTALL)
@@ -153,12 +158,15 @@ def worlds() -> str:
 
 
 def called(words: list[str], scratch: str) -> str:
-    """What roamcheck prints in that folder."""
+    """Run roamcheck in a folder and return its standard output. Exit if there is none."""
     environment = {**os.environ, "COLUMNS": "150", "NO_COLOR": "1"}
     command = [sys.executable, "-m", "roamcheck", *words]
-    return subprocess.run(
+    process = subprocess.run(
         command, capture_output=True, text=True, cwd=scratch, env=environment, check=False
-    ).stdout
+    )
+    if not process.stdout:
+        sys.exit(f"roamcheck {shlex.join(words)} printed nothing:\n{process.stderr}")
+    return process.stdout
 
 
 def fault(argument: str) -> str:
@@ -191,15 +199,20 @@ def lines_passed(text: str) -> set[str]:
     return found
 
 
+def without_elapsed_time(output: str) -> str:
+    """Remove the elapsed time that ends a summary line, since it differs from run to run."""
+    return re.sub(r"; \d+\.\d+ s *$", "", output, flags=re.MULTILINE)
+
+
 def transcript(command: str) -> str:
-    """What the command prints, times blanked."""
+    """Return the command and its output as a code block, without the elapsed time."""
     words = shlex.split(command.removeprefix("$ "))
     assert words[0] == "roamcheck", command
     with tempfile.TemporaryDirectory() as scratch:  # where the command may write
         for folder in ("traces", "examples"):
             (Path(scratch) / folder).symlink_to(ROOT / folder)
         printed = called(words[1:], scratch)
-    text = re.sub(r"\d+\.\d+ s\b", "0.01 s", printed)
+    text = without_elapsed_time(printed)
     lines = "\n".join(line.rstrip() for line in text.rstrip().splitlines())
     return f"```\n{command}\n{lines}\n```"
 
@@ -231,19 +244,72 @@ def readings() -> str:
     return "\n".join(lines)
 
 
-def speed(scenario: str) -> str:
-    """How roamcheck and Spin compare on a scenario, both without reductions."""
-    kept = json.loads(RESULTS.read_text(encoding="utf-8"))
-    runs = {run["contender"]: run for run in kept["runs"] if run["scenario"] == scenario}
-    one, two, spin = (runs[name] for name in ("tabled-1", "tabled-2", "spin"))
-    assert one["states"] == two["states"] == spin["states"]
+def speed_headlines() -> str:
+    """Return the README's comparison with Spin: a user-written model, and the best scenario."""
+    whole = json.loads(WHOLE_COMMAND.read_text(encoding="utf-8"))
+    ratio = median(times["roamcheck"] / times["spin"] for times in whole["rounds"])
+    search = json.loads(RESULTS.read_text(encoding="utf-8"))
+    best = {run["contender"]: run for run in search["runs"] if run["scenario"] == "peers-e"}
+    ours, spin = best["tabled-1"], best["spin"]
+    assert ours["states"] == spin["states"]
     return (
-        f"* **Speed**: for all {one['states']:,} states of `{scenario}` the search takes"
-        f" {one['median']:.1f} s, or {two['median']:.1f} s on two cores, and Spin"
-        f" {spin['median']:.1f} s, on an {kept['processor']}.\n  Spin keeps whole"
-        " states, roamcheck 64-bit fingerprints."
-        " The search alone; before it roamcheck loads for about a second, and Spin compiles."
+        "* **Speed of a user-written model, whole command.** On Lamport's mutual exclusion"
+        f" ({whole['states']:,} states), roamcheck takes {ratio:.1f} times as long as Spin,"
+        f" including Spin's C compilation (one core, {whole['processor']}).\n"
+        "* **Speed of our best scenario, search time only.** `peers-e`"
+        f" ({ours['states']:,} states) takes {ours['median']:.1f} s against Spin's"
+        f" {spin['median']:.1f} s, both without partial-order reduction (one core,"
+        f" {search['processor']}). Spin stores whole states, roamcheck fingerprints."
     )
+
+
+def speed_table() -> str:
+    """Return the whole-command times with their commands, spread and machine."""
+    result = json.loads(WHOLE_COMMAND.read_text(encoding="utf-8"))
+    rounds, commands = result["rounds"], result["commands"]
+    seconds = {name: median(times[name] for times in rounds) for name in rounds[0]}
+    ratios = [times["roamcheck"] / times["spin"] for times in rounds]
+    versions = ", ".join(f"{name} {version}" for name, version in result["versions"].items())
+    return (
+        "| command | median wall time |\n|---|--:|\n"
+        f"| `{commands['roamcheck']}` | {seconds['roamcheck']:.1f} s |\n"
+        f"| `{commands['spin']}` | {seconds['spin']:.1f} s |\n"
+        f"| of which `./pan` | {seconds['verifier']:.1f} s |\n\n"
+        f"Both find {result['states']:,} states. roamcheck takes {median(ratios):.1f} times as long"
+        f" as Spin: the median ratio of {len(rounds)} alternating runs, which range from"
+        f" {min(ratios):.1f} to {max(ratios):.1f}.\n{versions}; {result['processor']},"
+        f" {result['cores']} cores, load average {result['load_average']} at the start."
+    )
+
+
+def deliveries() -> str:
+    """Return a table that compares the repaired protocol with AODV by rate, events and delay."""
+    cells: dict[str, dict[str, Any]] = {}
+    for row in json.loads(EVALUATION.read_text(encoding="utf-8")):
+        if row["speed"] in ("2", "10"):
+            row["events"] = row["rate"] * row["to_receive"]
+            label = f"{row['configuration']}, {row['speed']} m/s"
+            cells.setdefault(label, {})[row["protocol"]] = row
+    columns = {"rate": ".1%", "to_receive": ",.0f", "events": ",.0f", "delay": ".3f"}
+    lines = [
+        "| `mft-pubsub-r` / `aodv` | runs each | delivery rate | its denominator"
+        " | events delivered | delay, s |",
+        "|---|" + "--:|" * 5,
+    ]
+    more_events = lower_delay = higher_rate = 0
+    for label, protocols in cells.items():
+        repaired, aodv = protocols["mft-pubsub-r"], protocols["aodv"]
+        assert len({row["runs"] for row in protocols.values()}) == 1, label
+        pairs = (f"{repaired[key]:{form}} / {aodv[key]:{form}}" for key, form in columns.items())
+        lines.append(f"| {label} | {aodv['runs']} | {' | '.join(pairs)} |")
+        more_events += aodv["events"] > repaired["events"]
+        lower_delay += aodv["delay"] < repaired["delay"]
+        higher_rate += repaired["rate"] > aodv["rate"]
+    summary = (
+        f"**AODV delivers more events in {more_events} of {len(cells)} cells**, and has the lower"
+        f" delay in {lower_delay}. `mft-pubsub-r` has the higher rate in {higher_rate}."
+    )
+    return "\n".join([*lines, "", summary])
 
 
 def evaluation() -> str:
@@ -413,7 +479,9 @@ def generate(what: str) -> str:
     if kind == "runs":
         return runs()
     if kind == "speed":
-        return speed(argument)
+        return {"headlines": speed_headlines, "table": speed_table}[argument]()
+    if kind == "deliveries":
+        return deliveries()
     if kind == "help":
         return helps()
     if kind == "readings":
@@ -430,22 +498,30 @@ def generate(what: str) -> str:
     return transcript(what) if kind == "$" else verdicts(argument)
 
 
-def regenerated(text: str) -> str:
-    """The document with its generated parts made anew."""
-    return PART.sub(
-        lambda part: f"<!-- generated: {part[1]} -->\n{generate(part[1])}\n<!-- end -->", text
-    )
+def regenerated(text: str, prefixes: tuple[str, ...] = ("",)) -> str:
+    """Return the document after regenerating the parts that start with one of the prefixes."""
+
+    def replacement(part: re.Match[str]) -> str:
+        if not part[1].startswith(prefixes):
+            return part[0]
+        return f"<!-- generated: {part[1]} -->\n{generate(part[1])}\n<!-- end -->"
+
+    return PART.sub(replacement, text)
 
 
 def main() -> int:
+    parser = argparse.ArgumentParser(description="Regenerate the generated parts of the docs.")
+    parser.add_argument("--check", action="store_true", help="write nothing; exit 1 if stale")
+    parser.add_argument("--only", nargs="+", default=[""], metavar="PREFIX", help="select parts")
+    args = parser.parse_args()
     differ = False
     for document in DOCUMENTS:
         before = document.read_text(encoding="utf-8")
-        after = regenerated(before)
+        after = regenerated(before, tuple(args.only))
         differ = differ or before != after
-        if "--check" not in sys.argv:
+        if before != after and not args.check:
             document.write_text(after, encoding="utf-8")
-    return int(differ and "--check" in sys.argv)
+    return int(differ and args.check)
 
 
 if __name__ == "__main__":

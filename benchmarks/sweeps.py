@@ -3,7 +3,7 @@ the first result is there.
 
     python benchmarks/sweeps.py [--every N] [--master URL] [--keep]
     python benchmarks/sweeps.py --table DIR
-            condense a sweep that is in DIR and has come to its end, for the tables in the README
+            condense a sweep that is in DIR and has come to its end, for the tables in the docs
 
 The scenarios are every other one of all that have three brokers, a subscriber, a publication and
 two moves in any order (a client's, a broker's, a link that falls), up to renaming; each is asked

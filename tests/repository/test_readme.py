@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+import readme
 
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS
 from roamcheck.spec.properties import PROPERTIES
@@ -45,6 +46,26 @@ def test_generated_parts_are_up_to_date():
         [sys.executable, str(ROOT / "benchmarks" / "readme.py"), "--check"], check=False
     )
     assert ran.returncode == 0, "run: python benchmarks/readme.py"
+
+
+@pytest.mark.parametrize("name", ["README.md", "FINDINGS.md", "docs/guides/large.md"])
+def test_published_figures_match_the_stored_results(name: str) -> None:
+    parts = ("speed", "engines", "evaluation", "deliveries", "runs")
+    assert readme.regenerated(PAGES[name], parts) == PAGES[name]
+
+
+def test_transcripts_drop_elapsed_time_but_keep_simulated_time() -> None:
+    output = "200 runs of at most 1.5 s\nall 9 states; 1.40 s\n"
+    assert readme.without_elapsed_time(output) == "200 runs of at most 1.5 s\nall 9 states\n"
+
+
+def test_no_page_installs_roamcheck_from_pypi() -> None:
+    by_name = re.compile(r"pip install ['\"]?roamcheck(?!\S* @ )")
+    assert [name for name, text in PAGES.items() if by_name.search(text)] == []
+
+
+def test_the_readme_links_to_every_page() -> None:
+    assert [page for page in DOCS if f"]({page.relative_to(ROOT)}" not in PAGES["README.md"]] == []
 
 
 def test_the_readme_is_short():
@@ -114,6 +135,7 @@ def run_all(lines: list[str], folder: Path) -> None:
 
 
 @pytest.mark.parametrize("block", BLOCKS)
+@pytest.mark.integration
 def test_commands_run_one_after_another(block, folder):
     run_all([line for line in BLOCKS[block] if not line.startswith(LONG)], folder)
 
@@ -123,16 +145,17 @@ def test_commands_run_one_after_another(block, folder):
     "block",
     [name for name, lines in BLOCKS.items() if any(line.startswith(LONG) for line in lines)],
 )
-def test_so_do_long_ones(block, folder):
+def test_slow_documented_commands_run(block, folder):
     run_all(BLOCKS[block], folder)
 
 
 @pytest.mark.parametrize("command", FAULTS)
+@pytest.mark.integration
 def test_faults_are_found(command, folder):
     assert roamcheck(command, folder).returncode == 1
 
 
-def test_the_scenarios_are_some(tmp_path):
+def test_documented_scenarios_are_valid(tmp_path):
     page = FENCED.findall(PAGES["docs/guides/scenarios.md"])
     shown = [text for kind, text in page if kind == "toml"]
     assert len(shown) == 2
@@ -151,6 +174,7 @@ def test_the_scenarios_are_some(tmp_path):
         ("docs/guides/tests.md", "", 3, 0),
     ],
 )
+@pytest.mark.integration
 def test_tests_do_what_the_page_says(page, begins, passed, failed, tmp_path):
     shown = [text for kind, text in FENCED.findall(PAGES[page]) if kind == "python"]
     tests = [text for text in shown if "def test_" in text]

@@ -1,10 +1,11 @@
-# make demo       set up what is needed and check one scenario
-# make check      style, types and tests (CI calls this and nothing else)
-# make check-all  the same, and the long sweeps
-# make bench      the benchmarks
-# make docs       the documentation as a site, in build/site; a link that leads nowhere is an error
-# make install    install again, whatever the stamps say
-# make clean      remove the environment, builds and caches
+# make demo               set up .venv and check one scenario
+# make check              lint, types and the fast tests
+# make check-integration  the slower tests: Spark, browser, proofs, mutants, documented commands
+# make check-all          both, and the long sweeps
+# make bench              the engine benchmark
+# make docs               build the documentation in build/site; a broken link is an error
+# make install            reinstall
+# make clean              remove the environment, builds and caches
 #
 # The environment is .venv, made with $(PYTHON). The strict editable install links single files, so that type checkers find them; a new
 # or removed file needs the install again, which happens by itself: the stamps depend on pyproject.toml and on the list of source files.
@@ -19,7 +20,7 @@ PIP := $(ONE_AT_A_TIME) $(BIN)/python -m pip --disable-pip-version-check --quiet
 EDITABLE := install --no-build-isolation --config-settings editable_mode=strict --editable
 COMPILE := $(BIN)/python -m compileall -q build # as pip does with packages that are not linked: the first start is as fast as the next
 
-.PHONY: demo check check-all bench docs install clean lint types FORCE
+.PHONY: demo check check-integration check-all bench docs install clean lint types FORCE
 
 demo: $(VENV)/installed-for-use
 	@echo '$$ roamcheck check child-above-parent'
@@ -30,11 +31,17 @@ demo: $(VENV)/installed-for-use
 	*) exit $$code ;; \
 	esac
 
+PYTEST := $(BIN)/pytest -n auto --maxprocesses 8 --dist loadgroup --durations=30
+
 check: lint types
-	$(BIN)/pytest -n auto --maxprocesses 8 --dist loadgroup
+	$(PYTEST) -m 'not integration and not slow'
+
+# Property-based tests run again here, with four times the examples.
+check-integration: $(VENV)/installed-for-work
+	$(PYTEST) -m '(integration or hypothesis) and not slow' --hypothesis-profile full
 
 check-all: lint types
-	$(BIN)/pytest -n auto --maxprocesses 8 --dist loadgroup -m ''
+	$(PYTEST) -m '' --hypothesis-profile random
 
 lint: $(VENV)/installed-for-work
 	$(BIN)/ruff check

@@ -1,11 +1,21 @@
-"""What holds for all tests: no test fails for being slow, or for where it was started."""
+"""Signal handlers and Hypothesis profiles for the whole suite."""
 
+import gc
 import signal
 
 from hypothesis import settings
 
-# a shell has its background processes, and theirs, ignore interrupts
+# A shell starts background jobs with these signals ignored, and subprocesses inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 signal.signal(signal.SIGHUP, signal.SIG_DFL)
-settings.register_profile("roamcheck", deadline=None)
-settings.load_profile("roamcheck")
+
+# Select one with --hypothesis-profile. Tests scale the count with support.profiles.examples.
+settings.register_profile("fast", deadline=None, derandomize=True, max_examples=25)
+settings.register_profile("full", deadline=None, derandomize=True, max_examples=100)
+settings.register_profile("random", deadline=None, derandomize=False, max_examples=100)
+settings.load_profile("fast")
+
+
+def pytest_collection_finish():
+    """Exempt the imported modules and collected tests from garbage collection, which saves time."""
+    gc.freeze()

@@ -39,6 +39,7 @@ def fails(scenario, readings):
 @pytest.mark.parametrize(
     ("n", "subscribers", "free", "bounce", "scenarios", "printed", "amended"), FAMILIES
 )
+@pytest.mark.integration
 def test_as_many_scenarios_of_a_family_fail_as_an_independent_exploration_found(
     n, subscribers, free, bounce, scenarios, printed, amended
 ):

@@ -39,6 +39,7 @@ def test_every_scenario_with_a_roaming_subscriber_is_there() -> None:
 
 
 @pytest.mark.parametrize("key", cases())
+@pytest.mark.integration
 def test_the_shortest_counterexamples_are_these(key: str) -> None:
     assert row_of(key) == ROWS[key]
 
@@ -61,5 +62,6 @@ def arrived(key: str) -> set[Any]:
 
 
 @pytest.mark.parametrize("key", cases("wanted first-broker"))
+@pytest.mark.integration
 def test_the_same_arrives_in_the_end_whoever_matches(key: str) -> None:
     assert arrived(key) == arrived(key.replace("first-broker", "every-broker"))

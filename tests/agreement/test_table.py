@@ -9,6 +9,7 @@ that may not be exceeded. `ideal.json` and `real.json` are what the reference ex
 from __future__ import annotations
 
 import json
+from itertools import cycle
 from pathlib import Path
 
 import pytest
@@ -21,11 +22,15 @@ from roamcheck.checker.question import question
 from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.model.scenario import WORLDS
 from roamcheck.spec.properties import PROPERTIES
+from support.commands import roamcheck
 
 HERE = Path(__file__).parent
 EXPECTED = json.loads((HERE / "expected.json").read_text())
 TABLES = {world: json.loads((HERE / f"{world}.json").read_text()) for world in WORLDS}
 TABLE = {f"{world} {key}": row for world, table in TABLES.items() for key, row in table.items()}
+EXAMPLES = HERE.parents[1] / "examples"
+NETWORKS = json.loads((HERE / "networks.json").read_text())  # from `check --engine reference`
+FAST = {"plain": 3_000, "compiled": 3_000, "reference": 400}  # most states of a fast-tier row
 PEERS = {
     "peers-b": (29_463, 106_194),
     "peers-c": (88_389, 377_508),
@@ -75,7 +80,7 @@ def cases(*engines, least=0):
                 world, name, *_ = key.split()
                 found.setdefault((world, name, engine, is_quick(key, row, engine)), []).append(key)
     for (world, name, engine, quick), keys in found.items():
-        marks = [] if quick else [pytest.mark.slow]
+        marks = [pytest.mark.integration] if quick else [pytest.mark.slow]
         yield pytest.param(keys, engine, marks=marks, id=f"{world} {name} {engine}")
 
 
@@ -109,6 +114,45 @@ def engine(request, monkeypatch):
     """The tabled engine is two: plain Python, or compiled loops."""
     monkeypatch.setattr(default, "FEW", 0 if request.param == "compiled" else 10**9)
     return "reference" if request.param == "reference" else "tabled"
+
+
+def sample():
+    """Yield one small row per scenario, rotating engines and worlds: the fast tier's share."""
+    rotation = zip(cycle(FAST), cycle(WORLDS), bundled())
+    for engine, world, name in rotation:
+        keys = [key for key in sorted(FIRST) if key.split()[1] == name]
+        small = [key for key in keys if TABLE[key]["states"] <= FAST[engine]]
+        if not small:
+            engine, small = (
+                "compiled",
+                [key for key in keys if is_quick(key, TABLE[key], "compiled")],
+            )
+        if small:
+            key = max(
+                small,
+                key=lambda key: (
+                    key.startswith(world),
+                    " mft-pubsub " in key,
+                    len(TABLE[key]["violated"]),
+                ),
+            )
+            yield pytest.param(key, engine, id=f"{key} {engine}")
+
+
+@pytest.mark.parametrize(("key", "engine"), list(sample()), indirect=["engine"])
+def test_one_row_per_scenario_agrees_with_the_table(key, engine):
+    agree([key], engine=engine, limits=Limits(reduce=False))
+
+
+@pytest.mark.parametrize("engine", FAST, indirect=True)
+@pytest.mark.parametrize("example", NETWORKS)
+def test_example_network_agrees_with_the_table(example, engine):
+    file, *params = example.split()
+    options = [f"--set={param}" for param in params] + ["--engine", engine, "--no-reduction"]
+    record = json.loads(roamcheck("check", EXAMPLES / file, *options, "--json=-").stdout)
+    row = {key: record[key] for key in ("states", "transitions", "depth", "at_rest")}
+    verdicts = {name: [p["verdict"], p["length"]] for name, p in record["properties"].items()}
+    assert {**row, "properties": verdicts} == NETWORKS[example]
 
 
 @pytest.mark.parametrize(

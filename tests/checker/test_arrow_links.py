@@ -34,6 +34,8 @@ from roamcheck.spec.repaired.state import HOST, JOINER, ArrowBroker
 from support import naive
 from support.asking import question
 
+pytestmark = pytest.mark.integration
+
 PRINTED = NAMED_SETS["printed"].with_values(PROTOCOLS["mft-pubsub-r"].printed())
 S1 = SubscriberId("s1")
 

@@ -14,17 +14,7 @@ from roamcheck.app.cli import main
 from roamcheck.app.commands import lists
 from roamcheck.checker.files import bundled
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
-
-
-def roamcheck(*words, cwd=None, feed=None):
-    return subprocess.run(
-        [sys.executable, "-m", "roamcheck", *words],
-        capture_output=True,
-        text=True,
-        cwd=cwd,
-        input=feed,
-        check=False,
-    )
+from support.commands import roamcheck
 
 
 def one_line(ran, *says):
@@ -276,6 +266,7 @@ def test_replay_in_every_form_and_interactively(form, tmp_path):
         ("mutants", 60, {"name", "algorithm", "line", "status", "killed_by"}),
     ],
 )
+@pytest.mark.integration
 def test_list_as_a_table_and_as_json(what, least, keys, tmp_path):
     records = [
         json.loads(line) for line in roamcheck("list", what, "--json", "-").stdout.splitlines()
@@ -430,6 +421,7 @@ def test_json_goes_through_a_link_and_into_a_pipe(tmp_path):
 
 
 @pytest.mark.parametrize("request_to_end", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
+@pytest.mark.integration
 def test_an_interrupt_stops_all_and_leaves_what_was_found(request_to_end, tmp_path):
     called = [
         sys.executable,
@@ -514,7 +506,7 @@ def test_a_trace_of_another_version_is_refused(tmp_path):
     )
     (path,) = tmp_path.glob("*.jsonl")
     path.write_text(
-        path.read_text(encoding="utf-8").replace('"version": "0.1.0"', '"version": "99.0"'),
+        path.read_text(encoding="utf-8").replace('"version": "0.2.0"', '"version": "99.0"'),
         encoding="utf-8",
     )
     ran = roamcheck("replay", path.name, cwd=tmp_path)

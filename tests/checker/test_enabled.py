@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from hypothesis import assume, given, settings
+from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from roamcheck.checker.engines import compiled, enabled
@@ -41,6 +41,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.spec.breach import Breach
 from support import random_models
+from support.profiles import examples
 from support.random_models import code
 from support.toys import counter, digraph
 
@@ -88,14 +89,14 @@ def told(found: Exploration) -> tuple[Any, ...]:
     return replace(found.counts), found.verdicts, found.complete
 
 
-@settings(max_examples=150)
+@examples(150)
 @given(models())
 def test_the_search_over_numbers_says_what_the_definition_says(model: Model) -> None:
     one, other = (enabled.explore(model, by_definition=exact) for exact in (True, False))
     assert told(one) == told(other)
 
 
-@settings(max_examples=100)
+@examples(100)
 @given(models(), st.integers(1, 2), st.none() | st.integers(1, 40), st.none() | st.just(8 << 30))
 def test_the_compiled_loops_say_it_too(
     model: Model, threads: int, max_states: int | None, max_memory: int | None
@@ -126,7 +127,7 @@ def test_nothing_is_known_where_no_run_begins(engine: Any) -> None:
     assert {*map(type, engine(model).verdicts.values())} == {Unknown}
 
 
-@settings(max_examples=100)
+@examples(100)
 @given(models(), st.integers(0, 20))
 def test_a_reduction_keeps_what_is_at_rest_and_every_verdict(model: Model, few: int) -> None:
     """Also where some states were explored before it is tried."""
@@ -181,7 +182,7 @@ def fair_turns(
                     yield saw
 
 
-@settings(max_examples=60)
+@examples(60)
 @given(models())
 def test_what_holds_at_last_is_what_a_naive_judge_says(model: Model) -> None:
     model = replace(model, within=())
@@ -195,7 +196,7 @@ def test_what_holds_at_last_is_what_a_naive_judge_says(model: Model) -> None:
     assert isinstance(found, Violated) == violated
 
 
-@settings(max_examples=100)
+@examples(100)
 @given(models())
 def test_a_run_that_goes_on_for_ever_comes_back_to_where_it_was(model: Model) -> None:
     for verdict in enabled.explore(model).verdicts.values():

@@ -22,18 +22,9 @@ from roamcheck.checker.scenarios import batch
 from roamcheck.checker.scenarios.choosing import enumerate_scenarios
 from roamcheck.checker.scenarios.enumeration import CLIENT_MOVE, MIGRATE, Bounds, Size, to_scenario
 from support.asking import question
+from support.commands import roamcheck
 
 SMALL = ("--enumerate", "--brokers", "3", "--kinds", "migrate")
-
-
-def roamcheck(*words: str, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [sys.executable, "-m", "roamcheck", *words],
-        capture_output=True,
-        text=True,
-        cwd=cwd,
-        check=False,
-    )
 
 
 def here(
@@ -87,6 +78,7 @@ def test_check_tells_what_is_violated_and_why(tmp_path: Path) -> None:
     assert roamcheck("replay", str(traces[0])).returncode == 0
 
 
+@pytest.mark.integration
 def test_processes_change_nothing(tmp_path: Path) -> None:
     words = ("check", *SMALL, "--moves", "2", "--unordered", "--json", "-")
     one, two = roamcheck(*words, cwd=tmp_path), roamcheck(*words, "--workers", "2", cwd=tmp_path)
@@ -153,6 +145,7 @@ FOUND = {
 
 
 @pytest.mark.parametrize("mutant", FOUND)
+@pytest.mark.integration
 def test_a_mutant_of_each_algorithm_is_found(mutant: str) -> None:
     """Some enumerated scenario shows nothing wrong with the algorithm as
     printed, and something with the mutant.
@@ -251,7 +244,7 @@ def test_without_z3(
     code, out, err = here((*words, "--json", "-"), monkeypatch, capsys)
     assert code == 2
     (line,) = err.splitlines()
-    assert "pip install 'roamcheck[guides]'" in line
+    assert "pip install '.[guides]'" in line
     assert out == ""
 
 
@@ -295,6 +288,7 @@ def test_an_interrupt_leaves_what_was_found(tmp_path: Path) -> None:
     assert json.loads(first)["scenario"] == "b4-s1-m2-000001"
 
 
+@pytest.mark.integration
 def test_a_kill_leaves_no_process_behind(tmp_path: Path) -> None:
     words = (
         "check",

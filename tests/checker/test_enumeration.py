@@ -45,7 +45,7 @@ from support import brute
 from support.asking import question
 
 # what takes long to begin is shared by its tests
-pytestmark = pytest.mark.xdist_group("enumeration")
+pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("enumeration")]
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from __future__ import annotations
 import itertools
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck.checker.proofs.filter_logic import (
@@ -22,6 +22,7 @@ from roamcheck.checker.proofs.filter_logic import (
 )
 from roamcheck.spec.filters import Constraint, Filter, matches, parse_filter
 from roamcheck.spec.filters import satisfiable as by_samples
+from support.profiles import examples
 
 
 def f(**table):
@@ -64,19 +65,19 @@ WORLD = [(), *((("x", value),) for value in VALUES)]
 
 
 @given(FILTERS)
-@settings(max_examples=150)
+@examples(150)
 def test_satisfiable_over_dense_orders_is_what_the_specification_decides(one):
     assert satisfiable(one, "dense") is by_samples(one)
 
 
 @given(FILTERS.map(on_x))
-@settings(max_examples=100)
+@examples(100)
 def test_satisfiable_is_exact(one):
     assert satisfiable(one) is any(matches(one, attributes) for attributes in WORLD)
 
 
 @given(FILTERS.map(on_x), FILTERS.map(on_x))
-@settings(max_examples=200)
+@examples(200)
 def test_covers_overlaps_and_equivalent_are_exact(one, other):
     mine = [matches(one, attributes) for attributes in WORLD]
     theirs = [matches(other, attributes) for attributes in WORLD]
@@ -86,7 +87,7 @@ def test_covers_overlaps_and_equivalent_are_exact(one, other):
 
 
 @given(FILTERS, FILTERS)
-@settings(max_examples=150)
+@examples(150)
 def test_an_event_is_what_was_asked_for(one, other):
     found = event((one,), (other,))
     if found is None:

@@ -15,7 +15,7 @@ from typing import Any
 
 import numpy as np
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck.checker.engines import compiled, reference
@@ -41,6 +41,7 @@ from roamcheck.spec.breach import Breach
 from support import random_models
 from support.asking import question
 from support.plain_cluster import PlainCluster, explore
+from support.profiles import examples
 from support.toys import (
     Edge,
     TwoPhase,
@@ -52,6 +53,8 @@ from support.toys import (
     never,
     ping_pong,
 )
+
+pytestmark = pytest.mark.integration
 
 ENDLESS = replace(never("endless", 0, lambda value: False, Scope.RUN), predicates=())
 RAISED = dict.fromkeys(range(3), frozenset({1, 2}))
@@ -111,7 +114,7 @@ def broken(found: Exploration) -> dict[str, Any]:
     }
 
 
-@settings(max_examples=25)
+@examples(25)
 @given(random_models.models(), st.none() | st.integers(0, 6), st.integers(1, 3))
 def test_random_models(model: Model, max_depth: int | None, parts: int) -> None:
     with tempfile.TemporaryDirectory() as folder:
@@ -123,7 +126,7 @@ def test_random_models(model: Model, max_depth: int | None, parts: int) -> None:
     assert told(found) == told(want) or (found.failed and want.failed)
 
 
-@settings(max_examples=25)
+@examples(25)
 @given(random_models.models())
 def test_the_first_breach_of_random_models(model: Model) -> None:
     with tempfile.TemporaryDirectory() as folder:
@@ -152,7 +155,7 @@ def test_of_two_breaches_in_an_initial_state_the_property_listed_first_ends_the_
     assert [*broken(found)] == ["quiet"]
 
 
-@settings(max_examples=25)
+@examples(25)
 @given(random_models.digraphs())
 def test_random_graphs(model: Model) -> None:
     with tempfile.TemporaryDirectory() as folder:

@@ -30,7 +30,7 @@ from support.asking import question
 from support.spark_cluster import SMALL, cluster
 from support.spark_cluster import Cluster as Standalone
 
-pytestmark = pytest.mark.xdist_group("spark")  # what takes long to begin is shared by its tests
+pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("spark")]
 
 TABLE = json.loads((Path(__file__).parents[1] / "agreement" / "ideal.json").read_text())
 TWO = spark.Where(partitions=2)

@@ -139,6 +139,7 @@ def test_a_breach_on_the_way_counts(logs: Write) -> None:
         ("b9", '{"do": "end"}', "b9.ndjson: the scenario has no b9"),
     ],
 )
+@pytest.mark.integration
 def test_what_makes_no_sense_is_refused_with_its_place(
     logs: Write, node: str, line: str, why: str
 ) -> None:

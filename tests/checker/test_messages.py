@@ -54,6 +54,7 @@ CRASHES = [Tell("a", 1), Tell("a", 2), Crash("b"), Restart("b")]
 @pytest.mark.parametrize(
     ("order", "duplicates", "losses"), [*product(("any", "fifo"), (0, 1), (0, 1)), ("any", ALL, 0)]
 )
+@pytest.mark.integration
 def test_engines_agree(order: str, duplicates: float, losses: float, moves: list[Any]) -> None:
     how: Any = {"order": order, "duplicates": duplicates, "losses": losses, "loss_told": losses > 0}
     told = answers(talk(moves, **how), max_depth=6)

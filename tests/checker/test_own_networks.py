@@ -65,6 +65,7 @@ def test_every_combination_of_parameters_and_none_twice(tmp_path: Path) -> None:
     ]
 
 
+@pytest.mark.integration
 def test_a_search_that_was_killed_goes_on(tmp_path: Path) -> None:
     words = ("check", COMMIT, "--set", "workers=6", "--checkpoint", "kept", "--json", "-")
     with subprocess.Popen(
@@ -92,6 +93,7 @@ def test_a_search_that_was_killed_goes_on(tmp_path: Path) -> None:
         (None, ("--protocol", "modular"), "--protocol is for scenarios"),
     ],
 )
+@pytest.mark.integration
 def test_bad_input_is_told_in_words(
     tmp_path: Path, text: str | None, words: tuple[str, ...], message: str
 ) -> None:
@@ -115,6 +117,7 @@ def test_counts_tell_the_steps_by_kind_and_the_changes_never_seen(tmp_path: Path
 @pytest.mark.parametrize(
     ("careless", "length"), [("keeps", 10), ("raises", 10), ("remembers", 11), (None, None)]
 )
+@pytest.mark.integration
 def test_aodv_has_a_loop_unless_it_is_careful(careless: str | None, length: int | None) -> None:
     given = {"crash": str(careless == "remembers")} | ({careless: "False"} if careless else {})
     called, net = networks.load(str(EXAMPLES / "aodv.py"), given)

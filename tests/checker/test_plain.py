@@ -8,7 +8,7 @@ from typing import Any
 
 import networkx as nx
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck.checker.engines import compiled, cycles, default, reference
@@ -16,6 +16,7 @@ from roamcheck.checker.engines.cycles import ProtocolGraph
 from roamcheck.checker.verdict import Exploration
 from roamcheck.model.interface import Model, Scope
 from support import random_models
+from support.profiles import examples
 from support.toys import TwoPhase, arrived, counter, crane, lossy_channel, never, ping_pong
 
 
@@ -63,7 +64,7 @@ def test_toys(name: str, options: dict[str, Any]) -> None:
     agree(TOYS[name], 10**9, **options)
 
 
-@settings(max_examples=200)
+@examples(200)
 @given(
     random_models.models(),
     st.integers(0, 40) | st.just(10**9),
@@ -78,6 +79,7 @@ def test_random_models(
 
 
 @given(random_models.models(), st.integers(1, 40), st.none() | st.integers(1, 40))
+@pytest.mark.integration
 def test_what_is_small_is_never_reduced_and_a_reduction_that_does_not_pay_loses_nothing(
     model: Model, few: int, max_states: int | None
 ) -> None:

@@ -5,12 +5,10 @@ reaction that the pure functions confirm where they do not.
 from __future__ import annotations
 
 import json
-import subprocess
-import sys
 from functools import cache
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import HealthCheck, given
 from hypothesis import strategies as st
 
 from roamcheck.checker.proofs import induction, proving
@@ -40,8 +38,10 @@ from roamcheck.model.interface import At, Disabled, fire
 from roamcheck.model.pubsub.questions import predicates
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS, PRINTED
+from support.commands import roamcheck
+from support.profiles import examples
 
-pytestmark = pytest.mark.xdist_group("prove")  # what takes long to begin is shared by its tests
+pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("prove")]
 
 
 @cache
@@ -96,7 +96,7 @@ class Drawn(Oracle):
 @pytest.mark.parametrize("readings", NAMED_SETS)
 @pytest.mark.parametrize("protocol", ["mft-pubsub", "modular", "phoenix-2016"])
 @given(data=st.data())
-@settings(max_examples=60, suppress_health_check=list(HealthCheck))
+@examples(60, suppress_health_check=list(HealthCheck))
 def test_unknown_integers_that_are_pinned_go_the_way_of_plain_ones(protocol, readings, data):
     u = universe(protocol, readings)
     local = data.draw(st.sampled_from(u.locals))
@@ -127,7 +127,7 @@ def settled_frame(u, local, oracle, overlay):
 
 
 @given(data=st.data())
-@settings(max_examples=60, suppress_health_check=list(HealthCheck))
+@examples(60, suppress_health_check=list(HealthCheck))
 def test_a_broker_does_not_see_the_state_of_another(data):
     """One broker is in every state and the others are bare: so what happens
     to it must be the same whatever they hold.
@@ -161,7 +161,7 @@ def test_a_broker_does_not_see_the_state_of_another(data):
 
 
 @given(data=st.data())
-@settings(max_examples=60, suppress_health_check=list(HealthCheck))
+@examples(60, suppress_health_check=list(HealthCheck))
 def test_overlays_of_one_kind_make_no_difference_to_a_broker(data):
     u = universe("mft-pubsub", data.draw(st.sampled_from(list(NAMED_SETS))))
     local = data.draw(
@@ -336,12 +336,6 @@ def test_judging_plain_integers_is_judging_unknown_ones():
 
 
 # ---- the command ---------------------------------------------------------------------------------
-
-
-def roamcheck(*words):
-    return subprocess.run(
-        [sys.executable, "-m", "roamcheck", *words], capture_output=True, text=True, check=False
-    )
 
 
 def test_prove_prints_a_table_and_its_universe():

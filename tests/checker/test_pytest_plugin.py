@@ -320,6 +320,7 @@ def test_an_answer_without_a_marker_is_refused(pytester):
 # ---- a protocol of one's own ---------------------------------------------------------------------
 
 
+@pytest.mark.integration
 def test_the_examples_do_what_they_say(pytester):
     for path in EXAMPLES.glob("*.py"):
         (pytester.path / path.name).write_text(path.read_text(encoding="utf-8"), encoding="utf-8")
@@ -357,6 +358,7 @@ def test_no_such_step(roamcheck):
     )
 
 
+@pytest.mark.integration
 def test_a_counterexample_that_was_kept_is_replayed_first(pytester):
     pytester.makepyfile(cafe=CAFE)
     pytester.makepyfile(ASKS + "def test_it(roamcheck):\n    roamcheck(cafe()).holds('once')\n")
@@ -385,6 +387,7 @@ def test_nothing_is_loaded_where_nothing_is_asked(scenario):
     scenario.runpytest_subprocess(*QUIET).assert_outcomes(passed=1)
 
 
+@pytest.mark.integration
 def test_workers_of_xdist_say_the_same(scenario):
     (scenario.path / "mine.toml").write_text(
         SCENARIO + '\n[expect]\ndelivered = "violated"\n', encoding="utf-8"
@@ -398,6 +401,7 @@ def test_workers_of_xdist_say_the_same(scenario):
     assert f"{scenario.path / 'kept' / 'mine.toml-delivered.jsonl'}" in said(result)
 
 
+@pytest.mark.integration
 def test_the_engine_search_is_used(pytester):
     pytester.makepyfile(
         'def test_it(roamcheck):\n    roamcheck("child-above-parent").violated("no-routing-loop")\n'
@@ -421,7 +425,7 @@ def test_the_engine_search_without_hypothesis(pytester, monkeypatch):
     )
     result = pytester.runpytest_inprocess(*QUIET, "--roamcheck-engine", "search")
     result.assert_outcomes(failed=1)
-    assert "pip install 'roamcheck[guides]'" in said(result)
+    assert "pip install '.[guides]'" in said(result)
 
 
 def test_what_the_engine_search_has_not_refuted_is_said_to_be_unproved(pytester, monkeypatch):

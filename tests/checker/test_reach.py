@@ -85,6 +85,7 @@ def test_there_are_both() -> None:
     ("scenario", "text"),
     [("peers-d", "a PUB is in flight on the link that falls"), ("free-crash", CASES[4][1])],
 )
+@pytest.mark.integration
 def test_the_orders_are_short(scenario: str, text: str) -> None:
     """Z3 leaves out the events that the condition does not need; the runs
     that it starts from are of 20 steps and more.

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 
 from roamcheck.checker import verdict as verdicts
 from roamcheck.checker.engines import reference
@@ -44,6 +44,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.spec.breach import Breach
 from support import naive, random_models
+from support.profiles import examples
 from support.toys import (
     Edge,
     Rm,
@@ -100,6 +101,7 @@ LARGE = pytest.param(6, 50_816, 402_305, 19, marks=pytest.mark.slow)
 @pytest.mark.parametrize(
     ("rms", "states", "transitions", "depth"), [(3, 288, 1_145, 10), (5, 8_832, 58_145, 16), LARGE]
 )
+@pytest.mark.integration
 def test_two_phase_commit_has_its_published_counts(
     rms: int, states: int, transitions: int, depth: int
 ) -> None:
@@ -531,7 +533,7 @@ def test_a_step_that_touches_what_it_does_not_declare_is_refused(act: Any) -> No
 # ---- agreement with the definition ----
 
 
-@settings(max_examples=100)
+@examples(100)
 @given(random_models.models())
 def test_it_agrees_with_a_naive_search_over_fire(model: Model) -> None:
     exploration, seen = explore(model), naive.explore(model)
@@ -557,7 +559,7 @@ def test_it_agrees_with_a_naive_search_over_fire(model: Model) -> None:
             assert nearest is None or found.length < nearest
 
 
-@settings(max_examples=150)
+@examples(150)
 @given(random_models.digraphs())
 def test_its_endless_runs_are_shortest(model: Model) -> None:
     exploration, seen = explore(model), naive.explore(model)

@@ -9,7 +9,7 @@ from functools import cache
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck.checker.check import answer
@@ -26,6 +26,7 @@ from roamcheck.model.interface import At, Kind, Model, fire
 from roamcheck.model.scenario import as_data, from_data
 from roamcheck.spec.breach import Breach
 from support.asking import question
+from support.profiles import examples
 
 FOR_EVER = "eventual-quiescence"  # of child-above-parent: 9 steps, of which the last two repeat
 CASES: dict[str, dict[str, Any]] = {
@@ -323,7 +324,7 @@ STEP_VALUES = st.one_of(
 )
 
 
-@settings(max_examples=200)
+@examples(200)
 @given(st.data())
 def test_no_edit_of_a_step_goes_unseen(data: st.DataObject) -> None:
     """Unlike in the header, whose scenario has parts that do not matter to a run,

@@ -49,6 +49,7 @@ from roamcheck.model.interface import (
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.measures import measures
 from support.asking import question
+from support.commands import roamcheck
 from support.toys import (
     Rm,
     Tm,
@@ -216,6 +217,7 @@ def test_every_initial_state_is_begun_with(strategy: str) -> None:
 
 
 @every_strategy
+@pytest.mark.integration
 def test_the_same_seed_gives_the_same_answer(strategy: str) -> None:
     def ask(seed: int) -> list[object]:
         sampler = searched(two_phase(), strategy, seed)
@@ -265,12 +267,14 @@ def needle(depth: int) -> tuple[Model, Measure]:
     return model, Measure("depth", (0,), lambda values: values[0])  # type: ignore[arg-type]
 
 
+@pytest.mark.integration
 def test_targets_lead_to_what_chance_does_not_find() -> None:
     model, depth = needle(27)
     assert searched(model, "hypothesis", measures=(depth,), examples=1_000, longest=28).found
     assert not searched(model, "no targets", measures=(depth,), examples=1_000, longest=28).found
 
 
+@pytest.mark.integration
 def test_the_database_is_tried_first(tmp_path: Path) -> None:
     model = two_phase()
 
@@ -345,6 +349,7 @@ def per_algorithm() -> dict[str, str]:
 
 
 @pytest.mark.parametrize("name", per_algorithm().values(), ids=per_algorithm().keys())
+@pytest.mark.integration
 def test_hypothesis_finds_a_mutant_of_each_algorithm(name: str) -> None:
     kill = MUTANTS[name].killed_by
     assert kill is not None
@@ -404,7 +409,7 @@ def test_without_hypothesis_it_says_what_to_install(monkeypatch: pytest.MonkeyPa
     with pytest.raises(
         CannotBegin,
         match=(
-            r"hypothesis is not installed: pip install 'roamcheck\[guides\]', or choose --strategy"
+            r"hypothesis is not installed: run pip install '\.\[guides\]' .*, or choose --strategy"
             r" swarm"
         ),
     ):
@@ -413,16 +418,6 @@ def test_without_hypothesis_it_says_what_to_install(monkeypatch: pytest.MonkeyPa
 
 
 # ---- the command ----
-
-
-def roamcheck(*words: str, cwd: Path) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [sys.executable, "-m", "roamcheck", *words],
-        capture_output=True,
-        text=True,
-        cwd=cwd,
-        check=False,
-    )
 
 
 def test_the_command_tells_writes_and_replays(tmp_path: Path) -> None:
@@ -473,6 +468,7 @@ def test_z3_is_asked_whether_a_condition_can_come_about(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("strategy", ["hypothesis", "swarm"])
+@pytest.mark.integration
 def test_as_json_everything_but_seconds_is_the_same_in_every_process(
     strategy: str, tmp_path: Path
 ) -> None:

@@ -17,7 +17,7 @@ from roamcheck.checker.spark.failures import VersionsDiffer, agree, reason, vers
 from roamcheck.checker.spark.session import on_loopback, reach, spark_session, with_retries
 from roamcheck.checker.verdict import CannotBegin
 
-pytestmark = pytest.mark.xdist_group("spark")  # what takes long to begin is shared by its tests
+pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("spark")]
 
 
 def fake_java(folder: Path, version: str) -> Path:

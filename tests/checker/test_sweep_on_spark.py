@@ -63,6 +63,7 @@ def test_the_rows_are_those_of_one_process(session: Any, plain: Folder, tmp_path
 
 
 @pytest.mark.skipif(not Path("/proc/self/cmdline").exists(), reason="processes are found in /proc")
+@pytest.mark.integration
 def test_python_processes_begin_with_the_engine_loaded(session: Any) -> None:
     def look(_: Any) -> Iterator[tuple[str, bool, int]]:
         import gc
@@ -81,6 +82,7 @@ def test_python_processes_begin_with_the_engine_loaded(session: Any) -> None:
     ), found
 
 
+@pytest.mark.integration
 def test_a_task_that_raises_once_is_done_again(session: Any, plain: Folder, tmp_path: Path) -> None:
     def raise_() -> None:
         raise OSError("once")
@@ -91,6 +93,7 @@ def test_a_task_that_raises_once_is_done_again(session: Any, plain: Folder, tmp_
     assert (tmp_path / "marker").exists()
 
 
+@pytest.mark.integration
 def test_a_python_process_that_is_killed_is_replaced(
     session: Any, plain: Folder, tmp_path: Path
 ) -> None:
@@ -105,6 +108,7 @@ def test_a_python_process_that_is_killed_is_replaced(
     assert (tmp_path / "marker").exists()
 
 
+@pytest.mark.integration
 def test_a_task_that_always_fails_is_told_and_what_is_done_stands(
     session: Any, plain: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -143,6 +147,7 @@ def test_a_task_that_always_fails_is_told_and_what_is_done_stands(
         ),
     ],
 )
+@pytest.mark.integration
 def test_executors_that_differ_are_told(
     session: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pretence: str, said: str
 ) -> None:
@@ -165,6 +170,7 @@ def wilson(violated: int, searches: int) -> tuple[float, float]:
     return (middle - half) / (1 + z * z / searches), (middle + half) / (1 + z * z / searches)
 
 
+@pytest.mark.integration
 def test_the_schemas_that_are_documented_are_those_of_the_files() -> None:
     page = Path(__file__).parents[2] / "docs" / "reference" / "files.md"
     text = page.read_text(encoding="utf-8").partition("\n## Sweeps\n")[2]
@@ -179,6 +185,7 @@ def test_the_schemas_that_are_documented_are_those_of_the_files() -> None:
     ]
 
 
+@pytest.mark.integration
 def test_a_summary_counts_what_is_there(session: Any, plain: Folder) -> None:
     found, jobs = Summary(session, plain).all(), rows(plain)["jobs"]
     assert (
@@ -210,6 +217,7 @@ def test_a_summary_counts_what_is_there(session: Any, plain: Folder) -> None:
     )
 
 
+@pytest.mark.integration
 def test_sqlite_answers_as_spark_does(session: Any, plain: Folder) -> None:
     by_spark, by_sqlite = Summary(session, plain), Summary(None, plain)
     expected, found = by_spark.all(), by_sqlite.all()
@@ -221,6 +229,7 @@ def test_sqlite_answers_as_spark_does(session: Any, plain: Folder) -> None:
     assert causes
 
 
+@pytest.mark.integration
 def test_rates_have_wilsons_intervals(session: Any, plain: Folder) -> None:
     rates = Summary(session, plain).all()["rates"]
     assert any(row["violated"] for row in rates)
@@ -237,6 +246,7 @@ def test_rates_have_wilsons_intervals(session: Any, plain: Folder) -> None:
     ), "as in the literature"
 
 
+@pytest.mark.integration
 def test_each_cause_has_its_smallest_trace(session: Any, plain: Folder) -> None:
     violations, causes = rows(plain)["violations"], list(Summary(session, plain).causes())
     assert {row["cause"] for row in causes} == {row["cause"] for row in violations}
@@ -257,6 +267,7 @@ def test_each_cause_has_its_smallest_trace(session: Any, plain: Folder) -> None:
     )
 
 
+@pytest.mark.integration
 def test_coverage_counts_each_line_once() -> None:
     (found,) = coverage(
         [
@@ -270,6 +281,7 @@ def test_coverage_counts_each_line_once() -> None:
 
 
 @pytest.mark.parametrize("on_spark", [True, False])
+@pytest.mark.integration
 def test_what_a_kill_left_is_passed_over_and_damage_is_told(
     session: Any, tmp_path: Path, on_spark: bool
 ) -> None:
@@ -291,11 +303,13 @@ def test_what_a_kill_left_is_passed_over_and_damage_is_told(
         Summary(asked, mine).all()
 
 
+@pytest.mark.integration
 def test_the_report_of_no_sweep_is_refused(session: Any, tmp_path: Path) -> None:
     with pytest.raises(FileError, match=r"holds no sweep \(it has no sweep.json\)"):
         Summary(session, Folder(tmp_path))
 
 
+@pytest.mark.integration
 def test_sweep_and_report_as_commands(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,

@@ -275,6 +275,7 @@ def test_each_violation_has_a_row_whose_trace_replays(folder: Folder) -> None:
     assert {row["engine"] for row in found["violations"]} == {"tabled", "swarm"}
 
 
+@pytest.mark.integration
 def test_lines_are_those_that_the_explored_states_pass(folder: Folder) -> None:
     for row in rows(folder)["jobs"]:
         assert bool(row["lines"]) == (row["states"] is not None)
@@ -354,6 +355,7 @@ def failing_at(count: int, error: BaseException) -> Callable[[Job, Budget], Done
 @pytest.mark.parametrize(
     "error", [KeyboardInterrupt(), OSError(errno.ENOSPC, "No space left on device"), MemoryError()]
 )
+@pytest.mark.integration
 def test_what_is_done_is_not_done_again(
     error: BaseException, folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -373,6 +375,7 @@ def test_what_is_done_is_not_done_again(
     assert rows(resumed) == rows(folder)
 
 
+@pytest.mark.integration
 def test_violations_without_their_jobs_are_removed_at_resume(
     folder: Folder, tmp_path: Path
 ) -> None:
@@ -526,6 +529,7 @@ def test_a_damaged_file_is_told_and_done_again_when_it_is_deleted(
     assert rows(Folder(tmp_path / "out")) == before
 
 
+@pytest.mark.integration
 def test_a_full_disk_is_told_and_nothing_is_half_written(tmp_path: Path) -> None:
     words = ("sweep", *NAMES, "--out", "out", "--master", "none")
 
@@ -543,6 +547,7 @@ def test_a_full_disk_is_told_and_nothing_is_half_written(tmp_path: Path) -> None
     assert roamcheck(*words, "--resume", cwd=tmp_path).returncode == 1
 
 
+@pytest.mark.integration
 def test_a_kill_loses_what_is_in_flight_alone(tmp_path: Path) -> None:
     words = (
         "sweep",

@@ -5,7 +5,7 @@ each as a run on plain integers goes.
 from __future__ import annotations
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck.checker.proofs.symbolic import (
@@ -18,6 +18,7 @@ from roamcheck.checker.proofs.symbolic import (
     paths,
 )
 from roamcheck.spec.messages import Bmig, Stamped, Timestamp, fresher
+from support.profiles import examples
 
 NAMES = ("x", "y", "z")
 OPERATORS = {
@@ -53,7 +54,7 @@ def program(values, tests):
 @given(
     st.lists(TESTS, min_size=1, max_size=5), st.lists(st.integers(-4, 4), min_size=3, max_size=3)
 )
-@settings(max_examples=60)
+@examples(60)
 def test_each_run_on_plain_integers_is_one_path(tests, numbers):
     oracle = Oracle()
     unknown = {name: oracle.unknown(name) for name in NAMES}

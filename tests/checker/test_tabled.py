@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from roamcheck.checker.engines import compiled, reference
@@ -39,6 +39,7 @@ from roamcheck.model.interface import (
 from roamcheck.spec.breach import Breach
 from support import random_models
 from support.asking import question
+from support.profiles import examples
 from support.toys import TwoPhase, arrived, counter, crane, lossy_channel, never, ping_pong
 
 ENDLESS = replace(never("endless", 0, lambda value: False, Scope.RUN), predicates=())
@@ -97,7 +98,7 @@ def test_toys(name: str, options: dict[str, Any]) -> None:
     agree(TOYS[name], **options)
 
 
-@settings(max_examples=80)
+@examples(80)
 @given(
     random_models.models(),
     st.booleans(),
@@ -120,7 +121,7 @@ def test_a_scenario_that_fills_several_batches() -> None:
             assert told(compiled.explore(model, workers=threads)) == defined
 
 
-@settings(max_examples=80)
+@examples(80)
 @given(
     random_models.models(),
     st.integers(2, 3),
@@ -130,6 +131,7 @@ def test_a_scenario_that_fills_several_batches() -> None:
     st.none() | st.integers(1, 40),
     st.none() | st.integers(0, 6),
 )
+@pytest.mark.integration
 def test_batches_that_overlap(
     model: Model,
     threads: int,
@@ -145,10 +147,11 @@ def test_batches_that_overlap(
         agree(model, workers=threads, first=first, max_states=max_states, max_depth=max_depth)
 
 
-@settings(max_examples=80)
+@examples(80)
 @given(random_models.models(), st.integers(1, 2), st.booleans(), st.none() | st.integers(1, 40))
 @example(FAILING, 1, False, None)
 @example(FAILING, 2, False, None)
+@pytest.mark.integration
 def test_there_is_room_for_all_edges_that_are_written(
     model: Model, threads: int, first: bool, max_states: int | None
 ) -> None:
@@ -183,6 +186,7 @@ def test_there_is_room_for_all_edges_that_are_written(
 
 @pytest.mark.parametrize("threads", [1, 2, 3])
 @pytest.mark.parametrize("batches", [1, 2, 3, 10, 60])
+@pytest.mark.integration
 def test_an_interrupt_leaves_the_beginning_of_the_whole(
     monkeypatch: pytest.MonkeyPatch, threads: int, batches: int
 ) -> None:
@@ -221,7 +225,7 @@ def test_an_interrupt_leaves_the_beginning_of_the_whole(
     assert not part.waiting
 
 
-@settings(max_examples=80)
+@examples(80)
 @given(random_models.models())
 def test_a_reduction_keeps_the_quiescent_states_and_every_verdict(model: Model) -> None:
     whole, reduced = reference.explore(model), compiled.explore(model, reduce=True)
@@ -264,8 +268,9 @@ def paid_for(draw: st.DrawFn) -> Model:
     )
 
 
-@settings(max_examples=60)
+@examples(60)
 @given(paid_for(), st.integers(1, 2))
+@pytest.mark.integration
 def test_claims_are_independent_of_the_rest(model: Model, threads: int) -> None:
     agree(model, workers=threads)
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck.checker.engines import compiled, reference
@@ -29,6 +29,7 @@ from roamcheck.model.interface import (
 )
 from support import random_models
 from support.asking import question
+from support.profiles import examples
 from support.toys import never, ping_pong
 
 ENDLESS = replace(never("endless", 0, lambda value: False, Scope.RUN), predicates=())
@@ -57,7 +58,7 @@ def same_cycles(search: Search, alive: np.ndarray) -> None:
     )
 
 
-@settings(max_examples=80)
+@examples(80)
 @given(
     random_models.models() | random_models.digraphs(),
     st.booleans(),

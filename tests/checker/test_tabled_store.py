@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck.checker import check as checking
@@ -39,6 +39,7 @@ from roamcheck.model.interface import (
 )
 from support import random_models
 from support.asking import question
+from support.profiles import examples
 from support.toys import counter, lossy_channel, never, ping_pong
 
 PEERS = question(load_scenario("peers-b")).model()
@@ -74,8 +75,9 @@ def test_the_answer_is_the_same_when_all_is_in_files(options: dict[str, Any]) ->
 
 
 @pytest.mark.usefixtures("no_room")
-@settings(max_examples=40)
+@examples(40)
 @given(random_models.models(), st.booleans())
+@pytest.mark.integration
 def test_random_models_in_files(model: Model, reduce: bool) -> None:
     assert told(compiled.explore(model, max_memory=8 << 30, reduce=reduce)) == told(
         compiled.explore(model, reduce=reduce)
@@ -92,6 +94,7 @@ def test_too_little_memory_says_how_much_would_do() -> None:
 
 @pytest.mark.parametrize("workers", [1, 2])
 @pytest.mark.parametrize("full", [0, 1, 6, None])
+@pytest.mark.integration
 def test_where_steps_lead_goes_to_a_file_when_it_is_much(
     monkeypatch: pytest.MonkeyPatch, workers: int, full: int | None
 ) -> None:
@@ -136,8 +139,9 @@ def test_a_search_goes_on_from_its_checkpoint(options: dict[str, Any], tmp_path:
     )
 
 
-@settings(max_examples=60)
+@examples(60)
 @given(random_models.models(), st.booleans(), st.lists(st.integers(0, 8), max_size=3).map(sorted))
+@pytest.mark.integration
 def test_random_models_go_on_from_their_checkpoints(
     tmp_path_factory: pytest.TempPathFactory, model: Model, reduce: bool, depths: list[int]
 ) -> None:
@@ -178,6 +182,7 @@ def test_a_checkpoint_of_another_model_under_the_same_name_is_refused(tmp_path: 
     "name", ["checkpoint.json", "parents.bin", "steps.bin", "degrees.bin", "edges.bin"]
 )
 @pytest.mark.parametrize("harm", ["flip", "cut"])
+@pytest.mark.integration
 def test_a_damaged_checkpoint_is_refused(name: str, harm: str, tmp_path: Path) -> None:
     resumed(PEERS, tmp_path, [20])
     path = tmp_path / name
@@ -223,6 +228,7 @@ main()
 """
 
 
+@pytest.mark.integration
 def test_a_killed_search_is_resumed(tmp_path: Path) -> None:
     words = [
         "peers-c",
@@ -271,6 +277,7 @@ def test_what_other_sources_have_found_is_not_trusted(
         compiled.explore(PEERS, checkpoint=Checkpoint(tmp_path, now, resume=True))
 
 
+@pytest.mark.integration
 def test_a_full_disk_ends_the_search_with_what_was_found(tmp_path: Path) -> None:
     def little_disk() -> None:
         resource.setrlimit(resource.RLIMIT_FSIZE, (200_000, 200_000))
@@ -305,6 +312,7 @@ def test_a_full_disk_ends_the_search_with_what_was_found(tmp_path: Path) -> None
         ),
     ],
 )
+@pytest.mark.integration
 def test_bad_input_is_one_line(words: list[str], said: str, tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     ran = check(*words, cwd=tmp_path)

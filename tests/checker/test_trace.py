@@ -12,7 +12,7 @@ from functools import cache
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck.checker.engines.reference import explore
@@ -34,6 +34,7 @@ from roamcheck.model.interface import Kind
 from roamcheck.spec.breach import Breach
 from roamcheck.spec.protocols import PROTOCOLS
 from support.asking import question
+from support.profiles import examples
 
 CASES: dict[str, tuple[str, dict[str, Any]]] = {
     "child": ("child-above-parent", {}),
@@ -223,6 +224,7 @@ for name in sys.argv[1:]:
 """
 
 
+@pytest.mark.integration
 def test_traces_are_byte_identical_whatever_the_hash_seed() -> None:
     names = ("child-above-parent", "client-there-and-back", "overlap-queue")
     outputs = [
@@ -471,7 +473,7 @@ def mutated(draw: st.DrawFn) -> str:
     return "".join(lines)
 
 
-@settings(max_examples=300)
+@examples(300)
 @given(mutated())
 def test_a_mutated_trace_is_read_or_refused(text: str) -> None:
     read_or_refuse(text)

@@ -28,6 +28,7 @@ def test_it_replays_with_its_breach_and_is_written_back_byte_for_byte(path):
     assert dumps(trace) == text
 
 
+@pytest.mark.integration
 def test_there_is_a_shortest_one_for_each_figure_and_each_violated_pair():
     shortest: dict[str, int] = {}
     for key, row in TABLE.items():

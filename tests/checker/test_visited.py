@@ -48,6 +48,7 @@ def batches(seed: int, width: int, clustered: bool) -> list[tuple[Any, Any]]:
 @pytest.mark.parametrize(
     "away", [(), (0, 5), range(visited.PARTS)], ids=["here", "partly away", "away"]
 )
+@pytest.mark.integration
 def test_new_states_are_numbered_in_order(
     width: int, clustered: bool, shares: int, away: Any
 ) -> None:

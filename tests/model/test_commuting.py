@@ -116,6 +116,7 @@ def states_of(case: str) -> list[State]:
 
 
 @pytest.mark.parametrize("case", CASES)
+@pytest.mark.integration
 def test_independent_steps_commute_and_neither_disables_the_other_nor_enables_it_but_by_feeding(
     case: str,
 ) -> None:
@@ -198,6 +199,7 @@ WAVERS = {"moves": ("a: unsubscribe s1 f1", "b: subscribe s1 f1 after a", "c: pu
         (WAVERS, all_of_a_subscriber, "subscribe.* do not commute"),
     ],
 )
+@pytest.mark.integration
 def test_a_model_that_promises_too_much_is_found_out(
     options: dict[str, Any], mutant: Callable[[Model], Unordered], said: str
 ) -> None:
@@ -226,6 +228,7 @@ def test_a_step_that_reaches_beyond_its_bound_is_found_out() -> None:
 
 
 @pytest.mark.parametrize("case", CASES)
+@pytest.mark.integration
 def test_a_step_that_is_disabled_for_good_never_fires_again(case: str) -> None:
     assert check_for_good(model_of(case), 250)
 

@@ -663,6 +663,7 @@ def walked(scenario: str, links: str) -> tuple[Any, Model, tuple[State, ...]]:
 
 @pytest.mark.parametrize("links", ["queued", "instant"])
 @pytest.mark.parametrize("scenario", WALKS)
+@pytest.mark.integration
 def test_the_overlay_stays_a_forest_and_brokers_clients_and_channels_agree_with_it(scenario, links):
     world, _, states = walked(scenario, links)
     for state in states:

@@ -170,6 +170,7 @@ def model_of(case: str) -> Model:
 
 
 @pytest.mark.parametrize("case", CASES)
+@pytest.mark.integration
 def test_every_step_of_a_walk_keeps_to_its_footprint_and_is_pure(case: str) -> None:
     model = model_of(case)
     states = list(dict.fromkeys((*walk(model, seed=1, states=30), *walk(model, seed=3, states=30))))
@@ -267,6 +268,7 @@ def sort_of(model: Model, slot: Slot) -> str:
 
 
 @pytest.mark.parametrize("case", RARE)
+@pytest.mark.integration
 def test_every_combination_of_slots_that_a_step_appends_to_is_declared(case: str) -> None:
     scenario, more, options, expected = RARE[case]
     loaded = load_scenario(scenario)

@@ -68,6 +68,7 @@ def asked(name: str, protocol: str) -> Question:
 
 
 @pytest.mark.parametrize("protocol", ["modular", "mft-pubsub", "mft-pubsub-r"])
+@pytest.mark.integration
 def test_a_protocol_step_changes_one_node_and_a_move_only_has_nodes_react(protocol: str) -> None:
     for name in bundled():
         of = asked(name, protocol)

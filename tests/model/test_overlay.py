@@ -8,15 +8,16 @@ from typing import Any
 
 import networkx as nx
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from roamcheck.model.interface import Disabled, Model, fire
 from roamcheck.model.pubsub.overlay import Overlay, link
 from roamcheck.model.scenario import from_data
 from support.asking import question
+from support.profiles import examples
 
-FOREST = settings(max_examples=60)
+FOREST = examples(60)
 
 
 @st.composite
@@ -181,7 +182,7 @@ def test_a_fallen_link_cuts_the_turns_that_would_have_crossed_it_and_no_others(o
     assert cut.turning == ((left,) if len(left) > 1 else ())
 
 
-@settings(max_examples=25)
+@examples(25)
 @given(st.lists(st.integers(0, 10_000), max_size=14))
 def test_free_moves_keep_the_overlay_a_forest(
     choices,
@@ -207,7 +208,7 @@ def test_free_moves_keep_the_overlay_a_forest(
             assert set(path) <= set(overlay.component(b))
 
 
-@settings(max_examples=60)
+@examples(60)
 @example([4084, 48, 4448, 4084, 575, 196])  # what turns behind b1 meets the heartbeat that is at b3
 @given(st.lists(st.integers(0, 10_000), max_size=14))
 def test_once_no_turn_is_pending_each_component_has_one_leader_and_every_broker_in_it_leads_there(

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck.model.scenario import (
@@ -30,6 +30,7 @@ from roamcheck.model.scenario import (
     warnings,
 )
 from roamcheck.spec.filters import parse_filter
+from support.profiles import examples
 
 BUNDLED = Path(__file__).parents[2] / "model" / "scenarios"
 UNMATCHED = "filter {} is matched by none of the events"
@@ -884,7 +885,7 @@ def mutated(draw: st.DrawFn) -> str:
 
 
 @given(mutated())
-@settings(max_examples=300)
+@examples(300)
 def test_a_damaged_scenario_is_read_or_refused(text: str) -> None:
     read(text)
 
@@ -947,7 +948,7 @@ def mutated_data(draw: st.DrawFn) -> object:
 
 
 @given(ANYTHING | mutated_data() | st.dictionaries(ATOMS, ATOMS))
-@settings(max_examples=300)
+@examples(300)
 def test_any_json_is_read_or_refused(data: object) -> None:
     try:
         assert_round_trips(from_data(data, "x.jsonl", **KNOWN))

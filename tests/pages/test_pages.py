@@ -47,6 +47,7 @@ def replayed(path: Path) -> Replay:
 
 
 @pytest.mark.parametrize("path", TRACES, ids=lambda path: path.stem)
+@pytest.mark.integration
 def test_the_crosses_are_what_is_told_as_lost_or_gone(path: Path) -> None:
     found = replayed(path)
     told = narrate.text(found)

@@ -33,6 +33,8 @@ from roamcheck.checker.lines.recompiled import Printed, source, tags
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import ALGORITHMS, OVERLAY
 
+pytestmark = pytest.mark.integration
+
 TABLE = json.loads((Path(__file__).parents[1] / "agreement" / "ideal.json").read_text())
 # states; the larger graphs are marked slow, and explored by the engine that takes no hours to it
 QUICK = 600

@@ -35,6 +35,7 @@ def run(*words, cwd, **more):
 
 
 @pytest.mark.parametrize("channel", [os.pipe, os.openpty])
+@pytest.mark.integration
 def test_json_file_outlives_standard_output(channel, tmp_path):
     """As with `| head -1`, or when the terminal has gone."""
     reader, output = channel()
@@ -55,6 +56,7 @@ def test_json_file_outlives_standard_output(channel, tmp_path):
         (["check", "free-star", "--checkpoint="], "--checkpoint="),
     ],
 )
+@pytest.mark.integration
 def test_mistyped_option_leaves_nothing_behind(words, says, tmp_path):
     ran = run(*words, cwd=tmp_path)
     assert (ran.returncode, len(ran.stderr.splitlines())) == (2, 1)
@@ -62,6 +64,7 @@ def test_mistyped_option_leaves_nothing_behind(words, says, tmp_path):
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.integration
 def test_checkpoint_that_misses_a_file_cannot_go_on(tmp_path):
     """It was said that --resume goes on."""
     words = ["check", "client-migration", "--json", "found", "--checkpoint", "kept"]
@@ -98,6 +101,7 @@ def test_folder_of_a_killed_process_is_removed(tmp_path):
 @pytest.mark.parametrize(
     "limit", [(resource.RLIMIT_FSIZE, 4096), (resource.RLIMIT_NOFILE, 16)], ids=["room", "files"]
 )
+@pytest.mark.integration
 def test_small_search_needs_no_files(limit, tmp_path):
     """Before the first state, a file was written for each part of the visited set."""
     words = ["check", "peers-b", "--debug", "--max-states", "200", "--json", "-"]
@@ -154,6 +158,7 @@ def test_neither_do_the_small_engines_lose_it(engine, monkeypatch):
         (["check", "--enumerate", "--brokers", "99"], "--brokers 99: too many"),
     ],
 )
+@pytest.mark.integration
 def test_number_too_large_is_named_at_once(words, says, tmp_path):
     """A file of 44 KB took all memory; an enumeration was silent for a minute."""
     brokers = [f"b{number}" for number in range(3000)]

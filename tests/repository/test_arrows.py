@@ -10,6 +10,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from functools import cache
 from pathlib import Path
 
 import networkx as nx
@@ -152,6 +153,7 @@ RULES: tuple[Callable[[str, ast.AST], Iterator[str]], ...] = (
 # ---- held against the repository -----------------------------------------------------------------
 
 
+@cache
 def sources() -> dict[str, ast.AST]:
     files = sorted(path for room in ROOMS for path in (TOP / room).rglob("*.py"))
     assert files

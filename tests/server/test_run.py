@@ -45,6 +45,7 @@ def roamcheck(*words: object, **options: Any) -> subprocess.Popen[str]:
 
 
 @pytest.mark.parametrize("protocol", ["mft-pubsub", "mft-pubsub-r"])
+@pytest.mark.integration
 def test_every_scenario_runs_as_the_model_does(protocol: str, tmp_path: Path) -> None:
     for name in FIXED[::4]:
         if "peers" not in name:
@@ -74,6 +75,7 @@ def test_a_planted_fault_is_found_where_it_is(tmp_path: Path) -> None:
     assert {held.elsewhere for held in wrong} == {None}
 
 
+@pytest.mark.integration
 def test_what_gets_lost_on_acknowledged_links_is_sent_again(tmp_path: Path) -> None:
     readings = {"acknowledged-links": "on"}
     asked = {"protocol": "mft-pubsub-r", "reading": readings}
@@ -111,6 +113,7 @@ def test_the_table_stands_beside_what_check_says(tmp_path: Path) -> None:
         ([str(EXAMPLES / "cafe.py"), "--protocol", "phoenix"], "--protocol is for scenarios"),
     ],
 )
+@pytest.mark.integration
 def test_bad_input_is_answered_by_one_line(words: list[str], why: str) -> None:
     command = roamcheck("run", *words)
     told, _ = command.communicate(timeout=60)
@@ -118,6 +121,7 @@ def test_bad_input_is_answered_by_one_line(words: list[str], why: str) -> None:
     assert why in told
 
 
+@pytest.mark.integration
 def test_no_process_is_left_behind() -> None:
     command = roamcheck("run", "broker-migration", "--times", 1_000_000, stdout=subprocess.DEVNULL)
     children: list[str] = []
@@ -147,6 +151,7 @@ def places(folder: Path) -> tuple[Path, Path, dict[str, int]]:
     return scenario, peers, ports
 
 
+@pytest.mark.integration
 def test_several_machines_take_part(tmp_path: Path) -> None:
     scenario, peers, ports = places(tmp_path)
     nodes = [roamcheck("serve", scenario, me, "--peers", peers) for me in ports]

@@ -8,6 +8,9 @@ import sys
 from pathlib import Path
 
 import pyarrow.parquet as pq
+import pytest
+
+pytestmark = pytest.mark.integration
 
 SMALL = ("--set", "publishes=20", "--set", "lasts=30", "--speeds", "2", "--seeds", "2")
 

@@ -7,6 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from roamcheck.checker.files import load_scenario
 from roamcheck.simulator.history import Joined, Lost, scenario_of
 
@@ -48,6 +50,7 @@ def test_where_next_hops_lead_round_there_is_none() -> None:
     assert scenario_of(LOST, BROKERS, ring, 0, 0) is None
 
 
+@pytest.mark.integration
 def test_a_run_on_the_radio_leaves_a_short_trace(tmp_path: Path) -> None:
     options = ["--speed", "10", "--set", "lasts=60", "--set", "publishes=40", "--seed", "2"]
     command = [sys.executable, "-m", "roamcheck"]

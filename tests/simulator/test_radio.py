@@ -110,6 +110,7 @@ def test_every_protocol_runs_there(protocol: str) -> None:
     assert ran("C4", protocol).received > 0
 
 
+@pytest.mark.integration
 def test_the_repaired_protocol_delivers_what_the_printed_one_loses() -> None:
     printed, repaired = (
         sum(ran("C8", protocol, seed).rate for seed in range(3)) / 3

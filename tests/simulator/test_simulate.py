@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import json
-import subprocess
-import sys
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -16,6 +14,7 @@ from roamcheck.app.commands.simulate import Simulated, play, play_network
 from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.checker.question import question
 from roamcheck.simulator.pace import Pace
+from support.commands import roamcheck
 
 TABLE = json.loads((Path(__file__).parents[1] / "agreement" / "real.json").read_text())
 ALIKE = Pace(latency=(0.0, 1.0), moves=0.0, most=100.0)
@@ -120,6 +119,7 @@ def test_moves_come_at_any_time() -> None:
 
 
 @pytest.mark.parametrize("protocol", ["mft-pubsub", "mft-pubsub-r"])
+@pytest.mark.integration
 def test_nothing_goes_wrong_that_check_does_not_find(protocol: str) -> None:
     """With moves close together, so that they meet."""
     seen = set()
@@ -133,11 +133,7 @@ def test_nothing_goes_wrong_that_check_does_not_find(protocol: str) -> None:
     assert len(seen) > 3
 
 
-def roamcheck(*words: str, cwd: Path) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "roamcheck", *words]
-    return subprocess.run(command, cwd=cwd, capture_output=True, text=True, check=False)
-
-
+@pytest.mark.integration
 def test_the_same_seed_gives_the_same_answer_and_its_runs_replay(tmp_path: Path) -> None:
     words = ("simulate", "child-above-parent", "--moves", "1", "--runs", "50", "--traces", "t")
     one, other = (roamcheck(*words, cwd=tmp_path) for _ in range(2))

@@ -126,6 +126,7 @@ def test_any_frame_or_acknowledgement_may_be_lost(scenario: str) -> None:
     ["broker-migration", "client-there-and-back", "loss-silent-event", "publish-while-cut"],
 )
 @pytest.mark.parametrize("repeats", [1, 2])
+@pytest.mark.integration
 def test_a_timer_may_run_out_too_early(scenario: str, repeats: int) -> None:
     once, given = (
         asked(scenario, "acknowledged-links"),
@@ -135,6 +136,7 @@ def test_a_timer_may_run_out_too_early(scenario: str, repeats: int) -> None:
     assert given.exploration.counts.states > once.exploration.counts.states  # type: ignore[union-attr]
 
 
+@pytest.mark.integration
 def test_what_is_repeated_is_told_by_its_number_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     def credulous(line: Line, frame: Frame) -> Taken:
         return Taken(replace(line, expected=frame.number + 1), Ack(frame.number + 1), frame.message)

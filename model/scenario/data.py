@@ -8,12 +8,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
+from roamcheck.model import formats
 from roamcheck.spec.filters import Attributes, Filter, printable
 from roamcheck.spec.messages import KINDS, Earlier, Frame
 
 JSON = None | bool | int | float | str | list["JSON"] | dict[str, "JSON"]
 
-FORMAT: Final = "roamcheck-scenario/1"
+FORMAT: Final = formats.SCENARIO
 # a frame is lost with what is in it
 MESSAGE_KINDS: Final = tuple(
     dict.fromkeys(name for of, name in KINDS.items() if of not in (Frame, Earlier))
@@ -38,6 +39,8 @@ ASSUMPTIONS: Final[Mapping[str, tuple[str, ...]]] = {  # docs/semantics.md, sect
     "radio": ("reliable", "detected", "silent"),
     "notice": ("together", "apart"),
 }
+# A value of `notice` for migrated traces: `apart` between brokers, `together` on client links.
+BROKERS_APART: Final = "brokers-apart"
 WORLDS: Final[Mapping[str, Mapping[str, str]]] = {  # named sets of assumptions, the default first
     "real": {"notice": "apart", "bounce": "later"},
     "ideal": {"notice": "together", "bounce": "atomic"},

@@ -13,6 +13,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import fields
 from typing import Any, Final
 
+from roamcheck.model import formats
 from roamcheck.spec.filters import (
     NAME,
     Filter,
@@ -147,6 +148,8 @@ def _checked(
 
 def _read(data: object) -> Scenario:
     top = Table((), data, None)
+    if problem := formats.newer_version_problem(top.get("format")):
+        raise Problem(("format",), None, problem, formats.UPGRADE_HINT)
     if top.get("format") != FORMAT:
         found = show(top.get("format")) if "format" in top.data else None
         raise Problem(

@@ -289,9 +289,9 @@ REFUSED: list[tuple[str, str, str]] = [
     ),
     (
         "scenario/1",
-        "scenario/2",
+        "scenario/x",
         (
-            '1: format = "roamcheck-scenario/2": no format that is known here;'
+            '1: format = "roamcheck-scenario/x": no format that is known here;'
             ' this version reads format = "roamcheck-scenario/1"'
         ),
     ),

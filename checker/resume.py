@@ -1,0 +1,104 @@
+"""The rules of `--resume`, shared by checkpoints, sweeps, grids and evaluations.
+
+Results are reused only by the release that computed them, for the same model and options. Files
+of another release are moved to a subfolder, where they stay readable.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+from collections.abc import Mapping, Sequence
+from itertools import count
+from pathlib import Path
+
+from .files import FileError
+
+LOG = logging.getLogger("roamcheck")
+ARCHIVE_PREFIX = "previous-"
+MAX_VALUE_WIDTH = 80
+
+
+def reuse_or_archive(
+    folder: Path,
+    stored: Mapping[str, object],
+    current: Mapping[str, object],
+    *,
+    kind: str,
+    files: Sequence[str],
+    resume: bool,
+) -> bool:
+    """Return True if the results in `folder` can be reused, False if they have been archived.
+
+    `stored` and `current` hold everything that the results depend on, with the release under
+    "version". `kind` names the results in messages. `files` are the entries of the folder that
+    belong to them, the manifest last. The caller has already rejected a newer version.
+
+    Raises FileError without `resume`, or if the model or the options differ.
+    """
+    if stored.get("version") != current.get("version"):
+        if not resume:
+            raise FileError(
+                f"{folder}: holds the {kind} of another release of roamcheck; pass --resume to"
+                " move it to a subfolder and start again, or name another folder"
+            )
+        LOG.warning(
+            "note: %s was written by another release of roamcheck; its results are not reused"
+            " and have been moved to %s",
+            folder,
+            _archive(folder, files),
+        )
+        return False
+    if difference := _first_difference(stored, current):
+        raise FileError(f"{folder}: holds another {kind} ({difference}); name another folder")
+    if not resume:
+        raise FileError(
+            f"{folder}: holds this {kind} already; pass --resume to continue it, or name another"
+            " folder"
+        )
+    return True
+
+
+def has_archive(folder: Path) -> bool:
+    """Return whether `folder` contains the archived results of another release."""
+    return any(folder.glob(f"{ARCHIVE_PREFIX}[0-9]*/"))
+
+
+def _archive(folder: Path, files: Sequence[str]) -> Path:
+    """Move `files` to the first numbered subfolder that has none of them, and return it.
+
+    The manifest moves last, so the next attempt completes an interrupted move.
+    """
+    try:
+        names = [name for name in files if (folder / name).exists()]
+        candidates = (folder / f"{ARCHIVE_PREFIX}{number}" for number in count(1))
+        target = next(
+            path
+            for path in candidates
+            if not path.is_file() and not any((path / name).exists() for name in names)
+        )
+        target.mkdir(exist_ok=True)
+        for name in names:
+            (folder / name).rename(target / name)
+    except OSError as error:
+        raise FileError(
+            f"{folder}: cannot move the files of another release to a subfolder:"
+            f" {error.strerror}; name another folder"
+        ) from None
+    return target
+
+
+def _first_difference(stored: Mapping[str, object], current: Mapping[str, object]) -> str | None:
+    for key in {**current, **stored}:
+        old, new = stored.get(key), current.get(key)
+        if old == new:
+            continue
+        if isinstance(old, dict) and isinstance(new, dict):
+            return f"{key}: {_first_difference(old, new)}"
+        return f"its {key} is {_abbreviate(old)}, here it is {_abbreviate(new)}"
+    return None
+
+
+def _abbreviate(value: object) -> str:
+    text = json.dumps(value, ensure_ascii=False)
+    return text if len(text) <= MAX_VALUE_WIDTH else f"{text[: MAX_VALUE_WIDTH - 1]}…"

@@ -11,10 +11,11 @@ from roamcheck.app import report
 from roamcheck.app.options import everywhere, model_option
 from roamcheck.checker.files import FileError, read_text
 from roamcheck.checker.traces import fates, narrate
-from roamcheck.checker.traces.replay import Replay, ReplayMismatch, described, replay
-from roamcheck.checker.traces.trace import TraceError, loads
+from roamcheck.checker.traces.replay import Replay, ReplayMismatch, described, replay, step_record
+from roamcheck.checker.traces.trace import Trace, TraceError, loads
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.spec.filters import printable
+from roamcheck.spec.messages import describe
 
 from .stepping import Session
 
@@ -129,13 +130,36 @@ def run(
         report.warn(f"error: {error}")
         return ExitCode.USAGE
     except ReplayMismatch as error:
+        show_recorded(trace, error.executed, form, lines)
         report.warn(f"error: {printable(path)}: does not replay: {error}")
         return ExitCode.DISAGREES
+    if found.divergence is not None:
+        report.warn(f"note: {printable(path)}: {found.divergence}")
     if interactive:
         walk(Session(found, step or 0))
     elif not lines.quiet:
         show(found, step, form, path)
     return ExitCode.HOLDS
+
+
+def show_recorded(trace: Trace, executed: int, form: str, lines: report.JsonLines) -> None:
+    """Print every step of a trace as recorded, and mark the first one that does not replay."""
+    header = trace.header
+    text = [f"{header.scenario.name}: protocol {header.protocol}, {header.length} recorded steps"]
+    for step in trace.steps:
+        record = step_record(step.number, step.kind, dict(step.arguments), step.message)
+        lines.add({**record, "changes": [], "sends": [], "executed": step.number <= executed})
+        message = "" if step.message is None else f"  {describe(step.message)}"
+        mark = "  <- cannot be executed as recorded" if step.number == executed + 1 else ""
+        text.append(f"{step.number:4}  {step}{message}{mark}")
+    lines.close()
+    if header.loop is not None:
+        text.append(f"recorded cycle: steps {header.loop + 1}–{header.length}")
+    if header.breach is not None:
+        text.append(f"recorded violation of {header.property}, not reproduced: {header.breach}")
+    if not lines.quiet:
+        # With --to, standard output is reserved for the requested format.
+        (report.say if form == "text" else report.warn)("\n".join(text))
 
 
 def show(found: Replay, step: int | None, form: str, path: str) -> None:

@@ -21,6 +21,7 @@ from roamcheck.checker.traces.replay import Replay, Replayed
 from roamcheck.model.interface import Scope, State
 from roamcheck.model.pubsub.heartbeats import Heartbeats
 from roamcheck.model.pubsub.overlay import Overlay
+from roamcheck.model.scenario.data import BROKERS_APART
 from roamcheck.spec.messages import KINDS, describe, hops
 from roamcheck.spec.protocols import OVERLAY
 from roamcheck.spec.state import Broker, Publisher, Subscriber
@@ -165,6 +166,8 @@ def commands(found: Replay, trace: str) -> list[str]:
     options = [f"--protocol {header.protocol}"] * (header.protocol != file.protocol)
     options += [f"--world {header.assume.world}"] * (header.assume.world != "real")
     assumed, taken = asdict(plain.assume), asdict(header.assume)
+    if taken["notice"] == BROKERS_APART:  # no flag selects it
+        taken["notice"] = "apart"
     options += [
         f"--{name.replace('_', '-')} {taken[name]}"
         for name in ("in_flight", "bounce", "client_links", "radio", "notice")

@@ -9,6 +9,7 @@ from roamcheck.app.deprecated.models import adapt_model
 from roamcheck.checker import networks
 from roamcheck.checker.engines import default, enabled, reference
 from roamcheck.checker.files import FileError
+from roamcheck.checker.manifests import NewerVersionError
 from roamcheck.checker.traces import own as own_traces
 from roamcheck.checker.traces import retelling
 from roamcheck.checker.verdict import Counterexample, Exploration, Verdict
@@ -90,6 +91,8 @@ def still_fails(net: Network, path: Path, name: str) -> str | None:
         found = own_traces.run_again(
             net, header["network"], header, steps, str(path), "the network"
         )
+    except NewerVersionError:
+        raise  # exploring would overwrite the file
     except (FileError, own_traces.Differs, Mistake):
         return None
     state = found.model.initial_states[found.run.initial]

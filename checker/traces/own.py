@@ -11,8 +11,10 @@ from typing import Any
 
 from roamcheck import __version__
 from roamcheck.checker.files import FileError, read_text
+from roamcheck.checker.manifests import NewerVersionError, reject_newer
 from roamcheck.checker.networks import load, model_of, with_enough
 from roamcheck.checker.verdict import Counterexample
+from roamcheck.model import formats
 from roamcheck.model.closing import WORDS, Many
 from roamcheck.model.interface import Disabled, Model, State, fire
 from roamcheck.model.network import Network
@@ -20,7 +22,7 @@ from roamcheck.model.unordered import as_text
 from roamcheck.spec.breach import Breach
 from roamcheck.spec.node import Mistake
 
-FORMAT = "roamcheck-network-trace/1"
+FORMAT = formats.NETWORK_TRACE
 
 
 class Differs(Exception):
@@ -125,11 +127,16 @@ def read_trace(path: Path) -> tuple[dict[str, Any], list[dict[str, str]]]:
     """The header and the steps.  Raises FileError."""
     text = read_text(str(path))
     try:
-        header, *steps = [json.loads(line) for line in text.splitlines()]
+        first, *rest = text.splitlines()
+        header = json.loads(first)
+        reject_newer(path, header["format"], header.get("version"))
+        steps = [json.loads(line) for line in rest]
         wanted = {"set": dict, "network": str, "initial": int, "breach": dict, "digest": str}
         wrong = [key for key, kind in wanted.items() if not isinstance(header[key], kind)]
         if header["format"] != FORMAT or wrong or not all("do" in line for line in steps):
             raise ValueError
+    except NewerVersionError:
+        raise
     except (ValueError, KeyError, TypeError):
         raise FileError(f"{path}: is no run of a network: format {FORMAT} is meant") from None
     return header, steps

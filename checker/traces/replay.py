@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from roamcheck.checker.lines.margins import Lines, printed_lines
 from roamcheck.model.encoding import digest, to_data
@@ -16,6 +17,7 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 from .breaches import why_not
 from .changes import Change, changes
+from .migration import find_correction, legacy_value, with_legacy_keys
 from .trace import Header, Trace, TraceStep, taken
 
 
@@ -23,6 +25,10 @@ class ReplayMismatch(Exception):
     """A trace that does not replay: one line with the step, what differs, how
     far it does replay, and what was enabled there.
     """
+
+    def __init__(self, message: str, executed: int = 0) -> None:
+        super().__init__(message)
+        self.executed = executed  # the number of steps that did replay
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,6 +51,7 @@ class Replay:
     header: Header
     model: Model
     steps: tuple[Replayed, ...]
+    divergence: str | None = None  # where and why a legacy trace left its recorded states
 
     @property
     def initial(self) -> State:
@@ -57,12 +64,16 @@ class Replay:
 
 
 def replay(trace: Trace) -> Replay:
-    """Fire every step of the trace and hold it to what was recorded.  Raises ReplayMismatch."""
+    """Execute the trace and verify its messages, state digests and violation.
+
+    If a known correction changes a state of a legacy trace, the digests no longer apply from that
+    step on; the steps, messages and violation are still verified. Raises ReplayMismatch.
+    """
     header = trace.header
     model = header.question().model()
     if (
         header.initial >= len(model.initial_states)
-        or digest(model.initial_states[header.initial]) != header.digest
+        or digest(as_recorded(header, model.initial_states[header.initial])) != header.digest
     ):
         raise ReplayMismatch(
             "no step replays: the initial state differs from the recorded one; the header was"
@@ -70,42 +81,53 @@ def replay(trace: Trace) -> Replay:
         )
     margin = KNOWN_PROTOCOLS[header.protocol].margin
     by_name = {(step.action, step.arguments): step for step in model.steps}
-    state, done = model.initial_states[header.initial], []
-    for recorded in trace.steps:
-        step = by_name.get((recorded.kind, recorded.arguments))
-        if step is None:
-            raise mismatch(model, state, recorded, f"the scenario has no step {recorded}")
-        message = taken(step, state)
-        try:
-            after = fire(model, step, state)
-        except Exception as error:  # a defect of the model, which the trace is not to blame for
-            raise mismatch(
-                model,
-                state,
-                recorded,
-                f"{recorded} raises {type(error).__name__}: {' '.join(str(error).split())}",
-            ) from error
-        if isinstance(after, Disabled):
-            raise mismatch(
-                model,
-                state,
-                recorded,
-                f"{recorded} cannot fire, since this does not hold: {after.guard}",
-            )
-        if message != recorded.message:
-            raise mismatch(
-                model, state, recorded, f"{recorded} takes another message than the recorded one"
-            )
-        if digest(after) != recorded.digest:
-            raise mismatch(
-                model, state, recorded, f"the state after {recorded} differs from the recorded one"
-            )
-        done.append(told(model, margin, recorded.number, step, state, after))
-        state = after
-    found = Replay(header, model, tuple(done))
-    if header.property is not None:
-        hold_to_breach(found)
-    return found
+    state, done, divergence = model.initial_states[header.initial], [], None
+    try:
+        for recorded in trace.steps:
+            step = by_name.get((recorded.kind, recorded.arguments))
+            if step is None:
+                raise mismatch(model, state, recorded, f"the scenario has no step {recorded}")
+            message, after = taken(step, state), execute(model, step, state, recorded)
+            if as_recorded(header, message) != as_recorded(header, recorded.message):
+                why = f"{recorded} takes another message than the recorded one"
+                raise mismatch(model, state, recorded, why)
+            if divergence is None and digest(as_recorded(header, after)) != recorded.digest:
+                correction = header.is_legacy and find_correction(header.assume, step, message)
+                if not correction:
+                    why = f"the state after {recorded} differs from the recorded one"
+                    raise mismatch(model, state, recorded, why)
+                divergence = (
+                    f"the trace predates a correction that changes the effect of step"
+                    f" {recorded.number}, {recorded}: {correction}"
+                )
+            done.append(told(model, margin, recorded.number, step, state, after))
+            state = after
+        result = Replay(header, model, tuple(done), divergence)
+        if header.property is not None:
+            hold_to_breach(result)
+    except ReplayMismatch as error:
+        if divergence is None:
+            raise
+        raise ReplayMismatch(f"{error}; {divergence}", error.executed) from error
+    return result
+
+
+def as_recorded(header: Header, value: Any) -> Any:
+    """Return a state or message as the release that wrote the trace represented it."""
+    return legacy_value(value) if header.is_legacy else value
+
+
+def execute(model: Model, step: Step, state: State, recorded: TraceStep) -> State:
+    """Return the state after `step`. Raises ReplayMismatch if the step is disabled or raises."""
+    try:
+        after = fire(model, step, state)
+    except Exception as error:  # a defect of the model, not of the trace
+        why = f"{recorded} raises {type(error).__name__}: {' '.join(str(error).split())}"
+        raise mismatch(model, state, recorded, why) from error
+    if isinstance(after, Disabled):
+        why = f"{recorded} cannot fire, since this does not hold: {after.guard}"
+        raise mismatch(model, state, recorded, why)
+    return after
 
 
 def told(
@@ -143,7 +165,7 @@ def mismatch(model: Model, state: State, recorded: TraceStep, why: str) -> Repla
         else f"the first {reached} step{'s replay' if reached > 1 else ' replays'}"
     )
     return ReplayMismatch(
-        f"step {recorded.number}: {why}; {prefix}; enabled there: {shown or 'nothing'}"
+        f"step {recorded.number}: {why}; {prefix}; enabled there: {shown or 'nothing'}", reached
     )
 
 
@@ -171,12 +193,22 @@ def hold_to_breach(found: Replay) -> None:
     states = [found.initial, *(replayed.after for replayed in found.steps)]
     why = why_not(found.model, asked, header.breach, header.loop, steps, states)
     if why is not None:
-        raise ReplayMismatch(f"all {header.length} steps replay, but {why}")
+        raise ReplayMismatch(f"all {header.length} steps replay, but {why}", header.length)
 
 
 def described(replayed: Replayed) -> dict[str, object]:
     """The step as `replay --json` prints it."""
-    arguments = dict(replayed.step.arguments)
+    step = replayed.step
+    return {
+        **step_record(replayed.number, step.action, dict(step.arguments), replayed.message),
+        "changes": [{"slot": change.slot, "what": change.what} for change in replayed.changes],
+    }
+
+
+def step_record(
+    number: int, kind: str, arguments: dict[str, str], message: Message | None
+) -> dict[str, object]:
+    """Return the JSON keys of a step that are known without executing it."""
     actor = next(
         (
             arguments[key]
@@ -186,10 +218,9 @@ def described(replayed: Replayed) -> dict[str, object]:
         None,
     )
     return {
-        "step": replayed.number,
-        "kind": replayed.step.action,
+        "step": number,
+        "kind": kind,
         "from": arguments["link"].split("–")[0] if "link" in arguments else actor,
         "to": arguments["link"].split("–")[1] if "link" in arguments else arguments.get("to"),
-        "message": None if replayed.message is None else to_data(replayed.message),
-        "changes": [{"slot": change.slot, "what": change.what} for change in replayed.changes],
+        "message": None if message is None else with_legacy_keys(to_data(message)),
     }

@@ -18,6 +18,7 @@ from typing import Final, NoReturn, Protocol
 from roamcheck import __version__
 from roamcheck.checker.question import KNOWN_READINGS, Question
 from roamcheck.checker.verdict import Counterexample
+from roamcheck.model import formats
 from roamcheck.model.encoding import DIGEST, NoMessage, digest, message_from_data, to_data
 from roamcheck.model.interface import Disabled, Model, State, Step, fire, seen
 from roamcheck.model.pubsub.bounds import possible_links, possible_visitors
@@ -32,15 +33,18 @@ from roamcheck.model.scenario import (
     assumed_values,
     from_data,
 )
+from roamcheck.model.scenario.data import BROKERS_APART
 from roamcheck.model.scenario.tables import Problem, Table, dotted
 from roamcheck.spec.breach import Breach
 from roamcheck.spec.filters import NAME, printable, show
 from roamcheck.spec.messages import Message
 from roamcheck.spec.properties import PROPERTIES, RUN
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
-from roamcheck.spec.readings import PRINTED, READINGS, Readings
+from roamcheck.spec.readings import ALL_READINGS, PRINTED, Readings
 
-FORMAT: Final = "roamcheck-trace/1"
+from .migration import upgrade_message
+
+FORMAT: Final = formats.TRACE
 MAX_BYTES: Final = 16 << 20
 MAX_WORK: Final = 4_000_000  # what it may take to build the model of a header; see _check_size
 
@@ -160,6 +164,7 @@ class Header:
     version: str  # of roamcheck
     initial: int  # which initial state of the model
     digest: str  # of that state
+    is_legacy: bool = False  # recorded before worlds existed; see migration.py
 
     def question(self) -> Question:
         """What the run answers."""
@@ -279,7 +284,7 @@ def _header_data(header: Header) -> dict[str, JSON]:
         as_data(header.scenario),
         header.protocol,
         _readings_data(header),
-        header_assumptions(header.assume),
+        (assumptions_data if header.is_legacy else header_assumptions)(header.assume),
         header.property,
         None if breach is None else {"conjunct": breach.conjunct, "values": dict(breach.values)},
         header.loop,
@@ -297,7 +302,7 @@ def _readings_data(header: Header) -> dict[str, JSON]:
     """The readings asked for.  One that came late is left out where it is as printed, so that
     traces written before are written back as they were.
     """
-    late = {reading.name: reading.printed for reading in READINGS if reading.late}
+    late = {reading.name: reading.printed for reading in ALL_READINGS if reading.late}
     asked = header.readings.as_dict(header.protocol, header.scenario.overlay is not None)
     return {name: value for name, value in asked.items() if late.get(name) != value}
 
@@ -326,7 +331,7 @@ def loads(text: str, where: str) -> Trace:
         header = _read_header(_object(lines[0]))
         steps = []
         for number, line in enumerate(lines[1 : header.length + 1], 2):
-            steps.append(_read_step(_object(line), number - 1))
+            steps.append(_read_step(_object(line), number - 1, header.is_legacy))
         number = len(steps) + 2
         if len(steps) < header.length:
             problem = f"the trace is truncated: it ends after {len(steps)} of {header.length} steps"
@@ -395,6 +400,8 @@ def _object(line: str) -> dict[str, object]:
 
 
 def _read_header(data: dict[str, object]) -> Header:
+    if problem := formats.newer_version_problem(data.get("format"), data.get("version")):
+        raise Problem((), None, problem, formats.UPGRADE_HINT)
     found = show(data.get("format")) if "format" in data else None
     if data.get("format") != FORMAT:
         raise Problem(
@@ -408,14 +415,14 @@ def _read_header(data: dict[str, object]) -> Header:
         table.need(key, f"a header has {', '.join(_HEADER)}")
     scenario = _read_scenario(table.get("scenario"))
     protocol = table.choice("protocol", KNOWN_PROTOCOLS)
+    assumptions = Table(
+        ("assumptions",), table.get("assumptions"), (*ASSUMPTIONS, "lossy", "world")
+    )
     header = Header(
         scenario,
         protocol,
         _read_readings(table.get("readings"), protocol, scenario.overlay is not None),
-        _read_assumptions(
-            Table(("assumptions",), table.get("assumptions"), (*ASSUMPTIONS, "lossy", "world")),
-            scenario,
-        ),
+        _read_assumptions(assumptions, scenario),
         None if data["property"] is None else table.choice("property", PROPERTIES),
         (
             None
@@ -429,27 +436,15 @@ def _read_header(data: dict[str, object]) -> Header:
         _text(table, "version"),
         _integer(table, "initial"),
         _digest(table),
+        is_legacy="world" not in assumptions.data,
     )
     _check_sense(header)
     _check_size(header)
     return header
 
 
-def _series(version: str) -> list[str]:
-    """0.1 of 0.1.7: within it a run means the same."""
-    return version.split(".")[:2]
-
-
 def _check_sense(header: Header) -> None:
-    """What the header says fits together, and is of this version."""
-    if _series(header.version) != _series(__version__):
-        problem = f"this is roamcheck {__version__}, to which the run may mean something else"
-        raise Problem(
-            ("version",),
-            show(header.version),
-            problem,
-            "replay it with that version, or record it anew",
-        )
+    """Raise Problem if the fields of the header contradict each other."""
     name, question = header.property, header.question()
     if (name is None) != (header.breach is None):
         problem = "there is one, but no property" if name is None else f"there is none of {name}"
@@ -526,24 +521,15 @@ def _read_readings(data: object, protocol: str, by_messages: bool) -> Readings:
 
 
 def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
-    """A trace that does not name `notice` was written before it was
-    thought of, and means `together`.
-    """
-    named = {
-        name: values
-        for name, values in ASSUMPTIONS.items()
-        if name != "notice" or name in table.data
+    """Read the assumptions. A legacy header has no `world`, and `notice` only if it is `apart`."""
+    values = {
+        name.replace("-", "_"): table.choice(name, choices)
+        for name, choices in ASSUMPTIONS.items()
+        if name != "notice"
     }
-    values = {"notice": "together"} | {
-        name.replace("-", "_"): table.choice(name, values) for name, values in named.items()
-    }
-    world = (
-        table.choice("world", tuple(WORLDS))
-        if "world" in table.data
-        else "ideal"
-        if values["notice"] == "together"
-        else "real"
-    )
+    notice = table.choice("notice", (*ASSUMPTIONS["notice"], BROKERS_APART), "together")
+    values["notice"] = BROKERS_APART if notice == "apart" and "world" not in table.data else notice
+    world = table.choice("world", tuple(WORLDS), "ideal")
     lossy = (
         table.names("lossy")
         if table.need("lossy", "[] stands for every kind of message") is not None
@@ -577,7 +563,7 @@ def _read_breach(table: Table) -> Breach:
     )
 
 
-def _read_step(data: dict[str, object], number: int) -> TraceStep:
+def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> TraceStep:
     table = Table((), data, None)
     kind = table.choice("kind", ARGUMENTS)
     wanted = max(ARGUMENTS[kind], key=lambda names: sum(name in data for name in names))
@@ -600,8 +586,9 @@ def _read_step(data: dict[str, object], number: int) -> TraceStep:
         if name in wanted or name in data
     )
     table.need("message", "the message that the step takes, or null")
+    stored = upgrade_message(data["message"]) if is_legacy else data["message"]
     try:
-        message = None if data["message"] is None else message_from_data(data["message"])
+        message = None if stored is None else message_from_data(stored)
     except NoMessage as problem:
         raise Problem(
             ("message", *problem.path), problem.found, problem.problem, problem.hint

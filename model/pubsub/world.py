@@ -18,6 +18,7 @@ from roamcheck.model.interface import Kind
 from roamcheck.model.network import Change, Network
 from roamcheck.model.places import GROUND, LEFT, Name, Touched, Way
 from roamcheck.model.scenario import Assumptions, Scenario
+from roamcheck.model.scenario.data import BROKERS_APART
 from roamcheck.spec.filters import matches
 from roamcheck.spec.messages import (
     EVENTFUL,
@@ -85,7 +86,8 @@ class World(Closing):
             at_once=assume.client_links == "instant",
         )
         self.rules, self.acts = self.family.rules, self.family.acts
-        self.instant, self.apart = assume.client_links == "instant", assume.notice == "apart"
+        self.instant, self.apart = assume.client_links == "instant", assume.notice != "together"
+        clients_apart = self.apart and assume.notice != BROKERS_APART
         self.framed, self.in_custody = self.family.framed, self.family.in_custody
         self.layered = self.framed or self.in_custody
         self.returns = not lost and not self.layered  # a layer knows by itself what comes back
@@ -106,7 +108,9 @@ class World(Closing):
         for way in self.channels:
             if way[0] in self.ways_from:
                 self.ways_from[way[0]].append(way)
-        to_clients = [(b, c) for c, b in visits if c in subscribers and self.instant and self.apart]
+        to_clients = [
+            (b, c) for c, b in visits if c in subscribers and self.instant and clients_apart
+        ]
         later = assume.bounce == "later" and protocol.queues
         self.back = [way for way in (*self.channels, *to_clients) if later and way[0] in brokers]
         # What the end of a way has handled last, until the broker at its beginning knows that it
@@ -114,9 +118,11 @@ class World(Closing):
         doubtful = assume.in_flight == "doubtful" and not self.layered
         self.doubted = [way for way in self.channels if doubtful and way[0] in brokers]
         self.fallen: list[Way] = []
-        if self.apart:
+        if clients_apart:
             self.fallen = [(u, v) for u in brokers for v in (*self.linkable[u], *self.visitors[u])]
             self.fallen += [(c, b) for c, b in visits if may_crash(scenario, b)]
+        elif self.apart:
+            self.fallen = [(u, v) for u in brokers for v in self.linkable[u]]
         self.pending = [("back", *way) for way in self.back]
         self.pending += [("in doubt", *way) for way in self.doubted]
         fallen = [("fallen", *way) for way in self.fallen]

@@ -181,7 +181,9 @@ def test_a_trace_that_does_not_replay_exits_4(tmp_path):
     )
     ran = roamcheck("replay", path.name, cwd=tmp_path)
     assert ran.returncode == 4
-    one_line(ran, "step 1")
+    (error,) = ran.stderr.splitlines()
+    assert "step 1" in error
+    assert "cannot be executed as recorded" in ran.stdout
 
 
 def test_both_worlds_are_asked_in_one_table(tmp_path):
@@ -492,7 +494,7 @@ def test_counts_are_in_the_json_too():
     assert "TR19 Alg. 4 l.1" in record["guards"]["never_asked"]
 
 
-def test_a_trace_of_another_version_is_refused(tmp_path):
+def test_a_trace_of_a_newer_version_is_refused(tmp_path):
     roamcheck(
         "check",
         "overlap-queue",
@@ -511,7 +513,7 @@ def test_a_trace_of_another_version_is_refused(tmp_path):
     )
     ran = roamcheck("replay", path.name, cwd=tmp_path)
     assert ran.returncode == 2
-    one_line(ran, 'version = "99.0"', "record it anew")
+    one_line(ran, "newer version of roamcheck (99.0;", "upgrade roamcheck")
 
 
 def test_where_nothing_can_be_written_the_default_folder_is_done_without(tmp_path):

@@ -259,7 +259,7 @@ def refusal(text: str, where: str = "t.jsonl") -> str:
         (
             1,
             lambda d: d.update(format="roamcheck-trace/2"),
-            'format = "roamcheck-trace/2": no format that is known here; this version reads',
+            "written by a newer version of roamcheck (format roamcheck-trace/2;",
         ),
         (1, lambda d: d.pop("format"), "format: missing; this version reads"),
         (1, lambda d: d.update(colour="red"), 'colour = "red": unknown key; keys are'),

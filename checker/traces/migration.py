@@ -1,0 +1,76 @@
+"""Migration of legacy scenario traces: those whose header names no `world` (release e5db5db).
+
+Two things are translated, so that steps keep their numbers and digests are still verified:
+
+* `notice = apart` applied only to links between brokers. The reader maps it to `BROKERS_APART`.
+* In mft-pubsub-r, TURN listed subscribers without arrival numbers, and brokers stored none.
+  Messages and states are compared with those numbers removed.
+
+Where a later correction changes the effect of a step, `find_correction` names it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import fields, is_dataclass, replace
+from typing import Any
+
+from roamcheck.model.interface import Step
+from roamcheck.model.scenario import Assumptions
+from roamcheck.spec.messages import Message, Turn
+from roamcheck.spec.repaired.state import ArrowBroker
+
+VOLATILE_CRASH = (
+    "a volatile crash now also discards the undelivered messages that were due to return to the"
+    " crashed broker"
+)
+NEWER_TURN = (
+    "in mft-pubsub-r, a subscriber's home broker now accepts a TURN that reports a later"
+    " attachment, instead of sending it back"
+)
+
+
+def upgrade_message(data: Any) -> Any:
+    """Return a legacy JSON message in the current form; 1 is the unknown arrival number."""
+    if not isinstance(data, dict):
+        return data
+    upgraded = dict(data)
+    if "message" in data:  # a frame
+        upgraded["message"] = upgrade_message(data["message"])
+    if data.get("kind") == "TURN" and isinstance(data.get("subscribers"), list):
+        upgraded["turned"] = [{"subscriber": name, "t": 1} for name in upgraded.pop("subscribers")]
+    return upgraded
+
+
+def with_legacy_keys(data: Any) -> Any:
+    """Return a JSON message in which TURN also has its original key, `subscribers`."""
+    if "message" in data:  # a frame
+        return {**data, "message": with_legacy_keys(data["message"])}
+    if data.get("kind") == "TURN":
+        return {**data, "subscribers": [entry["subscriber"] for entry in data["turned"]]}
+    return data
+
+
+def legacy_value(value: Any) -> Any:
+    """Return a state or message without arrival numbers, for comparison with a legacy trace."""
+    if isinstance(value, Turn):
+        names: Any = tuple(entry.subscriber for entry in value.turned)
+        return Turn(names)
+    if isinstance(value, ArrowBroker):
+        value = replace(value, came=())
+    if is_dataclass(value) and not isinstance(value, type):
+        parts = {f.name: legacy_value(getattr(value, f.name)) for f in fields(value) if f.init}
+        return replace(value, **parts)
+    if isinstance(value, tuple):
+        return getattr(value, "_make", tuple)(map(legacy_value, value))
+    return value
+
+
+def find_correction(assume: Assumptions, step: Step, message: Message | None) -> str | None:
+    """Return the correction that can explain a different state after `step`, if there is one."""
+    is_volatile_crash = step.action == "crash" and ("state", "volatile") in step.arguments
+    if is_volatile_crash and assume.bounce == "later":
+        return VOLATILE_CRASH
+    payload = getattr(message, "message", message)
+    if step.action == "deliver" and isinstance(payload, Turn):
+        return NEWER_TURN if any(entry.t > 1 for entry in payload.turned) else None
+    return None

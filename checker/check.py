@@ -237,7 +237,7 @@ def about(
         "mutant": mutant,
         "reductions": list(reductions),
         "fingerprint bits": bits,
-        "scenario with other contents, SHA-256": (
+        "scenario SHA-256": (
             sha256(json.dumps(as_data(question.scenario), sort_keys=True).encode()).hexdigest()
         ),
     }

@@ -236,6 +236,19 @@ def with_checkpoint(
     from .engines.tabled.checkpoint import Checkpoint
 
     file = Path(name.partition(":")[0])
+    about = {
+        "version": version(),
+        "network": name,
+        "parameters": dict(given),
+        "world": net.world,
+        "properties": sorted(options["only"]),
+        "fingerprint bits": 128 if options.get("wide") else 64,
+        "reductions": options["reduce"],
+        "file SHA-256": sha256(file.read_bytes()).hexdigest(),
+    }
+    checkpoint = Checkpoint(folder, about, resume)
+    if resume:
+        checkpoint.load()  # the rules of --resume also apply if the network turns out small
     limits = {key: options[key] for key in ("observe", "first", "max_depth", "only")}
     model, found = explore(net, name, enabled.explore, max_states=default.FEW, **limits)
     if found.complete or found.failed is not None or found.interrupted:
@@ -244,14 +257,6 @@ def with_checkpoint(
     for step in model.steps:
         for key, what in (("way", step.action), ("which", WORDS)):
             many[what] = max(many.get(what, 4), 4 * int(dict(step.arguments).get(key, 1)))
-    about = {
-        "version": version(),
-        "network": name,
-        "parameters": dict(given),
-        "reductions": options["reduce"],
-        "network with other contents, SHA-256": sha256(file.read_bytes()).hexdigest(),
-    }
-    checkpoint = Checkpoint(folder, about, resume)
     return explore(net, name, many=many, checkpoint=checkpoint, **options)
 
 

@@ -17,7 +17,6 @@ from .pubsub.world import World
 from .scene import Event
 from .words import Words, kinds_of
 
-FORMAT: Final = "roamcheck-log/1"
 DO: Final[Mapping[str, tuple[str, ...]]] = {  # what a line may say, and what it names
     "take": ("from", "message"),
     "returned": ("from", "message"),

@@ -37,7 +37,8 @@ from roamcheck.checker.scenarios.enumeration import (
     to_scenario,
 )
 from roamcheck.checker.verdict import CannotBegin, ExitCode
-from roamcheck.model.scenario import Scenario, as_data, to_toml
+from roamcheck.model.scenario import Scenario, to_toml
+from roamcheck.model.scenario.writing import as_json_output
 from roamcheck.spec.protocols import OVERLAY
 
 MANY = 50_000  # candidates beyond which --yes is asked for
@@ -291,7 +292,7 @@ def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) 
             writable(Path(out))
         for scenario in enumerated(options):
             count += 1
-            lines.add(as_data(scenario))
+            lines.add(as_json_output(scenario))
             if out is not None:
                 write_text(Path(out) / f"{scenario.name}.toml", to_toml(scenario))
             elif not lines.quiet:

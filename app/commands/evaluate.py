@@ -14,15 +14,15 @@ import click
 from roamcheck.app import report
 from roamcheck.app.figures import saved
 from roamcheck.app.options import BAD_INPUT, SEED, pairs, refuse
-from roamcheck.checker.files import FileError
 from roamcheck.checker.sweeps import grid
+from roamcheck.checker.sweeps.grid import RUNS
 from roamcheck.checker.verdict import CannotBegin, ExitCode
+from roamcheck.model import formats
 from roamcheck.simulator.world import CONFIGURATIONS
 
 from .fields import SAID, Asked, known, middle, once, published_of, row
 from .sweep import need_parquet
 
-RUNS = "runs.parquet"
 PROTOCOLS = ("mft-pubsub", "mft-pubsub amended", "mft-pubsub-r", "aodv")
 Cell = tuple[str, str, str]  # configuration, speed, protocol
 
@@ -138,11 +138,8 @@ def there(
     folder: Path, points: list[grid.Point], also: tuple[Any, Any], resume: bool
 ) -> list[dict[str, Any]]:
     """What is in the folder already.  Raises FileError."""
-    kept = grid.done(folder)
-    if kept and not resume:
-        raise FileError(f"{folder}: holds runs already; --resume goes on with them")
-    if any(record.get("also") != [*also] for record in kept):
-        raise FileError(f"{folder}: holds runs with another --set or --reading; name another --out")
+    inputs = {"--set": also[0], "--reading": also[1]}
+    kept = grid.open_folder(folder, formats.EVALUATION, inputs, kind="evaluation", resume=resume)
     return [record for record in kept if record["set"] in points]
 
 
@@ -180,7 +177,9 @@ def keep(folder: Path, found: list[dict[str, Any]]) -> None:
         for record in found
     ]
     if rows:
-        pq.write_table(pa.Table.from_pylist(rows), folder / RUNS)
+        pq.write_table(
+            pa.Table.from_pylist(rows, metadata={"format": formats.EVALUATION}), folder / RUNS
+        )
 
 
 # ---- told ----------------------------------------------------------------------------------------

@@ -25,6 +25,7 @@ from roamcheck.checker.verdict import (
     Unknown,
     Violated,
 )
+from roamcheck.model import formats
 from roamcheck.model.interface import Kind, Model
 from roamcheck.model.network import Network
 from roamcheck.spec.node import Mistake
@@ -220,10 +221,9 @@ def sweep_network(
     found: list[dict[str, Any]] = []
     interrupted = False
     try:
-        networks.load(name, points[0])
-        kept = grid.done(folder)
-        if kept and not resume:
-            raise FileError(f"{folder}: holds a sweep already; --resume goes on with it")
+        called, _ = networks.load(name, points[0])
+        inputs = grid.network_inputs(name, called, options["max_states"])
+        kept = grid.open_folder(folder, formats.GRID, inputs, kind="sweep", resume=resume)
         found = [record for record in kept if record["set"] in points]
         left = [point for point in points if point not in [record["set"] for record in found]]
         with report.counting("combinations", len(left)) as count:

@@ -26,6 +26,7 @@ from roamcheck.app.options import (
 from roamcheck.checker.files import write_text
 from roamcheck.checker.logs.judging import Held
 from roamcheck.checker.logs.judging import Verdict as Is
+from roamcheck.checker.logs.marker import add_marker, reject_newer_log
 from roamcheck.checker.verdict import ExitCode, Holds, Verdict, Violated
 from roamcheck.server.driver import Address, Driver, Pace, Ran
 from roamcheck.server.node import Setting
@@ -178,11 +179,13 @@ def play(
         for number in range(times):
             ran = runner.run(driver.run(f"{seed} {number}"))
             folder, mine = to / f"{number:04}", subject.losing(ran.lost)
+            for old in folder.glob("*.ndjson"):
+                reject_newer_log(old)
             for old in (*folder.glob("*.ndjson"), folder / SCENARIO, folder / NETWORK):
                 old.unlink(missing_ok=True)
             for file, text in (
                 mine.file(),
-                *((f"{me}.ndjson", log) for me, log in ran.logs.items()),
+                *((f"{me}.ndjson", add_marker(log)) for me, log in ran.logs.items()),
             ):
                 write_text(folder / file, text)
             yield ran, mine.hold(folder)

@@ -11,8 +11,9 @@ from roamcheck.app import report
 from roamcheck.app.options import BAD_INPUT, EnumerationOptions, everywhere, refuse
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.verdict import ExitCode
-from roamcheck.model.scenario import as_data, to_toml
+from roamcheck.model.scenario import to_toml
 from roamcheck.model.scenario import warnings as scenario_warnings
+from roamcheck.model.scenario.writing import as_json_output
 
 from .enumerate import enumeration_options
 from .lists import list_command
@@ -67,7 +68,7 @@ def scenarios_show(file: str, json_to: str | None) -> None:
     lines = report.JsonLines(json_to)
     try:
         scenario = load_scenario(file)
-        lines.add(as_data(scenario))
+        lines.add(as_json_output(scenario))
         lines.close()
     except BAD_INPUT as error:
         sys.exit(refuse(error))

@@ -16,6 +16,7 @@ import click
 from roamcheck.app import report
 from roamcheck.app.options import BAD_INPUT, everywhere, pairs, refuse, set_option
 from roamcheck.checker.files import FileError, read_text, writable
+from roamcheck.checker.logs.marker import add_marker, reject_newer_log
 from roamcheck.server.driver import Address
 from roamcheck.server.node import Node
 from roamcheck.server.processes import serve as listen
@@ -68,6 +69,7 @@ def serve(
             raise Mistake(f"{name} has no node {node!r}, only {', '.join(settings)}")
         path = None if log is None else Path(log) / f"{node}.ndjson"
         if path is not None:
+            reject_newer_log(path)
             writable(path.parent)
             path.parent.mkdir(parents=True, exist_ok=True)
         listens = listening(at[node])
@@ -83,8 +85,7 @@ def serve(
         asyncio.run(live(one, listens, at, path))
     if path is not None:
         keep(one, path)
-        with path.open("ab") as file:
-            file.write(as_line({"do": "end"}))
+        append_log(path, as_line({"do": "end"}))
 
 
 def read_peers(path: str, nodes: Mapping[str, object]) -> dict[str, Address]:
@@ -139,5 +140,10 @@ def keep(node: Node, path: Path | None) -> None:
     if node.driver is None:
         lines, node.log = node.log, []
         if path is not None:
-            with path.open("ab") as file:
-                file.writelines(lines)
+            append_log(path, b"".join(lines))
+
+
+def append_log(path: Path, lines: bytes) -> None:
+    """Append to a log; a new one gets the format marker."""
+    with path.open("ab") as file:
+        file.write(lines if path.stat().st_size else add_marker(lines.decode()).encode())

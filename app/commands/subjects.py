@@ -12,13 +12,15 @@ from typing import Any
 from roamcheck.app import report
 from roamcheck.app.options import is_python
 from roamcheck.checker import networks
-from roamcheck.checker.files import FileError, load_scenario, read_text
+from roamcheck.checker.files import FileError, load_scenario
 from roamcheck.checker.logs import judging
+from roamcheck.checker.manifests import read_manifest
 from roamcheck.checker.question import Question, question
 from roamcheck.checker.traces import narrate, own, retelling
 from roamcheck.checker.traces.replay import walk
 from roamcheck.checker.traces.trace import Steps, dumps, record
 from roamcheck.checker.verdict import Counterexample, Verdict
+from roamcheck.model import formats
 from roamcheck.model.closing import Closing
 from roamcheck.model.heard import terms_of
 from roamcheck.model.network import ALL, Network
@@ -131,7 +133,8 @@ class OfNetwork:
     def file(self) -> tuple[str, str]:
         """What is written beside its logs."""
         lost = {"losses": self.net.losses} if self.net.losses < ALL else {}
-        return NETWORK, json.dumps({"network": self.name, "set": dict(self.given), **lost}) + "\n"
+        data = {"format": formats.NETWORK, "network": self.name, "set": dict(self.given), **lost}
+        return NETWORK, json.dumps(data) + "\n"
 
     def hold(self, folder: Path) -> judging.Held:
         """Its logs against the model.  Raises FileError."""
@@ -193,11 +196,11 @@ def subject_of_logs(
     """
     if not folder.is_dir():
         raise FileError(f"{folder}: is no folder; give one with a log of each node, NAME.ndjson")
-    if (folder / NETWORK).is_file():
+    data = read_manifest(folder / NETWORK, formats.NETWORK, unmarked_ok=True)
+    if data is not None:
         if name is None:
             raise FileError(f"{folder}: are logs of a network of one's own: name it, --of FILE.py")
         try:
-            data = json.loads(read_text(str(folder / NETWORK)))
             given, lost = {**data["set"], **given}, int(data.get("losses", 0))
         except (ValueError, KeyError, TypeError):
             raise FileError(f'{folder / NETWORK}: {{"set": {{}}, "losses": 0}} is meant') from None

@@ -17,7 +17,8 @@ from roamcheck.checker.files import write_text
 from roamcheck.checker.question import QuestionError
 from roamcheck.checker.runs import searching
 from roamcheck.checker.runs.generating import Bounds, draw
-from roamcheck.model.scenario import Scenario, as_data, to_toml
+from roamcheck.model.scenario import Scenario, to_toml
+from roamcheck.model.scenario.writing import as_json_output
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import PROTOCOLS
 
@@ -91,7 +92,7 @@ def find_failing_scenario(
 def report_scenario(
     scenario: Scenario, violated: str, count: int, lines: report.JsonLines, folder: str | None
 ) -> None:
-    data = as_data(scenario)
+    data = as_json_output(scenario)
     lines.add({"scenario": scenario.name, "drawn": count, "breaches": violated, "generated": data})
     if not lines.quiet:
         report.say(f"scenario {count:,} violates {violated}:\n\n{to_toml(scenario)}")

@@ -15,6 +15,8 @@ from roamcheck.checker.files import FileError
 from roamcheck.model.heard import DO
 from roamcheck.spec.filters import show
 
+from .marker import reject_newer_log
+
 MOST = 4 << 30  # bytes of all logs
 RECENT = 10_000  # lines
 MORE = {"do", "sends", "state", "changes"}
@@ -118,6 +120,7 @@ def read_logs(folder: Path, known: Mapping[str, Container[str]]) -> dict[str, Lo
     for path in paths:
         if not path.is_file():
             raise FileError(f"{path.name}: is no regular file; each log is one")
+        reject_newer_log(path)
     if (size := sum(path.stat().st_size for path in paths)) > MOST:
         raise FileError(f"{folder}: {size:,} bytes of logs; at most {MOST:,} are read")
     for path in paths:

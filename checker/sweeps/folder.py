@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from shutil import rmtree
@@ -24,13 +25,17 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcheck.checker.files import FileError, writable, write_text
+from roamcheck.checker.files import FileError, writable
+from roamcheck.checker.manifests import read_manifest, reject_newer, write_manifest
+from roamcheck.checker.resume import has_archive, reuse_or_archive
+from roamcheck.model import formats
 
 from .jobs import Budget, Job, chunks, question_from, signature
 from .tables import read, rows_of, why, write
 
-FORMAT = "roamcheck-sweep/1"
+FORMAT = formats.SWEEP
 MANIFEST = "sweep.json"
+TABLES = ("plan", "jobs", "violations")
 EXPLORE, SEARCH = "explore", "search"
 PLAN = pa.schema(
     [
@@ -61,50 +66,47 @@ class Folder:
             "questions": len(jobs),
             "signature": signature([job.asked for job in jobs]),
         }
-        there = self.manifest()
-        if there is None:
+        stored = self.manifest()
+        if stored is None:
             writable(self.path)
-            if self.path.is_dir() and any(self.path.iterdir()):
+            # After `forget`, an archive and the user's own files may be left.
+            is_vacated = has_archive(self.path) and not self.done()
+            if self.path.is_dir() and any(self.path.iterdir()) and not is_vacated:
                 raise FileError(
                     f"{self.path}: not empty, and no folder of a sweep (it has no {MANIFEST}); name"
                     " another with --out"
                 )
-            write_text(
-                self.path / MANIFEST, json.dumps(manifest, indent=1, ensure_ascii=False) + "\n"
-            )
-            return False
-        if there != manifest:
-            raise FileError(
-                f"{self.path}: holds another sweep ({difference(there, manifest)}); name another"
-                " folder with --out"
-            )
-        if not resume:
-            raise FileError(
-                f"{self.path}: holds this sweep already; go on with --resume, or name another"
-                " folder with --out"
-            )
-        return True
+        elif reuse_or_archive(
+            self.path,
+            inputs(stored),
+            inputs(manifest),
+            kind="sweep",
+            files=(*TABLES, "traces", MANIFEST),
+            resume=resume,
+        ):
+            return True
+        write_manifest(self.path / MANIFEST, manifest)
+        return False
 
     def forget(self) -> None:
-        """Remove the folder of a sweep in which nothing could be done."""
-        if not self.done():
-            rmtree(self.path, ignore_errors=True)
+        """Remove the files of a sweep that finished no job, and the folder if it is then empty."""
+        if self.done():
+            return
+        for table in TABLES:
+            rmtree(self.path / table, ignore_errors=True)
+        with suppress(OSError):
+            (self.path / MANIFEST).unlink()
+            self.path.rmdir()
 
     def manifest(self) -> dict[str, Any] | None:
-        """What it says of itself; None if it is no folder of a sweep.  Raises FileError."""
+        """Return the contents of sweep.json, or None if there is none. Raises FileError."""
         path = self.path / MANIFEST
-        if not path.exists():
-            return None
-        try:
-            found = json.loads(path.read_text(encoding="utf-8"))
-        except (OSError, ValueError) as error:
-            raise FileError(f"{path}: cannot be read: {error}; name another folder") from None
-        if not isinstance(found, dict) or found.get("format") != FORMAT:
-            raise FileError(
-                f"{path}: not of the format {FORMAT}; name another folder, or use the version of"
-                " roamcheck that wrote it"
-            )
-        return found
+        manifest = read_manifest(path, FORMAT)
+        if manifest is not None:
+            if not isinstance(manifest.get("asked"), dict):
+                raise FileError(f'{path}: damaged: "asked" is not an object; name another folder')
+            reject_newer(path, FORMAT, manifest["asked"].get("version"))
+        return manifest
 
     def plan(self, phase: str, jobs: Iterable[Job], budget: Budget) -> list[str]:
         """Write the jobs of a phase in chunks; the chunks' names, costly ones first.
@@ -193,16 +195,6 @@ def plan_rows(name: str, chunk: Iterable[Job]) -> list[dict[str, Any]]:
     ]
 
 
-def difference(there: Mapping[str, Any], mine: Mapping[str, Any]) -> str:
-    """Where they differ first."""
-    theirs, ours = there.get("asked", {}), mine["asked"]
-    for key in ours:
-        if theirs.get(key) != ours[key]:
-            return f"its {key} is {shown(theirs.get(key))}, here it is {shown(ours[key])}"
-    return "its scenarios differ from those that are there now"
-
-
-def shown(value: object) -> str:
-    """As JSON, cut."""
-    text = json.dumps(value, ensure_ascii=False)
-    return text if len(text) <= 80 else f"{text[:77]}…"
+def inputs(manifest: Mapping[str, Any]) -> dict[str, object]:
+    """Return everything in a manifest that the results depend on."""
+    return {**manifest["asked"], "checksum of the scenarios": manifest.get("signature")}

@@ -5,18 +5,24 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping
+from hashlib import sha256
 from itertools import product
 from pathlib import Path
 from typing import Any
 
 from roamcheck.checker import networks
 from roamcheck.checker.files import FileError, read_text
+from roamcheck.checker.manifests import read_manifest, write_manifest
+from roamcheck.checker.resume import reuse_or_archive
+from roamcheck.checker.sources import version
 from roamcheck.checker.spark.failures import reason
 from roamcheck.checker.spark.session import spark_session
 from roamcheck.checker.verdict import CannotBegin
 from roamcheck.spec.node import Mistake
 
 RESULTS = "grid.jsonl"
+MANIFEST = "grid.json"
+RUNS = "runs.parquet"  # an evaluation's results as one table
 RANGE = re.compile(r"(-?\d+)\.\.(-?\d+)")
 Point = dict[str, str]  # by parameter, its value as it was written
 Answer = Callable[[Point], dict[str, Any]]
@@ -86,6 +92,32 @@ def anywhere(name: str) -> str:
     """FILE.py:NETWORK as executors find it."""
     file, colon, network = name.partition(":")
     return f"{Path(file).resolve()}{colon}{network}"
+
+
+def network_inputs(name: str, network: str, max_states: int) -> dict[str, object]:
+    """Return what a grid's rows depend on besides their own parameters."""
+    source = Path(name.partition(":")[0]).read_bytes()
+    return {
+        "network": network,
+        "file SHA-256": sha256(source).hexdigest(),
+        "--max-states": max_states,
+    }
+
+
+def open_folder(
+    out: Path, marker: str, inputs: Mapping[str, object], *, kind: str, resume: bool
+) -> list[dict[str, Any]]:
+    """Prepare `out` for a grid or an evaluation, and return the rows that can be reused.
+
+    Rows without a manifest come from an earlier release. Raises FileError.
+    """
+    current = {"format": marker, "version": version(), **inputs}
+    stored = read_manifest(out / MANIFEST, marker) or {}
+    rows, files = done(out), (RUNS, RESULTS, MANIFEST)
+    if rows and reuse_or_archive(out, stored, current, kind=kind, files=files, resume=resume):
+        return rows
+    write_manifest(out / MANIFEST, current)
+    return []
 
 
 def done(out: Path) -> list[dict[str, Any]]:

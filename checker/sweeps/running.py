@@ -178,6 +178,7 @@ def about(job: Job, budget: Budget) -> Row:
         "readings": job.readings,
         "world": assume.world_text(),
         "in_flight": assume.in_flight,
+        "bounce": assume.bounce,
         "client_links": assume.client_links,
         "radio": str(Radio(assume.radio, losses if assume.radio != "reliable" else 0)),
         "reading_values": asked.chosen(every=True),

@@ -13,20 +13,19 @@ import sqlite3
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
-import pyarrow as pa
-
 from roamcheck.checker.files import FileError
 from roamcheck.checker.interrupts import heed
 from roamcheck.checker.spark.failures import failure
 
 from .folder import Folder
+from .migration import view_queries
 from .running import Row
-from .tables import JOBS, VIOLATIONS, read
+from .tables import DAMAGE_HINT, JOBS, VIOLATIONS, queried_columns, read
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
 
-WITHIN = "protocol, readings, radio, world, in_flight, client_links"
+WITHIN = "protocol, readings, radio, world, in_flight, bounce, client_links"
 
 
 class OnSpark:
@@ -40,8 +39,10 @@ class OnSpark:
             for path in (folder.path / "violations").glob("[!.]*.parquet")
             if path.stem not in done
         )
-        self.see("jobs", JOBS, []).createOrReplaceTempView("jobs")
-        self.see("violations", VIOLATIONS, strays).createOrReplaceTempView("violations")
+        self.see("jobs", JOBS, []).createOrReplaceTempView("stored_jobs")
+        self.see("violations", VIOLATIONS, strays).createOrReplaceTempView("stored_violations")
+        for name, query in view_queries(folder):
+            session.sql(query).createOrReplaceTempView(name)
         session.sql(
             f"SELECT engine, seed, {WITHIN}, inline(verdicts) FROM jobs"
         ).createOrReplaceTempView("verdicts")
@@ -83,9 +84,7 @@ class OnSpark:
         found = re.search(r"file:/*(/[^\s,]*?\.parquet)", str(error))
         if found is None:
             return None
-        return FileError(
-            f"{found[1]}: no sound Parquet file; delete it, and sweep --resume does its jobs again"
-        )
+        return FileError(f"{found[1]}: no sound Parquet file; {DAMAGE_HINT}")
 
 
 class InSqlite:
@@ -108,18 +107,20 @@ class InSqlite:
         self.database = sqlite3.connect("")
         self.copy(folder, "jobs", JOBS)
         self.copy(folder, "violations", VIOLATIONS)
+        for name, query in view_queries(folder):
+            self.database.execute(f"CREATE VIEW {name} AS {query}")
         self.database.executescript(self.VIEWS)
 
     def copy(self, folder: Folder, table: str, schema: Any) -> None:
         """The rows of all chunks that are done.  Raises FileError, KeyboardInterrupt."""
-        names = [field.name for field in schema if not pa.types.is_map(field.type)]
-        self.database.execute(f"CREATE TABLE {table} ({', '.join(names)})")
-        insert = f"INSERT INTO {table} VALUES ({', '.join('?' * len(names))})"
+        names = queried_columns(schema)
+        self.database.execute(f"CREATE TABLE stored_{table} ({', '.join(names)})")
+        insert = f"INSERT INTO stored_{table} VALUES ({', '.join('?' * len(names))})"
         for path in (folder.path / table / f"{chunk}.parquet" for chunk in folder.done()):
             if path.exists():
                 rows = read(path, names)
                 self.database.executemany(
-                    insert, ([as_cell(row[name]) for name in names] for row in rows)
+                    insert, ([as_cell(row.get(name)) for name in names] for row in rows)
                 )
                 heed()
 

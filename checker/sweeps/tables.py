@@ -39,6 +39,7 @@ _ABOUT = [
     ("readings", pa.string()),
     ("world", pa.string()),
     ("in_flight", pa.string()),
+    ("bounce", pa.string()),
     ("client_links", pa.string()),
     ("radio", pa.string()),
     ("engine", pa.string()),
@@ -80,6 +81,8 @@ VIOLATIONS = pa.schema(
         ("trace", pa.string()),
     ]
 )
+OPTIONAL_COLUMNS = frozenset({"world", "bounce"})  # each is absent in one earlier release
+DAMAGE_HINT = "restore it, or move it out of the folder and run sweep --resume to redo its jobs"
 EMPTY: Mapping[str, Any] = {
     "complete": False,
     "violations": 0,
@@ -88,6 +91,11 @@ EMPTY: Mapping[str, Any] = {
     "warnings": [],
     "lines": [],
 }
+
+
+def queried_columns(schema: Any) -> list[str]:
+    """Return the columns that reports can use: all but the maps, which SQLite lacks."""
+    return [field.name for field in schema if not pa.types.is_map(field.type)]
 
 
 def write_chunk(folder: Path, name: str, done: Sequence[Done]) -> None:
@@ -144,15 +152,17 @@ def why(error: Exception) -> str:
 
 
 def read(path: Path, columns: list[str] | None = None) -> list[Row]:
-    """The rows of a file.  Raises FileError."""
+    """Return the rows of a file, without the optional columns that it lacks. Raises FileError."""
     try:
+        if columns is not None and not OPTIONAL_COLUMNS.isdisjoint(columns):
+            absent = OPTIONAL_COLUMNS.difference(pq.read_schema(path).names)
+            columns = [name for name in columns if name not in absent]
         rows: list[Row] = pq.read_table(path, columns=columns, partitioning=None).to_pylist(
             maps_as_pydicts="strict"
         )
     except (OSError, pa.ArrowException, KeyError) as error:
-        hint = "delete the file, and --resume does its jobs again"
         raise FileError(
-            f"{path}: no sound Parquet file: {' '.join(str(error).split())[:200]}; {hint}"
+            f"{path}: no sound Parquet file: {' '.join(str(error).split())[:200]}; {DAMAGE_HINT}"
         ) from None
     return rows
 

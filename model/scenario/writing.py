@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from dataclasses import fields
+from dataclasses import fields, replace
 
 from roamcheck.spec.filters import filter_table
 
@@ -61,6 +61,12 @@ def as_data(scenario: Scenario) -> dict[str, JSON]:
         "expect": expectations_data(s.expect),
     }
     return {key: value for key, value in data.items() if value not in ("", {}, [])}
+
+
+def as_json_output(scenario: Scenario) -> dict[str, JSON]:
+    """Return the scenario as `--json` prints it: `assume.bounce` always has its effective value."""
+    assume = replace(scenario.assume, bounce=scenario.assume.settled().bounce)
+    return as_data(replace(scenario, assume=assume))
 
 
 def _overlay_table(overlay: Heartbeats) -> dict[str, JSON]:

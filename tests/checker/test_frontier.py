@@ -325,11 +325,9 @@ def test_files_of_attempts_that_came_to_nothing_are_not_taken_for_true(tmp_path:
 
 def test_a_checkpoint_of_something_else_is_refused(tmp_path: Path) -> None:
     explore(TOYS["counter"], tmp_path)
-    with pytest.raises(CheckpointError, match="there is a checkpoint already: give --resume"):
+    with pytest.raises(CheckpointError, match="holds this checkpoint already; pass --resume"):
         explore(TOYS["counter"], tmp_path)
-    with pytest.raises(
-        CheckpointError, match="a checkpoint of model counter, not crane; name another folder"
-    ):
+    with pytest.raises(CheckpointError, match='its model is "counter", here it is "crane"'):
         explore(TOYS["crane"], tmp_path, resume=True)
     with pytest.raises(
         CheckpointError, match="a checkpoint of 3 partitions, not 2; give --partitions 3"

@@ -296,8 +296,8 @@ def test_what_a_kill_left_is_passed_over_and_damage_is_told(
     with pytest.raises(
         FileError,
         match=(
-            r"jobs/explore-000000.parquet: no sound Parquet file.*; delete (it|the file), and"
-            r" (sweep )?--resume does its jobs again"
+            r"jobs/explore-000000.parquet: no sound Parquet file.*; restore it, or move it out"
+            r" of the folder"
         ),
     ):
         Summary(asked, mine).all()

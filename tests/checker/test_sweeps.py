@@ -326,10 +326,10 @@ def test_another_sweep_is_refused(folder: Folder) -> None:
         folder.begin({"test": 2}, small_jobs(), True)
     with pytest.raises(
         FileError,
-        match=r"holds another sweep \(its scenarios differ from those that are there now\)",
+        match=r"holds another sweep \(its checksum of the scenarios is",
     ):
         folder.begin({"test": 1}, small_jobs()[1:], True)
-    with pytest.raises(FileError, match=r"holds this sweep already; go on with --resume"):
+    with pytest.raises(FileError, match=r"holds this sweep already; pass --resume"):
         folder.begin({"test": 1}, small_jobs(), False)
 
 
@@ -419,7 +419,7 @@ def test_the_command_in_one_process(tmp_path: Path, here: Here) -> None:
     assert sorted(path.name for path in tmp_path.iterdir()) == ["mine", "out"]
     code, _, said = here(*words)
     assert code == 2
-    assert "out: holds this sweep already; go on with --resume" in said
+    assert "out: holds this sweep already; pass --resume" in said
     code, told, said = here(*words, "--resume")
     assert code == 2
     assert "13 questions, 13 explored" in told
@@ -428,7 +428,7 @@ def test_the_command_in_one_process(tmp_path: Path, here: Here) -> None:
     manifest.write_text(re.sub(r"sources \w+", "sources 0123", manifest.read_text()))
     code, _, said = here(*words, "--resume")
     assert code == 2
-    assert 'out: holds another sweep (its version is "0.1.0, sources 0123", here it is' in said
+    assert "its results are not reused" in said
 
 
 def test_scenarios_are_enumerated_and_drawn(here: Here, tmp_path: Path) -> None:

@@ -160,15 +160,13 @@ def test_a_search_that_has_ended_can_be_resumed(tmp_path: Path) -> None:
 
 def test_a_checkpoint_is_not_overwritten(tmp_path: Path) -> None:
     resumed(PEERS, tmp_path, [])
-    with pytest.raises(CheckpointError, match="there is a checkpoint already: give --resume"):
+    with pytest.raises(CheckpointError, match="holds this checkpoint already; pass --resume"):
         compiled.explore(PEERS, checkpoint=Checkpoint(tmp_path, {"of": "it"}))
 
 
 def test_a_checkpoint_of_something_else_is_refused(tmp_path: Path) -> None:
     resumed(PEERS, tmp_path, [3])
-    with pytest.raises(
-        CheckpointError, match="a checkpoint of of it, not another; name another folder"
-    ):
+    with pytest.raises(CheckpointError, match='its of is "it", here it is "another"'):
         compiled.explore(PEERS, checkpoint=Checkpoint(tmp_path, {"of": "another"}, resume=True))
 
 
@@ -267,14 +265,8 @@ def test_what_other_sources_have_found_is_not_trusted(
     now = about()
     monkeypatch.setattr(checking, "version", lambda: "0.1.0, sources 0123")
     compiled.explore(PEERS, max_depth=3, checkpoint=Checkpoint(tmp_path, about()))
-    with pytest.raises(
-        CheckpointError,
-        match=(
-            r"a checkpoint of version 0\.1\.0, sources 0123, not 0\.1\.0, sources \w{16}; name"
-            r" another"
-        ),
-    ):
-        compiled.explore(PEERS, checkpoint=Checkpoint(tmp_path, now, resume=True))
+    compiled.explore(PEERS, max_depth=1, checkpoint=Checkpoint(tmp_path, now, resume=True))
+    assert "sources 0123" in (tmp_path / "previous-1" / "checkpoint.json").read_text()
 
 
 @pytest.mark.integration

@@ -26,13 +26,13 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcheck.checker.engines.tabled.manifest import Manifest
+from roamcheck.checker.engines.tabled.manifest import FOLDERS, Manifest
 from roamcheck.checker.engines.tabled.store import told
+from roamcheck.model import formats
 
 from .rows import CELLS, Block, block_of
 from .values import Content, Damaged
 
-FOLDERS = ("frontier", "visited", "tables")
 BLOCK = 1 << 15  # states of a block
 BLOCKS = pa.schema([("states", pa.int64()), *((name, pa.large_binary()) for name in CELLS)])
 RUN = pa.schema([pa.field("print", pa.uint64(), nullable=False)])
@@ -180,7 +180,7 @@ def read_changes(folder: Path, file: File) -> dict[int, Change]:
 class Folder(Manifest):
     """The manifest, and the files that it lists."""
 
-    form = "roamcheck-frontier 2"
+    form = formats.FRONTIER
     whose = "--engine spark and this version"
 
     def prepare(self) -> None:

@@ -18,6 +18,7 @@ from typing import Any
 import numpy as np
 
 from roamcheck.checker.verdict import Progress
+from roamcheck.model import formats
 
 from .expanding import Expanding
 from .manifest import CheckpointError, Manifest
@@ -30,7 +31,7 @@ OFTEN = 1.0  # seconds between two times that the disk is waited for
 class Checkpoint(Manifest):
     """The folder of a search: its logs, and a manifest."""
 
-    form = "roamcheck-checkpoint 1"
+    form = formats.CHECKPOINT
 
     def __init__(self, folder: Path, about: Mapping[str, Any], resume: bool = False) -> None:
         super().__init__(folder, about, resume)

@@ -9,11 +9,15 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from roamcheck.checker.files import FileError, exists
+from roamcheck.checker.manifests import reject_newer
+from roamcheck.checker.resume import reuse_or_archive
 from roamcheck.checker.verdict import CannotBegin
 
 from .store import StoreError, told
 
 MANIFEST = "checkpoint.json"
+FOLDERS = ("frontier", "visited", "tables")  # of the Spark engine
 
 
 class CheckpointError(CannotBegin):
@@ -43,46 +47,38 @@ class Manifest:
         Raises CheckpointError.
         """
         try:
+            progress = self.load()
             with told(str(self.folder)):
                 self.prepare()
-                there = (self.folder / MANIFEST).exists()
         except StoreError as error:
             raise CheckpointError(f"{error}; name a folder that can be written to") from None
-        if there and not self.resume:
-            raise CheckpointError(
-                f"{self.folder}: there is a checkpoint already: give --resume to go on with it, or"
-                " name another folder"
-            )
-        return self.read() if there else None
+        return progress
 
-    def read(self) -> dict[str, Any]:
-        """What was written last, if it is about this search.  Raises CheckpointError."""
+    def load(self) -> dict[str, Any] | None:
+        """Return the progress to resume from, after archiving a checkpoint of another release.
+
+        Raises CheckpointError.
+        """
         path = self.folder / MANIFEST
+        if not exists(str(path)):
+            return None
         try:
-            with told(str(path)):
-                text = path.read_bytes()
-        except StoreError as error:
-            raise CheckpointError(str(error)) from None
-        try:
-            found = json.loads(text)
-            body = found["search"]
-            sound = isinstance(body, dict) and checksum(dumps(body)) == found["checksum"]
-        except (ValueError, KeyError, TypeError):
-            found, body, sound = {}, {}, False
-        if sound and found.get("format") != self.form:
-            raise CheckpointError(
-                f"{path}: not a checkpoint of {self.whose}: {self.form!r} is needed"
-            )
-        if not sound:
-            raise CheckpointError(f"{path}: damaged; begin anew in another folder")
-        for name, value in self.about.items():
-            was = body["about"].get(name)
-            if was != value:
+            marker, body = read_checkpoint(path)
+            stored = body["about"]
+            if marker != self.form and stored.get("version") == self.about.get("version"):
                 raise CheckpointError(
-                    f"{self.folder}: a checkpoint of {name} {short(was)}, not {short(value)};"
-                    " name another folder"
+                    f"{path}: not a checkpoint of {self.whose}: {self.form!r} is needed"
                 )
-        return dict(body)
+            logs = [
+                file.name for file in self.folder.glob("*.bin") if file.stem in body.get("logs", ())
+            ]
+            files = [*(logs if "logs" in body else FOLDERS), MANIFEST]
+            is_reusable = reuse_or_archive(
+                self.folder, stored, self.about, kind="checkpoint", files=files, resume=self.resume
+            )
+        except (FileError, StoreError) as error:
+            raise CheckpointError(str(error)) from None
+        return body if is_reusable else None
 
     def write(self, body: Mapping[str, Any], durable: bool) -> None:
         """In place of the one before, whole or not at all; `durable` waits for the disk.
@@ -113,7 +109,20 @@ def dumps(body: Mapping[str, Any]) -> str:
     return json.dumps(body, separators=(",", ":"))
 
 
-def short(value: object) -> str:
-    """For a message of one line."""
-    text = value if isinstance(value, str) else json.dumps(value)
-    return text if len(text) <= 60 else text[:57] + "…"
+def read_checkpoint(path: Path) -> tuple[object, dict[str, Any]]:
+    """Return the format marker and the verified contents. Raises FileError or StoreError."""
+    with told(str(path)):
+        text = path.read_bytes()
+    marker = release = None
+    try:
+        manifest = json.loads(text)
+        marker = manifest.get("format")
+        body = manifest["search"]
+        release = body["about"].get("version")
+        is_intact = checksum(dumps(body)) == manifest["checksum"]
+    except (ValueError, KeyError, TypeError, AttributeError):
+        is_intact = False
+    reject_newer(path, marker, release)
+    if not is_intact:
+        raise FileError(f"{path}: damaged; begin anew in another folder")
+    return marker, body

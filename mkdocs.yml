@@ -34,6 +34,7 @@ nav:
   - Reference:
       - Commands: docs/reference/commands.md
       - Files: docs/reference/files.md
+      - Compatibility: docs/reference/compatibility.md
       - Semantics: docs/semantics.md
       - Readings: docs/reference/readings.md
       - Verdicts: docs/reference/verdicts.md

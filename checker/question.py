@@ -20,6 +20,7 @@ from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Assumptions, Move, Sce
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY, Protocol
 from roamcheck.spec.readings import (
+    ABLATIONS,
     ALL_READINGS,
     NAMED_SETS,
     PRINTED,
@@ -75,7 +76,9 @@ class Question:
 
     def as_asked(self) -> Scenario:
         """The scenario with the assumptions and readings that are asked."""
-        return replace(self.scenario, assume=self.assume, readings=tuple(self.chosen(True).items()))
+        unused = ABLATIONS.keys() - self.readings.removed
+        readings = tuple(item for item in self.chosen(True).items() if item[0] not in unused)
+        return replace(self.scenario, assume=self.assume, readings=readings)
 
     def chosen(self, every: bool = False) -> dict[str, str]:
         """The readings that the protocol asks for, or `every` one."""

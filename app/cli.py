@@ -19,10 +19,13 @@ from roamcheck import __version__
 from roamcheck.app.output import Output, Unwritable
 from roamcheck.checker.exit_code import ExitCode
 from roamcheck.checker.interrupts import like_ctrl_c
+from roamcheck.spec.errors import (
+    RoamcheckError,
+)
 
 CLOSED_PIPE = 128 + 13  # as a shell shows a process that SIGPIPE has ended
 COMMANDS = {  # by name: its module, what it is called there, and what it does
-    "check": ("check", "check", "Explore scenarios and give a verdict for each property."),
+    "check": ("check", "check", "Explore every state and give a verdict for each property."),
     "evaluate": ("evaluate", "evaluate", "Run the papers' evaluation again, beside theirs."),
     "explore": ("explore", "explore", "Choose the next step in the browser."),
     "list": (
@@ -79,11 +82,9 @@ def main() -> None:
         if error.gone:  # nothing more can be said, and no verdict is
             sys.exit(CLOSED_PIPE)
         leave(ExitCode.USAGE, f"error: standard output cannot be written: {error}")
+    except RoamcheckError as error:
+        leave(ExitCode.USAGE, f"error: {error}")
     except Exception as error:
-        from roamcheck.checker.files import FileError
-
-        if isinstance(error, FileError):
-            leave(ExitCode.USAGE, f"error: {error}")
         if "--debug" in sys.argv:
             traceback.print_exc()
         why = " ".join(f"{type(error).__name__}: {error}".split())
@@ -146,9 +147,8 @@ class Commands(click.Group):
 )
 @click.version_option(__version__, prog_name="roamcheck")
 def commands() -> None:
-    """Checks publish/subscribe protocols whose clients and brokers move.
+    """A model checker for distributed protocols whose nodes and links move and fail.
 
-    A scenario says who is there and what may move; roamcheck explores every interleaving of it
-    under one of the published protocols and gives the shortest counterexample to each property that
-    does not hold.
+    A MODEL is your own protocol in Python (FILE.py, FILE.py:NAME or package.module:NAME), or a
+    scenario for one of the published protocols (FILE.toml, or the name of a bundled one).
     """

@@ -8,7 +8,9 @@ from typing import Any
 
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.files import FileError
-from roamcheck.checker.verdict import CannotBegin
+from roamcheck.spec.errors import (
+    EngineSetupError,
+)
 
 Row = Mapping[str, Any]
 FORMATS = ("svg", "png")
@@ -16,17 +18,17 @@ MOST = 60  # bars of the figure of rates
 
 
 def draw(folder: Path, verdicts: Sequence[Row], rates: Sequence[Row]) -> list[Path]:
-    """Write the figures of a sweep; the files.  Raises FileError, CannotBegin."""
+    """Write the figures of a sweep; the files.  Raises FileError, EngineSetupError."""
     figures = {"verdicts": lambda: shares(verdicts)}
     return saved(folder, figures | ({"rates": lambda: intervals(rates)} if rates else {}))
 
 
 def saved(folder: Path, figures: Mapping[str, Callable[[], Any]]) -> list[Path]:
-    """Write figures into the folder; the files.  Raises FileError, CannotBegin."""
+    """Write figures into the folder; the files.  Raises FileError, EngineSetupError."""
     try:
         import matplotlib
     except ModuleNotFoundError:
-        raise CannotBegin(
+        raise EngineSetupError(
             f"matplotlib is not installed: {install_hint('spark')}, or leave out --figures"
         ) from None
     matplotlib.use("agg")

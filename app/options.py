@@ -3,18 +3,27 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from importlib.util import find_spec
 from typing import Any, TypedDict
 
 import click
+from click.core import ParameterSource
 
+from roamcheck.app import report
 from roamcheck.checker.extras import install_hint
-from roamcheck.checker.files import FileError
-from roamcheck.checker.question import Question, QuestionError, question
-from roamcheck.checker.verdict import CannotBegin, ExitCode
-from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario, ScenarioError
+from roamcheck.checker.factories import as_params
+from roamcheck.checker.loader import LOAD_OPTIONS, Target, load
+from roamcheck.checker.question import Question, question
+from roamcheck.checker.system import System
+from roamcheck.checker.verdict import ExitCode
+from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
 from roamcheck.simulator.pace import Span
+from roamcheck.spec.errors import (
+    EngineSetupError,
+    ModelError,
+    UsageError,
+)
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 
@@ -124,8 +133,6 @@ class SearchOptions(QuestionOptions):
     budget: int
 
 
-BAD_INPUT = (ScenarioError, FileError, QuestionError, CannotBegin)
-
 QUESTION = (
     click.option(
         "--protocol",
@@ -170,7 +177,7 @@ QUESTION = (
         "--losses",
         type=click.IntRange(0, 1000),
         metavar="N",
-        help="How many messages the radio may lose (default: the file's).",
+        help="How many messages may be lost (default: the model's).",
     ),
     click.option(
         "--repeats",
@@ -303,30 +310,57 @@ def everywhere(command: Callable[..., Any]) -> Callable[..., Any]:
 
 def refuse(error: Exception) -> ExitCode:
     """One clear line about bad input."""
-    from . import report
-
     report.warn(f"error: {error}")
     return ExitCode.USAGE
 
 
-def is_python(name: str) -> bool:
-    """It names a protocol of one's own: mine.py, or mine.py:cafe."""
-    return name.partition(":")[0].endswith(".py")
+def refuse_target(target: str, error: Exception, lines: report.JsonLines) -> ExitCode:
+    """Report bad input for one target, on standard error and as JSON."""
+    lines.add(
+        {"scenario": None, "network": None, "name": target, "file": target, "error": str(error)}
+    )
+    names_target = not isinstance(error, ModelError) or str(error).startswith(target)
+    return refuse(error if names_target else UsageError(f"{target}: {error}"))
+
+
+def given_options(names: Iterable[str]) -> list[str]:
+    """Return the flags of those parameters among `names` that the user passed."""
+    context, wanted = click.get_current_context(), set(names)
+    return [
+        param.opts[0]
+        for param in context.command.params
+        if param.name in wanted
+        and context.get_parameter_source(param.name) is ParameterSource.COMMANDLINE
+    ]
+
+
+def warn_unused(names: Iterable[str], when: str) -> None:
+    """Warn about options that cannot affect a verdict and have no effect in this call."""
+    for flag in given_options(names):
+        report.warn(f"warning: {flag} has no effect {when}")
+
+
+def reject_options(names: Iterable[str], why: str) -> None:
+    """Refuse options that do not apply, and that could misreport a verdict if ignored."""
+    for flag in given_options(names):
+        raise UsageError(f"{flag} {why}")
 
 
 def need_z3(what: str) -> None:
-    """Raises CannotBegin, with what to do, where Z3 is not installed."""
+    """Raises EngineSetupError, with what to do, where Z3 is not installed."""
     if find_spec("z3") is None:
-        raise CannotBegin(f"{what} needs Z3; install it: {install_hint('guides')}")
+        raise EngineSetupError(f"{what} needs Z3; install it: {install_hint('guides')}")
 
 
-def pairs(given: tuple[str, ...], option: str) -> dict[str, str]:
-    """NAME=VALUE options.  Raises QuestionError."""
-    found = {}
+def pairs(given: Sequence[str], option: str) -> dict[str, str]:
+    """NAME=VALUE options.  Raises UsageError."""
+    found: dict[str, str] = {}
     for text in given:
         name, equals, value = text.partition("=")
         if not equals:
-            raise QuestionError(f"{option} {text!r}: give NAME=VALUE")
+            raise UsageError(f"{option} {text!r}: give NAME=VALUE")
+        if found.get(name, value) != value:
+            report.warn(f"warning: {option} {name} is given twice; the last value is used")
         found[name] = value
     return found
 
@@ -371,20 +405,23 @@ def spark_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return command
 
 
+def load_options(options: Mapping[str, Any], params: Sequence[str] = ()) -> dict[str, Any]:
+    """Return the keywords of `load` for a command's options and its `--set` values."""
+    assumptions = {name: options.get(name.replace("-", "_")) for name in ASSUMPTIONS}
+    return {name: options.get(name) for name in LOAD_OPTIONS} | {
+        "params": as_params(pairs(params, "--set")),
+        "reading": pairs(options.get("reading", ()), "--reading"),
+        "assumptions": {name: value for name, value in assumptions.items() if value is not None},
+    }
+
+
+def load_target(target: Target, options: Mapping[str, Any], params: Sequence[str] = ()) -> System:
+    """Load a target with a command's options. What the model prints goes to standard error."""
+    with report.aside():
+        return load(target, **load_options(options, params)).select(options.get("properties", ()))
+
+
 def to_question(scenario: Scenario, options: QuestionOptions) -> Question:
-    """The scenario under the command line's options.  Raises QuestionError."""
-    given: dict[str, Any] = {**options}
-    assumptions = {name: given[name.replace("-", "_")] for name in ASSUMPTIONS}
-    assumptions = {name: value for name, value in assumptions.items() if value is not None}
-    return question(
-        scenario,
-        protocol=options["protocol"],
-        readings=options["readings"],
-        reading=pairs(options["reading"], "--reading"),
-        assumptions=assumptions,
-        world=options["world"],
-        losses=options["losses"],
-        repeats=options["repeats"],
-        periods=options["periods"],
-        properties=options["properties"],
-    )
+    """Return the configuration for the features that apply only to scenarios."""
+    keywords = {k: v for k, v in load_options(options).items() if k not in ("params", "mutant")}
+    return question(scenario, properties=options["properties"], **keywords)

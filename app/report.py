@@ -1,8 +1,6 @@
 """What a person reads: verdict tables, counts, lists.
 
 Standard output carries the answer, standard error progress and warnings.
-
-One file, since all that a person reads is to look alike.
 """
 
 from __future__ import annotations
@@ -10,32 +8,25 @@ from __future__ import annotations
 import json
 import os
 import resource
+import shutil
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, redirect_stdout
 from pathlib import Path
+from textwrap import fill
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from roamcheck.app.output import Output
-from roamcheck.checker.check import WORDS, Answer, readings_label
 from roamcheck.checker.files import writable_file, write_text
-from roamcheck.checker.question import Question
+from roamcheck.checker.stats import Stats
+from roamcheck.checker.text import format_table
 from roamcheck.checker.verdict import (
-    Exploration,
-    Holds,
-    HoldsWithin,
-    NotApplicable,
     Progress,
-    Unknown,
-    Verdict,
-    Violated,
 )
 from roamcheck.spec.properties import PROPERTIES
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
-from roamcheck.spec.readings import PRINTED
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -44,12 +35,11 @@ if TYPE_CHECKING:
     from roamcheck.checker.scenarios.batch import Tally
 
 SHOWN = 20  # causes in a table; JSON has all
-STYLES = {
-    "holds": "green",
-    "violated": "bold red",
-    "holds-within": "yellow",
-    "unknown": "yellow",
-    "not-applicable": "dim",
+PIPE_WIDTH = 160
+COLOURS = {
+    **dict.fromkeys(("holds", "reachable"), "green"),
+    **dict.fromkeys(("violated", "unreachable"), "red"),
+    **dict.fromkeys(("holds-within", "unknown"), "yellow"),
 }
 
 
@@ -57,7 +47,9 @@ def out() -> Console:
     """Standard output; as wide as the text needs when it is not a terminal."""
     from rich.console import Console  # takes a while to load, and is not needed for JSON
 
-    return Console(width=None if sys.stdout.isatty() else 160, highlight=False, soft_wrap=True)
+    return Console(
+        width=None if sys.stdout.isatty() else PIPE_WIDTH, highlight=False, soft_wrap=True
+    )
 
 
 def say(text: str, *, at_once: bool = False) -> None:
@@ -238,184 +230,43 @@ def tally(found: Tally, complete: bool, seconds: float, written: Mapping[Cause, 
         )
 
 
-def verdicts(given: Answer) -> None:
-    """The verdict on each property, with what it was given under."""
-    head(given.question, assumptions_text(given.question))
-    if given.mutant is not None:
-        out().print(f"[yellow]with the mutant {given.mutant}[/yellow]")
-    if given.question.why_not_applicable() is not None:
-        return
-    rows = [verdict_row(given, name, verdict) for name, verdict in given.verdicts.items()]
-    print_table(("property", "verdict", "length", "what fails, or where the trace is"), rows)
-    extent(given)
+def width() -> int:
+    """Return the terminal's width, or a generous one for pipes."""
+    return shutil.get_terminal_size().columns if sys.stdout.isatty() else PIPE_WIDTH
 
 
-def head(question: Question, assumptions: str) -> None:
-    """What was asked, and under what."""
-    console, why = out(), question.why_not_applicable()
-    console.print(
-        f"[bold]{escape(question.scenario.name)}[/bold]  {escape(question.scenario.title)}"
-    )
-    protocol = f"[bold]{question.protocol}[/bold] ({KNOWN_PROTOCOLS[question.protocol].source})"
-    console.print(
-        f"protocol {protocol}, readings [bold]{readings_text(question)}[/bold], {assumptions}"
-    )
-    if why is not None:
-        console.print(f"[yellow]not applicable[/yellow]: {escape(why)}")
-
-
-def extent(given: Answer) -> None:
-    """How much was explored."""
-    found, console = given.exploration, out()
-    if found is not None:
-        counts = found.counts
-        extent = "all" if found.complete else "stopped after"
-        compared = (
-            f"fingerprints collide with probability < {found.collision_bound:.0e}"
-            if found.collision_bound
-            else "states are compared exactly"
+def paragraphs(lines: Iterable[str]) -> None:
+    """Print lines of prose; on a terminal, wrap them between words."""
+    for line in lines:
+        wrapped = fill(
+            line, width(), subsequent_indent="  ", break_on_hyphens=False, break_long_words=False
         )
-        console.print(
-            f"{extent} {counts.states:,} states, {counts.transitions:,} transitions, depth"
-            f" {counts.depth}, {counts.quiescent:,} quiescent; {compared}; {found.seconds:.2f} s"
-        )
-        if found.reductions:
-            longer = (
-                f"; shorter ways may lead to breaches of {', '.join(sorted(found.longer))}"
-                " (--no-reduction finds them)"
-                if found.longer
-                else ""
-            )
-            console.print(
-                f"reduced ({', '.join(found.reductions)}): states that no verdict needs were left"
-                f" out{longer}"
-            )
-        if counts.unfair_cycles:
-            console.print(
-                f"{counts.unfair_cycles:,} cycles of protocol steps are unfair (some channel is"
-                " never served) and violate nothing"
-            )
+        say(wrapped if sys.stdout.isatty() else line)
 
 
-def worlds(answers: Sequence[Answer]) -> None:
-    """The verdicts in the real world and in the ideal one, side by side."""
-    real, ideal = answers
-    question, console = real.question, out()
-    head(
-        question,
-        f"worlds {' and '.join(given.question.assume.world_text() for given in answers)};"
-        f" {network_text(question)}",
-    )
-    if question.why_not_applicable() is not None:
-        return
-    rows = []
-    for name, verdict in real.verdicts.items():
-        label, *cells, text = verdict_row(real, name, verdict)
-        other = verdict_row(ideal, name, ideal.verdicts[name])
-        if isinstance(verdict, Violated) and isinstance(ideal.verdicts[name], Holds):
-            text = f"[bold]holds on an ideal network alone[/bold]; {text}"
-        rows.append((label, " ".join(cells).rstrip(), " ".join(other[1:3]).rstrip(), text))
-    print_table(
-        ("property", "real", "ideal", "what fails in the real world, or where the trace is"), rows
-    )
-    for given in answers:
-        console.print(f"{given.question.assume.world}: ", end="")
-        extent(given)
-
-
-def verdict_row(given: Answer, name: str, verdict: Verdict) -> tuple[str, str, str, str]:
-    """One property's line."""
-    word = WORDS[type(verdict)]
-    shown = f"[{STYLES[word]}]{word}[/{STYLES[word]}]"
-    label = name if PROPERTIES[name].decisive else f"{name} [dim](not promised)[/dim]"
-    match verdict:
-        case Holds(but) if but is not None:
-            return label, f"{shown}, but {but}", "", ""
-        case Violated(counterexample):
-            where = f"[dim]{escape(str(given.paths[name]))}[/dim]" if name in given.paths else ""
-            return (
-                label,
-                shown,
-                str(counterexample.length),
-                f"{escape(str(counterexample.breach))}  {where}".rstrip(),
-            )
-        case HoldsWithin(text) | Unknown(text) | NotApplicable(text):
-            return label, shown, "", escape(text)
-    return label, shown, "", ""
-
-
-def readings_text(question: Question) -> str:
-    """The readings in force: the name of the set, and what differs from the printed values."""
-    label = readings_label(question).rstrip(".") or "printed"
-    if label != "mixed":
-        return label
-    printed = PRINTED.with_values(KNOWN_PROTOCOLS[question.protocol].printed()).as_dict(
-        by_messages=True
-    )
-    return "printed but " + ", ".join(
-        f"{name}={value}"
-        for name, value in question.chosen(every=True).items()
-        if printed[name] != value
+def property_table(
+    columns: Sequence[str], rows: Sequence[Sequence[str]], paths: Sequence[Path | None]
+) -> None:
+    """Print a row for each property, and below it the path of its trace, if any."""
+    is_coloured = (sys.stdout.isatty() or os.environ.get("FORCE_COLOR")) and not os.environ.get(
+        "NO_COLOR"
     )
 
+    def style(cell: str) -> str:
+        colour = COLOURS.get(cell.rstrip("0123456789 "))
+        return click.style(cell, fg=colour) if colour and is_coloured else cell
 
-def assumptions_text(question: Question) -> str:
-    """The assumptions in force."""
-    return f"world {question.assume.world_text()}; {network_text(question)}"
-
-
-def network_text(question: Question) -> str:
-    """The assumptions that no world decides."""
-    assume, losses = question.assume, question.scenario.free.losses
-    radio = (
-        assume.radio
-        if assume.radio == "reliable"
-        else f"{assume.radio}({losses}{', ' + ' '.join(assume.lossy) if assume.lossy else ''})"
-    )
-    repeats = (
-        f", repeats={question.scenario.free.repeats}" if question.scenario.free.repeats else ""
-    )
-    brokers = (
-        f"in-flight={assume.in_flight}, client-links={assume.client_links}, radio={radio}{repeats}"
-    )
-    overlay = question.scenario.overlay
-    if overlay is None:
-        return brokers
-    alone = question.protocol == OVERLAY
-    budgets = {"lost": overlay.lost, "late": overlay.late}
-    heartbeats = ", ".join(
-        [
-            f"misses={overlay.misses}",
-            *(f"{name}={count}" for name, count in budgets.items() if count),
-            "flood, timeout" + ", exchange" * (not alone),
-        ]
-    )
-    return f"heartbeats: {heartbeats}" + f"; {brokers}" * (not alone)
+    notes = {index: str(path) for index, path in enumerate(paths) if path is not None}
+    for line in format_table(columns, rows, width(), notes, style):
+        say(line)
 
 
-def counts(given: Answer) -> None:
-    """What was explored: steps by kind, rate, and the guards that one side of was never seen."""
-    found, console = given.exploration, out()
-    if found is None:
-        return
-    explored(found)
-    if given.coverage is not None:
-        from roamcheck.checker.lines.guards import never
-
-        never_true, never_false, unreached = never(
-            given.coverage, KNOWN_PROTOCOLS[given.question.protocol]
-        )
-        console.print("guards never true:  " + (escape("; ".join(never_true)) or "none"))
-        console.print("guards never false: " + (escape("; ".join(never_false)) or "none"))
-        console.print("guards never asked: " + (escape("; ".join(unreached)) or "none"))
-
-
-def explored(found: Exploration) -> None:
+def explored(found: Stats) -> None:
     """Steps by kind, the rate, and where the states come from."""
-    rate = found.counts.states / found.seconds if found.seconds else 0
+    rate = found.states / found.seconds if found.seconds else 0
     out().print(
         f"rate {rate:,.0f} states/s; transitions by action: "
-        + ", ".join(f"{escape(a)} {n:,}" for a, n in found.steps_by_action.items())
+        + ", ".join(f"{escape(a)} {n:,}" for a, n in found.transitions_by_action.items())
     )
     if found.growth is not None:
         out().print(
@@ -424,7 +275,7 @@ def explored(found: Exploration) -> None:
             + "; reactions worked out by step: "
             + most(found.growth.reactions)
         )
-        states = found.counts.states
+        states = found.states
         grows = [name for name, n in found.growth.values.items() if 10 * n > states > 1_000]
         for name in grows[:1]:
             out().print(

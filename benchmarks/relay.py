@@ -21,7 +21,8 @@ from time import perf_counter
 from typing import Any
 
 from roamcheck.app.commands.subjects import subject_of
-from roamcheck.server.node import Node, Setting
+from roamcheck.model.heard import NodeConfig
+from roamcheck.server.node import Node
 from roamcheck.server.processes import serve
 
 EVENTS, DIFFERENT, ROUNDS = 20_000, 5_000, 7
@@ -36,7 +37,7 @@ def broker(listens: socket.socket) -> None:
         scenario = Path(folder) / "relay.toml"
         scenario.write_text(text + "".join(events))
         subject = subject_of(str(scenario), {})
-    setting: Setting = replace(subject.settings(None)["b1"], keeps_log=False)
+    setting: NodeConfig = replace(subject.settings(None)["b1"], keeps_log=False)
     asyncio.run(serve(Node("b1", setting), listens))
 
 

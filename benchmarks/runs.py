@@ -22,7 +22,9 @@ from roamcheck.checker.files import FileError
 from roamcheck.checker.lines.mutants import MUTANTS
 from roamcheck.checker.logs.judging import Verdict
 from roamcheck.server.driver import Pace
-from roamcheck.spec.node import Mistake
+from roamcheck.spec.errors import (
+    ModelError,
+)
 
 RESULTS = Path(__file__).parent / "results" / "runs.json"
 SCENARIOS = (
@@ -74,7 +76,7 @@ def faults() -> dict[str, int]:
                 settings = subject.settings(f"{mutant.name}@{node}")
                 try:
                     played = [*play(subject, settings, {}, Pace(most=5), 1, 0, Path(folder))]
-                except Mistake:
+                except ModelError:
                     found["the node raised something"] += 1
                     continue
             for _, held in played:

@@ -24,6 +24,9 @@ from typing import Any, NamedTuple, get_args
 
 from roamcheck.model.interface import Slot, State, Step, fire
 from roamcheck.model.pubsub.build import build
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.fields import hints
 from roamcheck.spec.messages import KINDS, EventId, Frame, Message, PubFor, Rep, kind
 
@@ -31,7 +34,7 @@ from .engines.cycles import ProtocolGraph, components
 from .engines.plain import Search
 from .engines.reference import OFTEN
 from .engines.rows import Row
-from .question import Question, QuestionError
+from .question import Question
 from .verdict import Progress
 
 Observe = Callable[[Progress], None]
@@ -197,7 +200,7 @@ class Items:
 
 
 def cost(question: Question, most: int = MOST, observe: Observe | None = None) -> Cost | str:
-    """The cost over all runs, or why it is unknown.  Raises QuestionError."""
+    """The cost over all runs, or why it is unknown.  Raises UsageError."""
     see_that_it_counts(question)
     search = Search(build(question.world(), ()), most, None, False)
     explored = search.explore(observe)
@@ -221,11 +224,11 @@ def cost(question: Question, most: int = MOST, observe: Observe | None = None) -
 
 
 def see_that_it_counts(question: Question) -> None:
-    """Raises QuestionError where messages cannot be counted."""
+    """Raises UsageError where messages cannot be counted."""
     if question.assume.client_links == "instant":
-        raise QuestionError("--cost counts what is on links: say --client-links queued")
+        raise UsageError("--cost counts what is on links: say --client-links queued")
     if question.scenario.overlay is not None:
-        raise QuestionError(
+        raise UsageError(
             "--cost counts no heartbeats: leave it out where the overlay is one by messages"
         )
 

@@ -1,5 +1,6 @@
 """What the process returns."""
 
+from collections.abc import Collection
 from enum import IntEnum
 
 
@@ -13,3 +14,9 @@ class ExitCode(IntEnum):
     DISAGREES = 4  # a trace that does not replay
     FAILED = 70  # roamcheck itself, or the machine
     INTERRUPTED = 130
+
+
+def worst(codes: Collection[ExitCode]) -> ExitCode:
+    """Return the exit code of a command that produced several."""
+    order = ("INTERRUPTED", "FAILED", "DISAGREES", "USAGE", "VIOLATED", "UNDECIDED")
+    return next((ExitCode[name] for name in order if ExitCode[name] in codes), ExitCode.HOLDS)

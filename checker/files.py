@@ -12,13 +12,16 @@ from importlib import resources
 from pathlib import Path
 
 from roamcheck.model.scenario import Scenario, parse_scenario
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.filters import printable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 from .question import KNOWN_READINGS
 
 
-class FileError(ValueError):
+class FileError(UsageError):
     """A file that cannot be read; one line that says which, why, and what would be right."""
 
 

@@ -1,317 +1,247 @@
-"""A user's own network: found in a file, and explored."""
+"""`NetworkSystem`: a user-defined `Network`, compiled to a transition system on demand."""
 
 from __future__ import annotations
 
-import importlib.util
-import logging
-import sys
-from ast import literal_eval
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
-from functools import cache
-from hashlib import sha256
-from inspect import Parameter, signature
+import json
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass, field, replace
 from itertools import islice
-from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, ClassVar, NoReturn, Self
 
+from roamcheck.model import formats
 from roamcheck.model.asking import narrow, questions, within
-from roamcheck.model.closing import ONE, WORDS, Closing, Many, TooFew
-from roamcheck.model.interface import Model
+from roamcheck.model.closing import Closing, TooFew
+from roamcheck.model.heard import NodeConfig, terms_of
+from roamcheck.model.interface import At, Kind, Layout, Model, Step
 from roamcheck.model.network import ALL, Network
+from roamcheck.model.places import Places
 from roamcheck.model.scene import Relinks
-from roamcheck.spec.node import Mistake
+from roamcheck.spec.errors import HandlerError, ModelError, RoamcheckError, UsageError
 
-from .engines import default, enabled
-from .files import FileError
-from .sources import version
-from .verdict import (
-    Counterexample,
-    Exploration,
-    Holds,
-    HoldsWithin,
-    Never,
-    NotApplicable,
-    Shown,
-    Unknown,
-    Verdict,
-    Violated,
-)
+from .failures import NO_EXCEPTION, format_error
+from .projects import Project
+from .system import System, T, json_digest
+from .traces import network_format
+from .traces.presenter import NodePresenter
+from .traces.trace import Trace
+from .verdict import Exploration, Holds
 
-LOG = logging.getLogger("roamcheck")
-Found = TypeVar("Found")
-AGAIN = (TooFew, Relinks)  # raised where a model needs more steps than it has
-
-
-# ---- files ---------------------------------------------------------------------------------------
+LOG_MANIFEST = "network.json"
+UNNAMED = "network"
+RELINKS = "nodes that open or close links"  # a branch limit: 1 once such a node has been seen
+ASSUMPTIONS = ("order", "losses", "duplicates", "early")
+ALTERNATIVES: dict[str, Any] = {
+    "early": ALL,
+    "losses": ALL,
+    "order": "any",
+    "duplicates": ALL,
+    "world": "ideal",
+}
 
 
-def load(name: str, given: Mapping[str, str]) -> tuple[str, Network]:
-    """The network of `mine.py` or `mine.py:cafe`, and its name; `given` are a function's arguments.
+@dataclass(frozen=True, repr=False)
+class NetworkSystem(System):
+    network: Network
+    factory_name: str = UNNAMED
+    params: Mapping[str, str] = field(default_factory=dict)  # as `--set` takes them
+    project: Project | None = None  # None: the network was passed as an object
+    overrides_losses: bool = False
+    # What the searches so far have learned; every `replace` starts afresh.
+    branch_limits: dict[str, int] = field(default_factory=dict, init=False, compare=False)
+    compilers: list[Closing] = field(default_factory=list, init=False, compare=False)
 
-    Raises FileError and Mistake, and whatever the file raises.
-    """
-    file, _, wanted = name.partition(":")
-    path = Path(file)
-    if not path.is_file():
-        raise FileError(f"{file}: there is no such file")
+    default_max_states: ClassVar[int] = 5_000_000  # a network's state space may be infinite
+
+    @property
+    def name(self) -> str:
+        return self.factory_name
+
+    @property
+    def world(self) -> str:
+        return self.network.world
+
+    def assumptions(self) -> dict[str, Any]:
+        return {name: json_value(getattr(self.network, name)) for name in ASSUMPTIONS}
+
+    def settings(self) -> dict[str, Any]:
+        return {
+            "network": self.name,
+            "set": dict(self.params),
+            "world": self.world,
+            "assumptions": self.assumptions(),
+        }
+
+    def sources(self) -> Mapping[str, str] | None:
+        return None if self.project is None else self.project.sources
+
+    def heading(self) -> list[str]:
+        def listed(values: Mapping[str, Any]) -> str:
+            return ", ".join(f"{name}={value}" for name, value in values.items())
+
+        call = f"{self.name}({listed(self.params)})" if self.params else self.name
+        return [call, f"world {self.world}; {listed(self.assumptions())}"]
+
+    # ---- checking --------------------------------------------------------------------------------
+
+    def select(self, properties: Sequence[str]) -> Self:
+        return replace(self, selected=tuple(properties)) if properties else self
+
+    def imports(self) -> AbstractContextManager[object]:
+        return nullcontext() if self.project is None else self.project.imports()
+
+    def branching(self, at_least: Mapping[str, int] | None = None) -> dict[str, int]:
+        for key, limit in (at_least or {}).items():
+            self.branch_limits[key] = max(limit, self.branch_limits.get(key, 1))
+        return dict(self.branch_limits)
+
+    def with_layout(self, use: Callable[[Model, Places], T]) -> T:
+        with self.imports():
+            while True:
+                try:
+                    compiler = Closing(
+                        self.network, self.branching(), RELINKS in self.branch_limits
+                    )
+                    self.compilers[:] = [compiler]
+                    return use(self.restricted(compile_model(compiler, self.name)), compiler)
+                except TooFew as exceeded:
+                    needed, key = exceeded.args
+                    self.branching({key: max(needed, 2 * self.branch_limits.get(key, 1))})
+                except Relinks:
+                    self.branching({RELINKS: 1})
+                except (RoamcheckError, MemoryError):
+                    raise
+                except (Exception, SystemExit) as error:  # in a property or a move
+                    raise ModelError(format_error(error)) from error
+
+    def restricted(self, model: Model) -> Model:
+        """Return the model with the selected properties only."""
+        known = [prop.name for prop in model.properties]
+        for name in self.selected:
+            if name not in (*known, NO_EXCEPTION):
+                choices = ", ".join(known or [NO_EXCEPTION])
+                raise UsageError(f"no property is called {name!r}; choose from {choices}")
+        wanted = self.selected or known
+        return replace(model, properties=tuple(p for p in model.properties if p.name in wanted))
+
+    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
+        verdicts = {} if exploration is None else exploration.verdicts
+        holding = {name for name, verdict in verdicts.items() if isinstance(verdict, Holds)}
+        for compiler in self.compilers if holding else ():
+            for name, scope in narrow(compiler):
+                if name in holding:
+                    yield f"{name} was {scope}: a parameter named after a node is that node"
+            for node, peer in islice(compiler.waited.items(), 1):
+                yield (
+                    f"the timer of {node} for {peer} fired only while no message was in flight"
+                    " between them; Network(early=N) allows N premature timeouts"
+                )
+
+    # ---- traces ----------------------------------------------------------------------------------
+
+    @property
+    def presenter(self) -> NodePresenter:
+        return NodePresenter()
+
+    @property
+    def database_name(self) -> str:
+        # Hypothesis deletes examples that pass, so other models and settings must not see them.
+        module = None if self.project is None else self.project.module_name
+        return f"{self.name}.{json_digest([module, self.settings(), self.selected])[:8]}"
+
+    @property
+    def required_target(self) -> str:
+        return self.file or "FILE.py"
+
+    def encode(self, trace: Trace) -> str:
+        inputs = {
+            "network": self.name,
+            "set": dict(self.params),
+            "world": self.world,
+            "losses": json_value(self.network.losses) if self.overrides_losses else None,
+            "origin": None if self.project is None else json_digest(str(self.project.path))[:16],
+            "model_digest": self.digest(),
+        }
+        return network_format.dumps(trace, inputs)
+
+    # ---- running over sockets, and validating logs -----------------------------------------------
+
+    def assuming(self, **assumptions: Any) -> Self:
+        """Return the system with these `Network` keywords replaced."""
+        return replace(
+            self,
+            network=replace(self.network, **assumptions),
+            overrides_losses=self.overrides_losses or "losses" in assumptions,
+        )
+
+    def on_sockets(self) -> Self:
+        return self.assuming(world="real")
+
+    def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
+        if mutant is not None:
+            raise UsageError("--mutant applies only to TOML scenarios; edit your model instead")
+        if [*self.network.at_once]:
+            raise UsageError("at_once links cannot run over sockets; remove them, or use `check`")
+
+        def configure(_: Model, layout: Places) -> dict[str, NodeConfig]:
+            assert isinstance(layout, Closing)
+            states = [dict(zip(layout.names, state, strict=True)) for state in layout.begin()]
+            config = NodeConfig(layout, states, terms_of(layout))
+            return {node: config for node in layout.nodes if node not in layout.witnesses}
+
+        return self.with_relinks().with_layout(configure)
+
+    def with_relinks(self) -> Self:
+        """Return a copy that is compiled for nodes that open or close links."""
+        copy = replace(self)
+        copy.branching({RELINKS: 1})
+        return copy
+
+    @property
+    def tolerates_loss(self) -> bool:
+        return bool(self.network.losses)
+
+    def allowing_losses(self, count: int) -> Self:
+        return self.assuming(losses=count) if count > self.network.losses else self
+
+    def log_manifest(self) -> tuple[str, str]:
+        losses = {"losses": self.network.losses} if self.network.losses < ALL else {}
+        data = {"format": formats.NETWORK, "network": self.name, "set": dict(self.params), **losses}
+        return LOG_MANIFEST, json.dumps(data) + "\n"
+
+    def alternatives(self) -> Iterator[tuple[str, Self]]:
+        for name, value in ALTERNATIVES.items():
+            if getattr(self.network, name) != value:
+                yield f"{name} = {json_value(value)}", self.assuming(**{name: value})
+
+
+def json_value(value: object) -> object:
+    return "ALL" if value == ALL else value
+
+
+def compile_model(compiler: Closing, name: str) -> Model:
+    """Return the network's transition system with its properties. Raises ModelError."""
+    properties, constraint = tuple(questions(compiler)), within(compiler)
     try:
-        module = imported(path)
-    except SyntaxError as error:
-        where, text = f"{error.filename}:{error.lineno}", (error.text or "").strip()
-        raise Mistake(f"{where}: {error.msg}: {text}") from None
-    except SystemExit:
-        raise Mistake(f"{file} ends the program when loaded: put that under __main__") from None
-    functions = {key: needs(value, module.__name__) for key, value in vars(module).items()}
-    known = {key: missing for key, missing in functions.items() if missing is not None}
-    found = {key: vars(module)[key] for key, missing in known.items() if missing <= given.keys()}
-    if wanted:
-        if not hasattr(module, wanted):
-            there = ", ".join(found) or "none"
-            raise Mistake(f"{file} has no {wanted!r}; its networks are {there}")
-        found = {wanted: getattr(module, wanted)}
-    for key, missing in known.items() if not found else ():
-        some = " ".join(f"--set {name}=VALUE" for name in sorted(missing - given.keys()))
-        raise Mistake(f"{key} needs {some}, or defaults for its parameters")
-    if not found:
-        raise Mistake(f"{file} has no network: write a function that returns a roamcheck.Network")
-    if len(found) > 1 and path.stem in found:
-        found = {path.stem: found[path.stem]}
-    if len(found) > 1:
-        raise Mistake(f"{file} has several networks, {', '.join(found)}: name one, {file}:NAME")
-    ((called, value),) = found.items()
-    return called, made(called, value, given)
+        return replace(compiler.model(name), properties=properties, within=constraint)
+    except HandlerError as error:
+        failure = error
 
+    # A `start` handler raised, so there is no initial state. A model whose only step raises the
+    # same error lets every command report it like any other exception.
+    def start(at: At) -> NoReturn:
+        raise failure
 
-def imported(path: Path) -> Any:
-    """The module of a file; its neighbours can be imported there."""
-    folder = str(path.resolve().parent)
-    if folder not in sys.path:
-        sys.path.insert(0, folder)
-    spec = importlib.util.spec_from_file_location(path.stem, path)
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    sys.modules[path.stem] = module  # where dataclasses look for their annotations
-    spec.loader.exec_module(module)
-    return module
-
-
-def needs(value: Any, module: str) -> set[str] | None:
-    """What a function of this module that makes a network must be given; nothing for a network.
-
-    None where it is neither.
-    """
-    if isinstance(value, Network):
-        return set()
-    if not hasattr(value, "__code__") or value.__module__ != module:
-        return None
-    asked = signature(value).parameters.values()
-    missing = {p.name for p in asked if p.default is Parameter.empty}
-    return missing if "Network" in value.__code__.co_names else None
-
-
-def made(name: str, value: Any, given: Mapping[str, str]) -> Network:
-    """The network that a name of the file stands for."""
-    if callable(value):
-        known = signature(value).parameters
-        for key, text in given.items():
-            if key not in known:
-                there = f"there are {', '.join(known)}" if known else "it has none"
-                raise Mistake(f"{name} has no parameter {key!r}; {there}")
-            usual = known[key].default
-            if type(usual) in (int, float) and read(text) == text:
-                raise Mistake(f"{key}={text} is no number; {name} has {key}={usual}")
-        value = value(**{key: read(text) for key, text in given.items()})
-    elif given:
-        raise Mistake(f"{name} is a network and takes no {', '.join(given)}: make it a function")
-    if not isinstance(value, Network):
-        raise Mistake(f"{name} is {value!r}, and no Network")
-    return value
-
-
-def read(text: str) -> Any:
-    """A value of --set: as Python writes it, ALL, or else the text itself."""
-    if text == "ALL":
-        return ALL
-    try:
-        return literal_eval(text)
-    except (ValueError, SyntaxError):
-        return text
-
-
-# ---- exploring -----------------------------------------------------------------------------------
-
-
-def model_of(net: Network, name: str = "network", many: Many = ONE, relinks: bool = False) -> Model:
-    """The network as a transition system with its questions.  Raises Mistake."""
-    try:
-        closing = Closing(net, many, relinks)
-        return asked(closing, name)
-    except Relinks:  # at the very beginning
-        return asked(Closing(net, many, True), name)
-
-
-def with_enough(attempt: Callable[[Many, bool], Found], many: Many = ONE) -> Found:
-    """Try with as many steps for what can happen in several ways as it turns out to need; the
-    attempt is told how many, and whether nodes change their links.
-    """
-    relinks = False
-    while True:
-        try:
-            return attempt(many, relinks)
-        except TooFew as few:
-            there, what = few.args
-            many = {**many, what: max(there, 2 * many.get(what, 1))}
-        except Relinks:
-            relinks = True
-
-
-def asked(closing: Closing, name: str) -> Model:
-    """With its questions."""
-    return replace(
-        closing.model(name), properties=tuple(questions(closing)), within=within(closing)
+    before_start = next(compiler.beginnings())
+    return Model(
+        name,
+        Layout(compiler.specs()),
+        (tuple(before_start[slot] for slot in compiler.names),),
+        (Step("start", (), Kind.PROTOCOL, start),),
+        tuple(replace(prop, predicates=()) for prop in properties),
     )
 
 
-def asking(model: Model, only: Sequence[str]) -> Model:
-    """Only the questions of these names, if there are any.  Raises Mistake for an unknown one."""
-    known = [of.name for of in model.properties]
-    for name in only:
-        if name not in known:
-            raise Mistake(f"no question is called {name!r}; there are {', '.join(known) or 'none'}")
-    asked = tuple(of for of in model.properties if not only or of.name in only)
-    return replace(model, properties=asked)
-
-
-def explore(
-    net: Network,
-    name: str = "network",
-    engine: Callable[..., Exploration] = default.explore,
-    many: Many = ONE,
-    only: Sequence[str] = (),
-    **options: Any,
-) -> tuple[Model, Exploration]:
-    """Explore the network.  `only` names the questions to ask, if not all.
-
-    Raises Mistake for a network that means nothing.
-    """
-
-    def attempt(many: Many, relinks: bool) -> tuple[Model, Exploration]:
-        closing = Closing(net, many, relinks)
-        model = asking(asked(closing, name), only)
-        found = engine(model, **options)
-        if found.failed is not None and isinstance(found.failed.cause, (*AGAIN, Mistake)):
-            raise found.failed.cause
-        take_note(closing, found)
-        return model, found
-
-    return with_enough(attempt, many)
-
-
-def take_note(closing: Closing, found: Exploration) -> None:
-    """Say what `holds` may mean less than its reader thinks."""
-    for ask, what in narrow(closing):
-        if isinstance(found.verdicts.get(ask), Holds):
-            say_once(f"{ask} was {what}: a parameter called like a node is that node")
-    some = any(isinstance(verdict, Holds) for verdict in found.verdicts.values())
-    for me, other in islice(closing.waited.items(), 1 if some else 0):
-        what = "only ended while nothing was under way between the two; `early` allows more"
-        say_once(f"the wait of {me} for {other} {what}")
-
-
-@cache
-def say_once(text: str) -> None:
-    """A test suite asks the same networks again and again."""
-    LOG.warning("note: %s", text)
-
-
-def with_checkpoint(
-    name: str, net: Network, given: Mapping[str, str], folder: Path, resume: bool, **options: Any
-) -> tuple[Model, Exploration]:
-    """Explore a large network, and write how far the search has come.
-
-    What is small is explored at once; that also tells how many steps a reaction needs.
-    """
-    from .engines.tabled.checkpoint import Checkpoint
-
-    file = Path(name.partition(":")[0])
-    about = {
-        "version": version(),
-        "network": name,
-        "parameters": dict(given),
-        "world": net.world,
-        "properties": sorted(options["only"]),
-        "fingerprint bits": 128 if options.get("wide") else 64,
-        "reductions": options["reduce"],
-        "file SHA-256": sha256(file.read_bytes()).hexdigest(),
-    }
-    checkpoint = Checkpoint(folder, about, resume)
-    if resume:
-        checkpoint.load()  # the rules of --resume also apply if the network turns out small
-    limits = {key: options[key] for key in ("observe", "first", "max_depth", "only")}
-    model, found = explore(net, name, enabled.explore, max_states=default.FEW, **limits)
-    if found.complete or found.failed is not None or found.interrupted:
-        return model, found
-    many = {WORDS: 4}
-    for step in model.steps:
-        for key, what in (("way", step.action), ("which", WORDS)):
-            many[what] = max(many.get(what, 4), 4 * int(dict(step.arguments).get(key, 1)))
-    return explore(net, name, many=many, checkpoint=checkpoint, **options)
-
-
-# ---- in words ---------------------------------------------------------------------------------
-
-
-def run_of(verdict: Verdict) -> Counterexample | None:
-    """The run that shows it."""
-    match verdict:
-        case Violated(run) | Shown(run):
-            return run
-    return None
-
-
-def in_words(verdict: Verdict) -> tuple[str, str]:
-    """A verdict, and what there is to say of it."""
-    match verdict:
-        case Holds(but):
-            return "holds", but or ""
-        case Violated(run):
-            return "violated", str(run.breach)
-        case Shown(_):
-            return "comes about", ""
-        case Never():
-            return "never", ""
-        case HoldsWithin(bound):
-            return "holds within", bound
-        case Unknown(why) | NotApplicable(why):
-            return "unknown", why
-
-
-def as_record(
-    name: str, called: str, given: Mapping[str, str], found: Exploration, paths: Mapping[str, str]
-) -> dict[str, Any]:
-    """The object of `--json`."""
-    properties = {}
-    for of, verdict in found.verdicts.items():
-        run, (word, why) = run_of(verdict), in_words(verdict)
-        properties[of] = {
-            "verdict": word.replace(" ", "-"),
-            "why": why or None,
-            "length": None if run is None else run.length,
-            "trace": paths.get(of),
-        }
-    counts = found.counts
-    return {
-        "network": called,
-        "file": name,
-        "set": dict(given),
-        "complete": found.complete,
-        "states": counts.states,
-        "transitions": counts.transitions,
-        "depth": counts.depth,
-        "at_rest": counts.quiescent,
-        "transitions_by_action": dict(found.steps_by_action),
-        "seconds": round(found.seconds, 3),
-        "properties": properties,
-    }
+def model_of(network: Network, name: str = UNNAMED) -> Model:
+    """Return the transition system of a network whose steps never branch."""
+    return NetworkSystem(network, name).with_model(lambda model: model)

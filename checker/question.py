@@ -17,6 +17,9 @@ from roamcheck.model.pubsub.bounds import has_ring
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.world import World, in_force
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Assumptions, Move, Scenario
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY, Protocol
 from roamcheck.spec.readings import (
@@ -29,11 +32,6 @@ from roamcheck.spec.readings import (
     check_reading,
     named_set,
 )
-
-
-class QuestionError(ValueError):
-    """An option that makes no sense; one line that names the choices."""
-
 
 PERIODS = (
     4  # to look at where the overlay never settles, and the protocol may have no end of states
@@ -107,7 +105,7 @@ def question(
 
     `readings` names a set and stands in for what the file chooses; `reading` replaces single
     values.  What is said of a single assumption, here or in the file, wins over a world.  Raises
-    QuestionError.
+    UsageError.
     """
     name = scenario.protocol if protocol is None else protocol
     _choose("protocol", name, KNOWN_PROTOCOLS)
@@ -115,18 +113,6 @@ def question(
         scenario = alone(scenario)
     if readings is not None:
         _choose("set of readings", readings, NAMED_SETS)
-    for wanted in properties:
-        _choose("property", wanted, PROPERTIES)
-        if PROPERTIES[wanted].only == OVERLAY != name:
-            raise QuestionError(
-                f"property {wanted} is asked of an overlay alone: say --protocol {OVERLAY}, or"
-                " leave it out"
-            )
-        if PROPERTIES[wanted].only not in (None, name):
-            raise QuestionError(
-                f"property {wanted} is an invariant of {PROPERTIES[wanted].only} alone, not of"
-                f" {name}: leave it out"
-            )
     if world is not None:
         _choose("world", world, WORLDS)
     for key, value in (assumptions or {}).items():
@@ -136,13 +122,13 @@ def question(
         try:
             check_reading(key, value)
         except ValueError as error:
-            raise QuestionError(str(error)) from None
+            raise UsageError(str(error)) from None
     if losses is not None:
         scenario = replace(scenario, free=replace(scenario.free, losses=losses))
     if repeats is not None:
         scenario = replace(scenario, free=replace(scenario.free, repeats=repeats))
     if periods is not None and scenario.overlay is None:
-        raise QuestionError(
+        raise UsageError(
             "only an overlay by messages has periods: leave --periods out, or say [overlay] kind ="
             ' "heartbeat"'
         )
@@ -163,7 +149,7 @@ def question(
     try:
         check_asked(name, values, by_messages)
     except ValueError as error:
-        raise QuestionError(str(error)) from None
+        raise UsageError(str(error)) from None
     if values.removed:
         warn(
             f"reading {min(values.removed)} is deprecated; use --mutant (`roamcheck list mutants`)",
@@ -171,7 +157,7 @@ def question(
             stacklevel=2,
         )
     if values.priority == "oldest":
-        raise QuestionError(
+        raise UsageError(
             "priority = oldest needs a count of rounds, which never ends: the checker knows"
             " priority = name alone, and `simulate C2` to `C32` know both"
         )
@@ -186,7 +172,31 @@ def question(
         wanted = (
             "add --reading acknowledged-links=on, which mft-pubsub-r has, or leave --repeats off"
         )
-        raise QuestionError(f"nothing is repeated unless links are acknowledged: {wanted}")
+        raise UsageError(f"nothing is repeated unless links are acknowledged: {wanted}")
+    return Question(
+        scenario, name, values, assume, select_properties(scenario, name, values, properties)
+    )
+
+
+def select_properties(
+    scenario: Scenario, name: str, values: Readings, properties: tuple[str, ...]
+) -> tuple[str, ...]:
+    """Return `properties`, or else all of protocol `name`, in the registry's order.
+
+    Raises UsageError for a property that does not exist under this protocol and these readings.
+    """
+    for wanted in properties:
+        _choose("property", wanted, PROPERTIES)
+        if PROPERTIES[wanted].only == OVERLAY != name:
+            raise UsageError(
+                f"property {wanted} is asked of an overlay alone: say --protocol {OVERLAY}, or"
+                " leave it out"
+            )
+        if PROPERTIES[wanted].only not in (None, name):
+            raise UsageError(
+                f"property {wanted} is an invariant of {PROPERTIES[wanted].only} alone, not of"
+                f" {name}: leave it out"
+            )
     asked = [
         p
         for p, info in PROPERTIES.items()
@@ -196,21 +206,19 @@ def question(
         if wanted not in asked:
             about = PROPERTIES[wanted].reading or ""
             other = f"{about}={KNOWN_READINGS[about][1]}"
-            raise QuestionError(
+            raise UsageError(
                 f"property {wanted} is asked under reading {other} alone: add --reading {other}, or"
                 " leave it out"
             )
     if name == OVERLAY and not properties:
-        asked = [p for p in asked if not_applicable(PROPERTIES[p], known) is None]
-    return Question(
-        scenario, name, values, assume, tuple(p for p in asked if not properties or p in properties)
-    )
+        asked = [p for p in asked if not_applicable(PROPERTIES[p], KNOWN_PROTOCOLS[name]) is None]
+    return tuple(p for p in asked if not properties or p in properties)
 
 
 def alone(scenario: Scenario) -> Scenario:
-    """The overlay by messages, without clients and what they do.  Raises QuestionError."""
+    """The overlay by messages, without clients and what they do.  Raises UsageError."""
     if scenario.overlay is None:
-        raise QuestionError(
+        raise UsageError(
             f"protocol {OVERLAY} is an overlay by messages, with nothing on top: give the scenario"
             ' one by [overlay] kind = "heartbeat", or choose another protocol'
         )
@@ -265,4 +273,4 @@ def _known_as(move: Move) -> str:
 
 def _choose(what: str, found: str, choices: Mapping[str, object] | tuple[str, ...]) -> None:
     if found not in choices:
-        raise QuestionError(f"no {what} is called {found!r}; choose from {', '.join(choices)}")
+        raise UsageError(f"no {what} is called {found!r}; choose from {', '.join(choices)}")

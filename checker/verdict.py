@@ -95,6 +95,15 @@ class Never:
 
 
 Verdict = Holds | HoldsWithin | Violated | Unknown | NotApplicable | Shown | Never
+RESTLESS = Breach("it has not come to rest")  # a simulation was cut off; no trace can show this
+
+
+def path_of(verdict: Verdict) -> Counterexample | None:
+    """Return the verdict's counterexample or witness, if it has one."""
+    match verdict:
+        case Violated(path) | Shown(path):
+            return path
+    return None
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,6 +129,9 @@ class Counts:
 
 AGAIN = (Scope.AGAIN, Scope.SAME)
 EVERY_RUN = (Scope.RUN, Scope.LAST, Scope.RESTS, Scope.LEADS_TO, *AGAIN)
+# The property kinds that every engine evaluates, and those of the enabled-steps semantics.
+BASIC_KINDS = frozenset((Scope.EVERY_STATE, Scope.QUIESCENT, Scope.RUN))
+NETWORK_KINDS = frozenset(Scope).difference(AGAIN)
 
 
 def judge(
@@ -129,12 +141,16 @@ def judge(
     complete: bool,
     failed: StepFailed | None,
     reduced: bool = False,
+    supports: frozenset[Scope] = BASIC_KINDS,
 ) -> dict[str, Verdict]:
-    """The verdict on each property of the model, given the counterexamples
-    that a search found, and how far it came.
+    """Return each property's verdict, given a search's counterexamples and extent.
+
+    A property whose kind is not in `supports` was never evaluated, so it is unknown.
     """
 
     def verdict(of: Property) -> Verdict:
+        if of.scope not in supports:
+            return Unknown("this engine does not evaluate properties of this kind")
         if of.name in found:
             return Violated(found[of.name])
         if complete and of.scope in AGAIN and model.bound is not None:
@@ -207,10 +223,6 @@ class Progress:
     values: int = 0  # local values met, if the engine numbers them
     answers: int = 0  # entries of its look-up table
     expected: int | None = None  # states in all, if the levels found so far allow a guess
-
-
-class CannotBegin(Exception):
-    """The engine cannot search as it was asked to; one line says why, and what would do."""
 
 
 class StepFailed(Exception):

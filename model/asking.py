@@ -9,20 +9,24 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from functools import partial
-from inspect import Parameter, signature
+from dis import get_instructions
+from functools import lru_cache, partial
+from inspect import Parameter, signature, unwrap
 from itertools import product
+from types import CodeType
 from typing import Any
 
 from roamcheck.spec.breach import Breach
-from roamcheck.spec.node import Mistake
+from roamcheck.spec.errors import (
+    ModelError,
+)
 
 from .closing import Closing
 from .interface import Predicate, Property, Scope
 from .network import Net
 from .unordered import in_words
 
-Ask = Callable[..., bool | str]
+Ask = Callable[..., bool | str | None]
 ANSWERS = (bool, str)
 BEYOND = Breach("beyond the bound")
 KINDS = {
@@ -34,7 +38,7 @@ KINDS = {
 
 
 def questions(closing: Closing) -> Iterator[Property]:
-    """All that the network asks, each under a name of its own.  Raises Mistake."""
+    """All that the network asks, each under a name of its own.  Raises ModelError."""
     names: Counter[str] = Counter()
     for of in asked(closing):
         names[of.name] += 1
@@ -75,7 +79,7 @@ def title(ask: Any) -> str:
     given = ", ".join(f"{name}={value}" for name, value in getattr(ask, "keywords", {}).items())
     function = getattr(ask, "func", ask)
     if not callable(ask) or not hasattr(function, "__name__"):
-        raise Mistake(
+        raise ModelError(
             f"{ask!r} is no question: a function that answers True, False or what is wrong"
         )
     return str(function.__name__) + (f"({given})" if given else "")
@@ -87,7 +91,7 @@ def parameters(ask: Ask) -> dict[str, type | None]:
     try:
         found = signature(ask, eval_str=True).parameters.values()
     except NameError as error:
-        raise Mistake(f"{name}: an annotation cannot be read: {error}") from None
+        raise ModelError(f"{name}: an annotation cannot be read: {error}") from None
     return {p.name: class_of(p.annotation) for p in found if p.default is p.empty}
 
 
@@ -106,15 +110,15 @@ def instances(closing: Closing, *asks: Ask) -> Iterator[dict[str, str]]:
             found = closing.nodes.get(name)
             if found is not None and kind is not None and not isinstance(found, kind):
                 what = f"{name} is a node, a {type(found).__name__} and no {kind.__name__}"
-                raise Mistake(f"{title(ask)}: {what}: call the parameter otherwise")
+                raise ModelError(f"{title(ask)}: {what}: call the parameter otherwise")
             if name == "net" or found is not None:
                 continue
             if kind is None:
                 there = ", ".join(closing.nodes)
-                raise Mistake(f"{title(ask)}: there is no node {name!r}, only {there} and `net`")
+                raise ModelError(f"{title(ask)}: there is no node {name!r}, only {there} and `net`")
             free[name] = [node for node, value in closing.nodes.items() if isinstance(value, kind)]
             if not free[name]:
-                raise Mistake(f"{title(ask)}: no node is a {kind.__name__}")
+                raise ModelError(f"{title(ask)}: no node is a {kind.__name__}")
     for chosen in product(*free.values()):
         if len(set(chosen)) == len(chosen):
             yield dict(zip(free, chosen, strict=True))
@@ -164,9 +168,20 @@ def judged(
     ask: Ask, given: dict[str, Any], looks: dict[str, str], scope: Scope | None
 ) -> Breach | None:
     """What the question answers; of what is wanted, that it is there."""
-    said = ask(**given)
+    try:
+        said = ask(**given)
+    except AssertionError as error:
+        if scope is None:  # in a state constraint, a failed assertion must not prune silently
+            raise
+        said = str(error).strip().partition("\n")[0]
     if not isinstance(said, ANSWERS):
-        raise Mistake(f"{title(ask)} answers {said!r}: True, False, or what is wrong")
+        code = getattr(unwrap(getattr(ask, "func", ask)), "__code__", None)
+        if said is not None or scope is None or code is None or not has_assert(code):
+            raise ModelError(
+                f"{title(ask)} returned {said!r}; a property must return True, False or a text"
+                " that describes the violation, or use assert"
+            )
+        said = True
     if scope is Scope.SOMETIMES:
         return Breach(meaning(ask)) if said is True else None
     if said is True:
@@ -175,6 +190,16 @@ def judged(
         return BEYOND
     shown = [(looks[name], in_words(node)) for name, node in given.items() if looks[name] != "net"]
     return Breach(said or meaning(ask), tuple(shown))
+
+
+@lru_cache(256)
+def has_assert(code: CodeType) -> bool:
+    """Return whether a function can raise AssertionError itself; `python -O` removes asserts."""
+    return any(
+        instruction.opname == "LOAD_ASSERTION_ERROR" or "AssertionError" in instruction.argrepr
+        for instruction in get_instructions(code)
+        if instruction.opname != "LOAD_CONST"
+    )
 
 
 def meaning(ask: Any) -> str:

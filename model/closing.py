@@ -17,7 +17,12 @@ from functools import cache, lru_cache, partial
 from types import MappingProxyType
 from typing import Any
 
-from roamcheck.spec.node import Mistake, Place, method_of
+from roamcheck.spec.errors import (
+    HandlerError,
+    ModelError,
+    RebuildModel,
+)
+from roamcheck.spec.node import Place
 
 from .interface import At, Disabled, Footprint, Kind, Layout, Model, Slot, Step, Value
 from .left import Left, Takes
@@ -28,7 +33,7 @@ from .scene import Outcome, Scene
 from .unordered import Gone, different
 
 
-class TooFew(Exception):
+class TooFew(RebuildModel):
     """There are so many of something, by its name in `many`, and fewer steps for it."""
 
 
@@ -383,7 +388,9 @@ class Closing(Places):
         def happens(asked: Any) -> Change | str:
             change = how(asked)
             if not isinstance(change, Change | str):
-                raise Mistake(f"{name} answers {change!r}: a Change, or a text that says why not")
+                raise ModelError(
+                    f"{name} answers {change!r}: a Change, or a text that says why not"
+                )
             return change
 
         claim = None if kind is Kind.PROTOCOL else self.spends("at_most")
@@ -493,7 +500,10 @@ class Closing(Places):
     def seems_idle(self, slot: int, value: Value) -> bool:
         """Nothing can be left to do there; perhaps not elsewhere either."""
         if isinstance(value, Place):
-            return not (method_of(value.node, "timers") and value.node.timers())
+            try:
+                return not self.timers(replace(value, up=True))
+            except HandlerError:
+                return False  # the node's timeout step reports it
         return not value or isinstance(value, Left) or self.names[slot] == GROUND
 
 

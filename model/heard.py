@@ -6,13 +6,13 @@ Whoever runs nodes writes these lines, and whoever holds a log against the model
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import fields, is_dataclass
+from dataclasses import dataclass, fields, is_dataclass
 from typing import Any, Final, NamedTuple
 
 from roamcheck.spec.pubsub import BrokerNode, Wish
 
 from .encoding import field_to_data, message_from_data, to_data
-from .places import Places
+from .places import Name, Places
 from .pubsub.world import World
 from .scene import Event
 from .words import Words, kinds_of
@@ -87,6 +87,16 @@ class Terms(NamedTuple):
     decode: Callable[[Any], Any]
     changes: Callable[[Any, Any], dict[str, Any]]  # of a node before and after
     field: Callable[[Any, str], Any]  # of a node, by name
+
+
+@dataclass(frozen=True, slots=True)
+class NodeConfig:
+    """What a node's process needs to know about the network."""
+
+    of: Places
+    initial: Sequence[Mapping[Name, Any]]  # the possible initial states
+    terms: Terms
+    keeps_log: bool = True
 
 
 def terms_of(of: Places) -> Terms:

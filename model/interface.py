@@ -18,6 +18,9 @@ from typing import TYPE_CHECKING, Any
 from warnings import warn
 
 from roamcheck.spec.breach import Breach
+from roamcheck.spec.errors import (
+    ModelError,
+)
 
 from . import deprecated
 from .promises import NONE, Promises
@@ -68,7 +71,7 @@ class Scope(Enum):
     SAME = "from some point on nothing changes"
 
 
-class FootprintError(Exception):
+class FootprintError(ModelError):
     """A step wrote what it had not declared; the model is wrong, not its input."""
 
 

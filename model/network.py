@@ -113,7 +113,7 @@ class Net:
     under_way: tuple[tuple[str, str, Any], ...]  # sender, to, message
 
 
-Property: TypeAlias = Callable[..., bool | str]  # True, False, or what is wrong
+Property: TypeAlias = Callable[..., bool | str | None]  # None only if it uses assert
 Happening: TypeAlias = Callable[[Any], Change | str]
 Moves: TypeAlias = Iterable[Move | Happening | Sequence[Move | Happening]]
 

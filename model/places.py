@@ -9,12 +9,15 @@ from inspect import signature
 from itertools import permutations
 from typing import Any
 
+from roamcheck.spec.errors import (
+    ModelError,
+)
 from roamcheck.spec.node import (
     METHODS,
-    Mistake,
     Place,
-    answers,
+    call_handler,
     dropped,
+    handler_error,
     method_of,
     misspelt,
     see_that_it_is_frozen,
@@ -39,27 +42,27 @@ SINGLE = "may have several possible answers in receive, timeout and start alone"
 
 
 class Places:
-    """Who is there and who may ever meet.  Raises Mistake for a network that means nothing."""
+    """Who is there and who may ever meet.  Raises ModelError for a network that means nothing."""
 
     def __init__(self, net: Network, relinks: bool = False) -> None:
         self.net, self.relinks = net, relinks  # whether nodes change their links by themselves
         see_to_words(net)
         beginnings = [net.nodes] if isinstance(net.nodes, Mapping) else list(net.nodes)
         if not beginnings or not beginnings[0]:
-            raise Mistake("the network has no nodes: give a mapping from names to nodes")
+            raise ModelError("the network has no nodes: give a mapping from names to nodes")
         self.nodes: dict[str, Any] = dict(beginnings[0])
         self.first = beginnings
         if any(nodes.keys() != self.nodes.keys() for nodes in beginnings):
-            raise Mistake("the beginnings of a network have the same names, each with its node")
+            raise ModelError("the beginnings of a network have the same names, each with its node")
         for nodes in beginnings:
             see_to_nodes(nodes)
         for kind in dict.fromkeys(type(node) for nodes in beginnings for node in nodes.values()):
             if is_dataclass(kind) and not kind.__dataclass_params__.frozen:  # type: ignore[attr-defined]
-                raise Mistake(f"{kind.__name__} can change: write @dataclass(frozen=True)")
+                raise ModelError(f"{kind.__name__} can change: write @dataclass(frozen=True)")
             for wrong in (*misspelt(kind), *dropped(kind)):
-                raise Mistake(wrong)
+                raise ModelError(wrong)
             if not any(callable(getattr(kind, method, None)) for method in METHODS):
-                raise Mistake(f"{kind.__name__} is no node: it has none of {', '.join(METHODS)}")
+                raise ModelError(f"{kind.__name__} is no node: it has none of {', '.join(METHODS)}")
         for name, node in [one for nodes in beginnings for one in nodes.items()]:
             see_that_it_is_frozen(node, name)
         self.moves, self.before = listed(net.moves)
@@ -136,7 +139,7 @@ class Places:
         found = {name: {name} for name in self.nodes}
         for pair in pairs:
             if isinstance(pair, str) or len(pair) != 2:
-                raise Mistake(f"links are pairs of names, such as ('a', 'b'), not {pair!r}")
+                raise ModelError(f"links are pairs of names, such as ('a', 'b'), not {pair!r}")
             for name in pair:
                 self.see_that_it_is_there(name, f"the link {pair!r}")
             found[pair[0]].add(pair[1])
@@ -144,9 +147,9 @@ class Places:
         return {name: frozenset(others) for name, others in found.items()}
 
     def see_that_it_is_there(self, name: object, where: str) -> None:
-        """Raises Mistake for a name that nobody bears."""
+        """Raises ModelError for a name that nobody bears."""
         if name not in self.nodes:
-            raise Mistake(f"{where}: there is no node {name!r}, only {', '.join(self.nodes)}")
+            raise ModelError(f"{where}: there is no node {name!r}, only {', '.join(self.nodes)}")
 
     def possible_neighbours(self) -> dict[str, tuple[str, ...]]:
         """Whom each node may ever be linked with."""
@@ -178,7 +181,7 @@ class Places:
         """Both ways of the links whose messages are handled in the step that sends them."""
         for pair in self.net.at_once:
             if isinstance(pair, str) or len(pair) != 2:
-                raise Mistake(f"at_once holds links, such as ('a', 'b'), not {pair!r}")
+                raise ModelError(f"at_once holds links, such as ('a', 'b'), not {pair!r}")
             for name in pair:
                 self.see_that_it_is_there(name, f"at_once, {pair!r}")
         return frozenset(way for u, v in self.net.at_once for way in ((u, v), (v, u)))
@@ -195,10 +198,12 @@ class Places:
         names = list(signature(how).parameters) if callable(how) else []
         if names == ["ground"]:
             if self.net.ground is None:
-                raise Mistake(f"{how.__name__} asks for the ground, but the network has none")
+                raise ModelError(f"{how.__name__} asks for the ground, but the network has none")
             return GROUND
         if len(names) != 1 or names[0] not in self.nodes:
-            raise Mistake(f"{how!r} is no move: a Move, or a function of `ground` or of one node")
+            raise ModelError(
+                f"{how!r} is no move: a Move, or a function of `ground` or of one node"
+            )
         return names[0]
 
     def everything(self) -> tuple[list[Name], list[Name]]:
@@ -216,7 +221,7 @@ class Places:
         try:
             return place.react(me, event, *arguments, known=self.ever[me])
         except RecursionError:
-            raise Mistake(
+            raise ModelError(
                 f"{me}.returned sends on and on to somebody who is no neighbour, so that it comes"
                 " back for ever: keep it until a link opens"
             ) from None
@@ -225,25 +230,29 @@ class Places:
         """The only answer."""
         found = self.react(me, place, event, *arguments)
         if len(found) != 1:
-            raise Mistake(f"{me}.{event} has {len(found)} answers; a node {SINGLE}")
+            raise ModelError(f"{me}.{event} has {len(found)} answers; a node {SINGLE}")
         return found[0]
 
     def timers(self, place: Any) -> Mapping[str, float]:
         """What a node waits for."""
         waits = place.up and method_of(place.node, "timers") is not None
-        found = place.node.timers() if waits else {}
+        try:
+            found = place.node.timers() if waits else {}
+        except (Exception, SystemExit) as error:
+            where = f"{type(place.node).__name__}.timers()"
+            raise handler_error(where, place.node.timers, (), error) from error
         if not isinstance(found, Mapping) or not all(isinstance(name, str) for name in found):
             kind = type(place.node).__name__
-            raise Mistake(f"{kind}.timers() answers {found!r}: {{name: seconds}} is meant")
+            raise ModelError(f"{kind}.timers() answers {found!r}: {{name: seconds}} is meant")
         return found
 
     def afresh(self, who: str, place: Any) -> Any:
         """What a node begins with when it restarts."""
         if method_of(place.node, "restart") is None:
             return replace(place, node=self.nodes[who])
-        ((again, sends),) = answers(place.node.restart(), place.node, f"{who}.restart()")
+        ((again, sends),) = call_handler(f"{who}.restart()", place.node.restart, (), place.node)
         if sends:
-            raise Mistake(f"{who}.restart() sends {list(sends)}: let start() do it")
+            raise ModelError(f"{who}.restart() sends {list(sends)}: let start() do it")
         return replace(place, node=again)
 
     def hear(self, name: str, value: Value, words: tuple[Any, ...]) -> Value:
@@ -252,7 +261,7 @@ class Places:
         for event, *arguments in words:
             place, sends = self.once(name, place, event, *arguments)
             if sends:
-                raise Mistake(f"{name}.{event} sends {list(sends)}; it can only take note")
+                raise ModelError(f"{name}.{event} sends {list(sends)}; it can only take note")
         return self.bare(place)  # type: ignore[no-any-return]
 
     def touches(self, me: str, by: str | None = None) -> Touched:

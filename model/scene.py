@@ -9,7 +9,11 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from roamcheck.spec.node import Close, Mistake, Note, Open
+from roamcheck.spec.errors import (
+    ModelError,
+    RebuildModel,
+)
+from roamcheck.spec.node import Close, Note, Open
 
 from .network import Change
 from .places import Name, Places, Way
@@ -17,7 +21,7 @@ from .places import Name, Places, Way
 Event = tuple[str, str, tuple[Any, ...]]  # a node, what happens to it, and with what
 
 
-class Relinks(Exception):
+class Relinks(RebuildModel):
     """A node changes its links by itself, and there is no room for that."""
 
 
@@ -112,7 +116,7 @@ class Scene:
             self.give_back(me, to, message)
             return
         if not self.of.has(to, "receive"):
-            raise Mistake(f"{me} sends {message!r} to {to}, which has no method `receive`")
+            raise ModelError(f"{me} sends {message!r} to {to}, which has no method `receive`")
         for witness in self.of.witnesses:
             self.add(witness, ("sent", me, to, message))
         if (me, to) in self.of.at_once and not self.at.get(("fallen", me, to)):

@@ -6,7 +6,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import fields, is_dataclass
 from typing import Any
 
-from roamcheck.spec.node import Mistake
+from roamcheck.spec.errors import (
+    ModelError,
+)
 
 from .network import ALL, Move, Network
 
@@ -16,43 +18,47 @@ LISTS = ("moves", "may", "always", "at_rest", "at_last", "sometimes", "leads_to"
 
 
 def see_to_nodes(nodes: Mapping[str, Any]) -> None:
-    """Raises Mistake for a name or a node that cannot be meant."""
+    """Raises ModelError for a name or a node that cannot be meant."""
     for name, node in nodes.items():
         if not isinstance(name, str):
-            raise Mistake(f"a node is called {name!r}: names are text, such as 'n{name}'")
+            raise ModelError(f"a node is called {name!r}: names are text, such as 'n{name}'")
         if not name:
-            raise Mistake("a node has no name: it is called ''")
+            raise ModelError("a node has no name: it is called ''")
         if isinstance(node, type):
-            raise Mistake(f"{name} is the class {node.__name__} itself: write {node.__name__}(…)")
+            raise ModelError(
+                f"{name} is the class {node.__name__} itself: write {node.__name__}(…)"
+            )
         for field in fields(node) if is_dataclass(node) else ():
             value, meant = getattr(node, field.name), str(field.type)
             if isinstance(value, str) and meant.startswith("tuple[") and "|" not in meant:
-                raise Mistake(
+                raise ModelError(
                     f"{name}: {field.name}={value!r} is text, and no tuple: write ({value!r},)"
                 )
 
 
 def see_to_words(net: Network) -> None:
-    """Raises Mistake where a field of the network holds what cannot be meant."""
+    """Raises ModelError where a field of the network holds what cannot be meant."""
     for name, known in WORDS.items():
         if getattr(net, name) not in known:
-            raise Mistake(f"{name}={getattr(net, name)!r}: choose from {', '.join(known)}")
+            raise ModelError(f"{name}={getattr(net, name)!r}: choose from {', '.join(known)}")
     for name in NUMBERS:
         value = getattr(net, name)
         whole = isinstance(value, int) and not isinstance(value, bool) and value >= 0
         if not whole and value != ALL:
-            raise Mistake(f"{name}={value!r}: a number from 0 on, or ALL, is meant")
+            raise ModelError(f"{name}={value!r}: a number from 0 on, or ALL, is meant")
     for name in LISTS:
         value = getattr(net, name)
         if isinstance(value, Move | str) or not isinstance(value, Iterable):
             short = getattr(value, "__name__", repr(value))
-            raise Mistake(f"{name}={short}: a list is meant, {name}=[…]")
+            raise ModelError(f"{name}={short}: a list is meant, {name}=[…]")
     for pair in net.leads_to:
         if not isinstance(pair, tuple) or len(pair) != 2:
-            raise Mistake("leads_to holds pairs: leads_to=[(first, then)]")
+            raise ModelError("leads_to holds pairs: leads_to=[(first, then)]")
     several = [net.nodes] if isinstance(net.nodes, Mapping) else net.nodes
     if isinstance(several, str) or not all(isinstance(nodes, Mapping) for nodes in several):
-        raise Mistake("nodes are given by name: {'a': A(), 'b': B()}, or a list of such mappings")
+        raise ModelError(
+            "nodes are given by name: {'a': A(), 'b': B()}, or a list of such mappings"
+        )
 
 
 def listed(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:
@@ -62,7 +68,7 @@ def listed(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:
     for one in moves:
         sequence = one if isinstance(one, list | tuple) else [one]
         if not all(isinstance(move, Move) or callable(move) for move in sequence):
-            raise Mistake(f"{one!r} is no move: Tell, Walk, LinkUp, LinkDown, Crash or Restart")
+            raise ModelError(f"{one!r} is no move: Tell, Walk, LinkUp, LinkDown, Crash or Restart")
         for place, move in enumerate(sequence):
             before.append(len(found) - 1 if place else None)
             found.append(move)

@@ -12,9 +12,12 @@ from collections.abc import Iterable, Mapping
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from math import isfinite
+from types import ModuleType
 from typing import Any
 
-from roamcheck.spec.node import Mistake
+from roamcheck.spec.errors import (
+    ModelError,
+)
 
 from .unordered import as_text
 
@@ -28,7 +31,7 @@ class Words:
         self.kinds = {kind.__name__: kind for kind in kinds}
 
     def encode(self, value: Any) -> Any:
-        """Raises Mistake for what cannot be sent."""
+        """Raises ModelError for what cannot be sent."""
         kind = type(value)
         if kind in PLAIN and (kind is not float or isfinite(value)):
             return value
@@ -37,7 +40,7 @@ class Words:
         if kind is frozenset:
             return {"kind": "frozenset", "of": [self.encode(p) for p in sorted(value, key=as_text)]}
         if kind.__name__ not in self.kinds:
-            raise Mistake(
+            raise ModelError(
                 f"{value!r} cannot be sent: a {kind.__name__} is no text, number, tuple, frozenset,"
                 " nor a dataclass or Enum of the nodes' module"
             )
@@ -79,6 +82,9 @@ def kinds_of(nodes: Mapping[str, Any]) -> list[type]:
     """The types that the modules of these nodes know."""
     modules = {type(node).__module__ for node in nodes.values()}
     known = [value for name in modules for value in vars(sys.modules[name]).values()]
+    for module in [value for value in known if isinstance(value, ModuleType)]:  # `import messages`
+        if module.__name__.partition(".")[0] not in (*sys.stdlib_module_names, "roamcheck"):
+            known[:0] = vars(module).values()
     return [
         kind
         for kind in known

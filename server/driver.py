@@ -14,11 +14,14 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any
 
+from roamcheck.model.heard import NodeConfig
 from roamcheck.model.network import Change
 from roamcheck.model.outside import Outside, Possible, part_of, possible
-from roamcheck.spec.node import Mistake
+from roamcheck.spec.errors import (
+    ModelError,
+)
 
-from .node import DRIVER, Setting, orders_of
+from .node import DRIVER, orders_of
 from .wire import Wire, as_line
 
 Address = tuple[str, int]
@@ -76,12 +79,12 @@ class Control:
         while self.answers:
             answer = self.answers.popleft()
             if not answer.done():
-                answer.set_exception(Mistake(self.failed))
+                answer.set_exception(ModelError(self.failed))
 
     def order(self, do: str, **what: Any) -> asyncio.Future[Any]:
-        """Say something to the node.  Raises Mistake where it has failed."""
+        """Say something to the node.  Raises ModelError where it has failed."""
         if self.failed:
-            raise Mistake(self.failed)
+            raise ModelError(self.failed)
         self.answers.append(asyncio.get_running_loop().create_future())
         self.wire.say(as_line({"do": do, **what}))
         return self.answers[-1]
@@ -90,7 +93,7 @@ class Control:
 class Driver:
     """Plays one run after the other with the same processes."""
 
-    def __init__(self, setting: Setting, at: Mapping[str, Address], pace: Pace) -> None:
+    def __init__(self, setting: NodeConfig, at: Mapping[str, Address], pace: Pace) -> None:
         self.setting, self.at, self.pace = setting, at, pace
         self.possible, self.orders = possible(setting.of), orders_of(setting.of)
         self.nodes = {name: Control(name, self) for name in at}
@@ -117,13 +120,13 @@ class Driver:
     # ---- a run -----------------------------------------------------------------------------------
 
     async def run(self, seed: str) -> Ran:
-        """A run.  Raises Mistake where a node has failed, or does not answer any more."""
+        """A run.  Raises ModelError where a node has failed, or does not answer any more."""
         try:
             async with asyncio.timeout(self.pace.most + PATIENCE):
                 return await self.one_run(seed)
         except TimeoutError:
             who = ", ".join(name for name, control in self.nodes.items() if control.answers)
-            raise Mistake(f"{who} does not answer any more: does it loop for ever?") from None
+            raise ModelError(f"{who} does not answer any more: does it loop for ever?") from None
 
     async def one_run(self, seed: str) -> Ran:
         """From the beginning until nothing happens any more, or its time is over."""

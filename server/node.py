@@ -6,33 +6,23 @@ import asyncio
 import json
 import traceback
 from collections import deque
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from random import Random
 from typing import Any
 
 from roamcheck.model.alone import Alone, Done
-from roamcheck.model.heard import Terms
+from roamcheck.model.heard import NodeConfig
 from roamcheck.model.network import Change, Crash, Restart
-from roamcheck.model.places import Name, Places
+from roamcheck.model.places import Places
 from roamcheck.model.words import Words, kinds_of
-from roamcheck.spec.node import Mistake
+from roamcheck.spec.errors import (
+    ModelError,
+)
 from roamcheck.spec.pubsub import Wish
 
 from .wire import Language, Link, Wire, as_line
 
 AT_ONCE = 100  # messages, before others have their turn
 DRIVER = "(driver)"  # as it greets
-
-
-@dataclass(frozen=True, slots=True)
-class Setting:
-    """What all nodes of a run agree on."""
-
-    of: Places
-    initial: Sequence[Mapping[Name, Any]]  # the states in which a run may begin
-    terms: Terms
-    keeps_log: bool = True
 
 
 def orders_of(of: Places) -> Words:
@@ -43,7 +33,7 @@ def orders_of(of: Places) -> Words:
 class Node:
     """One node, its links, and its log."""
 
-    def __init__(self, me: str, setting: Setting) -> None:
+    def __init__(self, me: str, setting: NodeConfig) -> None:
         self.me, self.setting, self.of = me, setting, setting.of
         self.language = Language(setting.terms.encode, setting.terms.decode)
         self.orders = orders_of(setting.of)
@@ -341,7 +331,7 @@ class Node:
     def fails(self, error: BaseException) -> None:
         """The node itself has raised something."""
         what = " ".join(str(error).split())
-        if not isinstance(error, Mistake):
+        if not isinstance(error, ModelError):
             frame = traceback.extract_tb(error.__traceback__)[-1]
             what = f"{self.me}: {type(error).__name__}: {what} ({frame.filename}:{frame.lineno})"
         self.tell(failed=what)

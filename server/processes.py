@@ -11,15 +11,17 @@ from multiprocessing import get_context
 from threading import Thread
 from typing import Any
 
+from roamcheck.model.heard import NodeConfig
+
 from .driver import Address
-from .node import Node, Setting
+from .node import Node
 from .wire import Wire
 
 HERE = ("127.0.0.1", 0)
 TASKS = set[Any]()  # which nobody else keeps
 
 
-def start(settings: Mapping[str, Setting]) -> dict[str, Address]:
+def start(settings: Mapping[str, NodeConfig]) -> dict[str, Address]:
     """A process for each, and where it listens."""
     end, mine = os.pipe()  # which nobody writes to: it closes with this process
     found: dict[str, Address] = {}
@@ -32,7 +34,7 @@ def start(settings: Mapping[str, Setting]) -> dict[str, Address]:
     return found
 
 
-def start_tasks(settings: Mapping[str, Setting]) -> dict[str, Address]:
+def start_tasks(settings: Mapping[str, NodeConfig]) -> dict[str, Address]:
     """A task for each, in the process that runs already."""
     found: dict[str, Address] = {}
     for name, setting in settings.items():
@@ -42,7 +44,7 @@ def start_tasks(settings: Mapping[str, Setting]) -> dict[str, Address]:
     return found
 
 
-def child(name: str, setting: Setting, listens: socket.socket, end: int, mine: int) -> None:
+def child(name: str, setting: NodeConfig, listens: socket.socket, end: int, mine: int) -> None:
     """The life of such a process."""
     for number in (signal.SIGINT, signal.SIGHUP):  # the command heeds them
         signal.signal(number, signal.SIG_IGN)

@@ -14,7 +14,7 @@ from typing import Any
 from roamcheck.model.interface import At, Kind, Model, Slot, State, Step
 from roamcheck.spec.node import Place
 
-from .pace import Pace, between
+from .pace import Timing, between
 
 Key = tuple[int, Hashable]  # a step, and what is due by it
 
@@ -22,7 +22,7 @@ Key = tuple[int, Hashable]  # a step, and what is due by it
 class Clocks:
     """Those of one run."""
 
-    def __init__(self, model: Model, pace: Pace, seed: str) -> None:
+    def __init__(self, model: Model, pace: Timing, seed: str) -> None:
         self.model, self.pace, self.draw = model, pace, Random(seed)
         self.now = 0.0
         self.due: dict[Key, float] = {}

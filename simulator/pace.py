@@ -6,23 +6,37 @@ finds out as late as over TCP with keep-alives.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from random import Random
+
+from roamcheck.spec.errors import (
+    UsageError,
+)
 
 Span = tuple[float, float]  # seconds, from and to
 
 
 @dataclass(frozen=True, slots=True)
-class Pace:
-    """Every duration is drawn between two others, all alike."""
+class Timing:
+    """The delays of a simulation, in seconds. A pair is a range, sampled uniformly."""
 
-    latency: Span = (0.005, 0.05)  # of a message, and of whatever else a node does at once
-    notice: Span = (0.5, 5.0)  # until an end of a link finds out that it has fallen
-    moves: float = 30.0  # moves come at any time within so many seconds
-    loss: float = 0.0  # of messages, where the network may lose any
-    retry: float = 1.0  # until what a link has not acknowledged is sent again
+    latency: Span = (0.005, 0.05)  # of a message, and of a node's other immediate steps
+    notice: Span = (0.5, 5.0)  # until a node detects that a link is down
+    moves: float = 30.0  # a move happens within this time after it becomes possible
+    loss: float = 0.0  # the probability of losing a message, where the model allows losses
+    retry: float = 1.0  # until an acknowledged link retransmits
     period: float = 1.0  # of heartbeats
-    most: float = 60.0  # how long a run is looked at
+    most: float = 60.0  # the length of a run
+
+    def __post_init__(self) -> None:
+        for name, value in asdict(self).items():
+            is_range = name in ("latency", "notice")
+            match value if is_range else (value, 1 if name == "loss" else value):
+                case (int() | float() as low, int() | float() as high) if 0 <= low <= high:
+                    continue
+            expected = "a probability" if name == "loss" else "a non-negative number"
+            expected = "a range (low, high)" if is_range else expected
+            raise UsageError(f"Timing: {name} must be {expected}, got {value!r}")
 
 
 def between(span: Span, draw: Random) -> float:

@@ -24,6 +24,10 @@ from fractions import Fraction
 from itertools import pairwise
 from typing import Any, Literal, get_args
 
+from roamcheck.spec.errors import (
+    UsageError,
+)
+
 Value = str | int | float | bool
 Attributes = tuple[tuple[str, Value], ...]
 """Of an event: sorted by name, each name once.
@@ -64,7 +68,7 @@ NAME_RULE = "a name is 1 to 64 letters, digits, '_', '.' or '-', the first a let
 _VALUE_RULE = "a value is a string, a 64-bit integer, a finite float, true or false"
 
 
-class FilterError(ValueError):
+class FilterError(UsageError):
     """What was found in a filter or an event, where in its table, what is
     wrong with it, and what would be right.
     """

@@ -40,25 +40,28 @@ import ast
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, fields, is_dataclass, replace
 from difflib import get_close_matches
-from inspect import getsource
+from inspect import getsource, signature
 from textwrap import dedent
 from types import CoroutineType, GeneratorType
 from typing import Any, Final, TypeAlias, TypeVar
 
-METHODS: Final = (
-    "start",
-    "receive",
-    "timers",
-    "timeout",
-    "link_up",
-    "opened",
-    "link_down",
-    "returned",
-    "restart",
-    "noted",
-    "sent",
-    "arrived",
-)
+from .errors import HandlerError, ModelError, RoamcheckError
+
+PARAMETERS: Final = {  # of each handler, after self
+    "start": "",
+    "receive": "sender, message",
+    "timers": "",
+    "timeout": "name",
+    "link_up": "other",
+    "opened": "other, instead_of",
+    "link_down": "other",
+    "returned": "other, message",
+    "restart": "",
+    "noted": "word",
+    "sent": "sender, to, message",
+    "arrived": "sender, to, message",
+}
+METHODS: Final = tuple(PARAMETERS)
 MUST_ANSWER: Final = (
     "receive",
     "timeout",
@@ -67,8 +70,7 @@ MUST_ANSWER: Final = (
 MAY_WAIT: Final = ("receive", "timeout")  # LATER is an answer to these alone
 
 
-class Mistake(TypeError):
-    """A node or a network that means nothing: one line says where, what, and what would do."""
+Mistake = ModelError  # its name in release 0.1
 
 
 class Later:
@@ -136,28 +138,28 @@ class Place:
     ) -> tuple[tuple[Place, Any], ...]:
         """Each possible answer: the place as it is then, and what is sent from there.
 
-        None at all means LATER.  `known` are those who may ever be neighbours.  Raises Mistake for
-        what is no answer, and whatever the node raises.
+        None at all means LATER.  `known` are those who may ever be neighbours.  Raises ModelError
+        for what is no answer, and whatever the node raises.
         """
         where = f"{me}.{event}({', '.join(map(repr, arguments))})"
         handler = method_of(self.node, event)
         if handler is None:
             if event in MUST_ANSWER:
                 kind = type(self.node).__name__
-                raise Mistake(f"{where}: {kind} has no method `{event}`; write one")
+                raise ModelError(f"{where}: {kind} has no method `{event}`; write one")
             return ((self, ()),)
         found: list[tuple[Place, tuple[Any, ...]]] = []
-        given = answers(handler(*arguments), self.node, where)
-        again = answers(handler(*arguments), self.node, where)
+        given = call_handler(where, handler, arguments, self.node)
+        again = call_handler(where, handler, arguments, self.node)
         if given != again:
-            raise Mistake(
+            raise ModelError(
                 f"{where} answers {shown(given)}, and {shown(again)} when it is asked again: a node"
                 " may depend on nothing but itself and what it is told"
             )
         for node, sends in given:
             if type(node) is not type(self.node):
                 kind = type(self.node).__name__
-                raise Mistake(
+                raise ModelError(
                     f"{where} answers {node!r}, which is no {kind}; answer a node, or (node, sends)"
                 )
             see_that_it_is_frozen(node, where)
@@ -170,7 +172,9 @@ class Place:
                 if known is not None and send[0] not in known:
                     others = ", ".join(sorted({*known} - {me}))
                     but = f" but {others}" if others else ""
-                    raise Mistake(f"{where} sends {send!r}: {me} is never linked with anybody{but}")
+                    raise ModelError(
+                        f"{where} sends {send!r}: {me} is never linked with anybody{but}"
+                    )
                 if send[0] in self.links:
                     possible = [(then, (*out, send)) for then, out in possible]
                 elif method_of(node, "returned") is not None:
@@ -181,8 +185,34 @@ class Place:
                     ]
             found += possible
         if not found and event not in MAY_WAIT:
-            raise Mistake(f"{where} answers LATER, but only receive and timeout can be put off")
+            raise ModelError(f"{where} answers LATER, but only receive and timeout can be put off")
         return tuple(found)
+
+
+def call_handler(
+    where: str, handler: Any, arguments: tuple[Any, ...], node: Any
+) -> list[tuple[Any, tuple[Any, ...]]]:
+    """Return the handler's outcomes. Raises HandlerError if it raises, ModelError on misuse."""
+    try:
+        return answers(handler(*arguments), node, where)
+    except (Exception, SystemExit) as error:
+        raise handler_error(where, handler, arguments, error) from error
+
+
+def handler_error(
+    where: str, handler: Any, arguments: tuple[Any, ...], error: BaseException
+) -> BaseException:
+    """Return the error to raise for a failed call: a wrong signature is misuse, not a bug."""
+    name = getattr(handler, "__name__", "")
+    is_bounce_loop = isinstance(error, RecursionError) and name == "returned"
+    if isinstance(error, RoamcheckError | MemoryError) or is_bounce_loop:
+        return error
+    try:
+        signature(handler).bind(*arguments)
+    except TypeError:
+        expected = ", ".join(filter(None, ("self", PARAMETERS.get(name, "..."))))
+        return ModelError(f"{where}: wrong signature; expected def {name}({expected})")
+    return HandlerError(where, error)
 
 
 def method_of(node: Any, name: str) -> Any:
@@ -202,11 +232,11 @@ def answers(answer: Any, node: Any, where: str) -> list[tuple[Any, tuple[Any, ..
         ]
     if isinstance(answer, CoroutineType):
         answer.close()
-        raise Mistake(f"{where} answers later, by itself: write `def`, and not `async def`")
+        raise ModelError(f"{where} answers later, by itself: write `def`, and not `async def`")
     if type(answer) is not tuple:
         return [(answer, ())]
     if len(answer) != 2:
-        raise Mistake(f"{where} answers {answer!r}: a node, or (node, sends), is meant")
+        raise ModelError(f"{where} answers {answer!r}: a node, or (node, sends), is meant")
     return [(answer[0], told(answer[1], where))]
 
 
@@ -216,33 +246,33 @@ def yielded(answer: GeneratorType[Any, None, Any], where: str) -> list[Any]:
     def every() -> Iterator[Any]:
         lost = yield from answer
         if lost is not None:
-            raise Mistake(f"{where} yields its answers, so `return {lost!r}` is lost: yield it")
+            raise ModelError(f"{where} yields its answers, so `return {lost!r}` is lost: yield it")
 
     return list(every())
 
 
 def told(sends: Any, where: str) -> tuple[Any, ...]:
-    """The sends of an answer.  Raises Mistake for what is none."""
+    """The sends of an answer.  Raises ModelError for what is none."""
     if isinstance(sends, str | Note | Open | Close) or not isinstance(sends, Iterable):
-        raise Mistake(f"{where} sends {sends!r}: a list of (to, message) is meant")
+        raise ModelError(f"{where} sends {sends!r}: a list of (to, message) is meant")
     found = tuple(sends)
     for send in found:
         pair = isinstance(send, tuple) and len(send) == 2
         if (pair and isinstance(send[0], str)) or isinstance(send, Note | Open | Close):
             continue
         if pair and send[0] is None:
-            raise Mistake(f"{where} answers the outside: who tells a node something is None")
-        raise Mistake(f"{where} sends {found!r}: a list of (to, message) is meant")
+            raise ModelError(f"{where} answers the outside: who tells a node something is None")
+        raise ModelError(f"{where} sends {found!r}: a list of (to, message) is meant")
     return found
 
 
 def see_that_it_is_frozen(value: Any, where: str) -> None:
-    """Raises Mistake where something in it can change."""
+    """Raises ModelError where something in it can change."""
     try:
         hash(value)
     except TypeError:
         part, inside = culprit(value)
-        raise Mistake(
+        raise ModelError(
             f"{where}: {part}{inside!r} is a {type(inside).__name__}, which can change; use a"
             " tuple, a frozenset or a frozen dataclass"
         ) from None

@@ -10,6 +10,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, fields, replace
 
+from roamcheck.spec.errors import (
+    UsageError,
+)
+
 
 @dataclass(frozen=True, slots=True)
 class Reading:
@@ -305,7 +309,7 @@ ABLATIONS: dict[str, Reading] = {
 ALL_READINGS = (*READINGS, *ABLATIONS.values())
 
 
-class ReadingError(ValueError):
+class ReadingError(UsageError):
     """No such reading or value; the message names the choices."""
 
 

@@ -1,15 +1,34 @@
-"""roamcheck: can a protocol go wrong whose nodes, links and brokers move?
+"""roamcheck: a model checker for distributed protocols whose nodes and links move and fail.
 
-A protocol is what its nodes do; `roamcheck.spec.node` says what a node is.  One file with nodes, a
-`Network` and plain functions as questions is all that there is to write:
+Write the nodes (`roamcheck.spec.node`), connect them in a `Network` with its properties, and check
+every execution:
 
-    roamcheck check mine.py
+    from roamcheck import check
+
+    result = check(my_network())
+    print(result)
+    result.assert_holds()
 """
 
 from importlib import import_module
+from time import time
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from roamcheck.app.api import check as check
+    from roamcheck.app.api import load as load
+    from roamcheck.app.api import replay as replay
+    from roamcheck.app.api import search as search
+    from roamcheck.app.api import simulate as simulate
+    from roamcheck.app.api import validate as validate
+    from roamcheck.app.simulation import SimulationResult as SimulationResult
+    from roamcheck.checker.logs.judging import ValidationResult as ValidationResult
+    from roamcheck.checker.options import EngineOptions as EngineOptions
+    from roamcheck.checker.result import PropertyResult as PropertyResult
+    from roamcheck.checker.result import Result as Result
+    from roamcheck.checker.stats import Stats as Stats
+    from roamcheck.checker.system import System as System
+    from roamcheck.checker.traces.trace import Trace as Trace
     from roamcheck.model.network import ALL as ALL
     from roamcheck.model.network import Change as Change
     from roamcheck.model.network import Crash as Crash
@@ -21,6 +40,12 @@ if TYPE_CHECKING:
     from roamcheck.model.network import Restart as Restart
     from roamcheck.model.network import Tell as Tell
     from roamcheck.model.network import Walk as Walk
+    from roamcheck.simulator.pace import Timing as Timing
+    from roamcheck.spec.errors import EngineSetupError as EngineSetupError
+    from roamcheck.spec.errors import ModelError as ModelError
+    from roamcheck.spec.errors import ReplayMismatch as ReplayMismatch
+    from roamcheck.spec.errors import RoamcheckError as RoamcheckError
+    from roamcheck.spec.errors import UsageError as UsageError
     from roamcheck.spec.node import LATER as LATER
     from roamcheck.spec.node import Answer as Answer
     from roamcheck.spec.node import Close as Close
@@ -28,33 +53,52 @@ if TYPE_CHECKING:
     from roamcheck.spec.node import Open as Open
     from roamcheck.spec.node import Sends as Sends
 
-__version__ = "0.2.0"  # as in pyproject.toml: a test holds the two equal
+__version__ = "0.2.0"  # a test keeps this equal to pyproject.toml
+_IMPORT_TIME = time()  # a user's module that is edited after this must be imported again
 
-WORDS = {
-    **dict.fromkeys(("LATER", "Answer", "Close", "Note", "Open", "Sends"), "roamcheck.spec.node"),
-    **dict.fromkeys(
-        (
-            "ALL",
-            "Change",
-            "Crash",
-            "LinkDown",
-            "LinkUp",
-            "Move",
-            "Net",
-            "Network",
-            "Restart",
-            "Tell",
-            "Walk",
-        ),
-        "roamcheck.model.network",
+_EXPORTS = {
+    "roamcheck.spec.node": ("LATER", "Answer", "Close", "Note", "Open", "Sends"),
+    "roamcheck.model.network": (
+        "ALL",
+        "Change",
+        "Crash",
+        "LinkDown",
+        "LinkUp",
+        "Move",
+        "Net",
+        "Network",
+        "Restart",
+        "Tell",
+        "Walk",
     ),
+    "roamcheck.app.api": ("check", "load", "replay", "search", "simulate", "validate"),
+    "roamcheck.spec.errors": (
+        "EngineSetupError",
+        "ModelError",
+        "ReplayMismatch",
+        "RoamcheckError",
+        "UsageError",
+    ),
+    "roamcheck.checker.system": ("System",),
+    "roamcheck.checker.result": ("PropertyResult", "Result"),
+    "roamcheck.checker.stats": ("Stats",),
+    "roamcheck.checker.options": ("EngineOptions",),
+    "roamcheck.checker.traces.trace": ("Trace",),
+    "roamcheck.checker.logs.judging": ("ValidationResult",),
+    "roamcheck.app.simulation": ("SimulationResult",),
+    "roamcheck.simulator.pace": ("Timing",),
 }
+_MODULES = {name: module for module, names in _EXPORTS.items() for name in names}
 
-__all__ = ["__version__", *WORDS]
+__all__ = ["__version__", *_MODULES]
 
 
 def __getattr__(name: str) -> Any:
-    """The words of a network, loaded when they are used."""
-    if name not in WORDS:
+    """Import a public name on first use, which keeps `import roamcheck` fast."""
+    if name not in _MODULES:
         raise AttributeError(f"module 'roamcheck' has no attribute {name!r}")
-    return getattr(import_module(WORDS[name]), name)
+    return getattr(import_module(_MODULES[name]), name)
+
+
+def __dir__() -> list[str]:
+    return __all__

@@ -1,68 +1,53 @@
-"""`roamcheck check`: explore scenarios, print a verdict for each
-property, and tell a counterexample.
-"""
+"""`roamcheck check`: explore every state of each model, and print verdicts and traces."""
 
 from __future__ import annotations
 
 import sys
-from pathlib import Path
+from collections.abc import Sequence
+from functools import partial
 from typing import Any, Unpack
 
 import click
 
 from roamcheck.app import report
 from roamcheck.app.options import (
-    BAD_INPUT,
     BOTH,
     CheckOptions,
     Size,
-    is_python,
+    given_options,
     json_option,
+    load_target,
     pairs,
     question_options,
-    refuse,
+    reject_options,
     set_option,
     spark_options,
     to_question,
     trace_options,
+    warn_unused,
     world_option,
 )
-from roamcheck.checker import check as asking
+from roamcheck.checker import loader
+from roamcheck.checker.check import check_system
 from roamcheck.checker.costs import see_that_it_counts
-from roamcheck.checker.files import FileError, load_scenario, read_text, writable
-from roamcheck.checker.question import QuestionError
+from roamcheck.checker.engines.dispatch import checkpoint_file
+from roamcheck.checker.files import load_scenario
+from roamcheck.checker.options import ENGINES, EngineOptions
+from roamcheck.checker.result import Result
+from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.checker.verdict import ExitCode
+from roamcheck.model.interface import Kind
 from roamcheck.model.scenario import WORLDS
-from roamcheck.spec.properties import PROPERTIES
 
-from .costs import cost_of, cost_option, see_to_cost, tell_cost
-from .enumerate import enumeration_options
+from .costs import cost_of, cost_option, tell_cost
+from .enumerate import check_all, enumeration_options, reject_enumeration_bounds
+from .results import Reporter
 
-ENGINES = ("tabled", "reference", "spark")
-OF_ENGINES = {  # options that not every engine has
-    "checkpoint": ("tabled", "spark"),
-    "max_memory": ("tabled",),
-    "debug": ("tabled",),
-    "workers": ("tabled", "reference"),
-    "fingerprint_bits": ("tabled", "reference"),
-    "counts": ("tabled", "reference"),
-    "master": ("spark",),
-    "conf": ("spark",),
-    "partitions": ("spark",),
-}
-ANYWAY = {"workers": 1, "fingerprint_bits": "64"}  # what they are where nothing is said
-FIRST_OF = (
-    ExitCode.INTERRUPTED,
-    ExitCode.DISAGREES,
-    ExitCode.USAGE,
-    ExitCode.VIOLATED,
-    ExitCode.UNDECIDED,
-    ExitCode.HOLDS,
-)
+SINGLE_MODEL_OPTIONS = ("checkpoint", "max_memory", "debug", "counts", "cost", "first", "given")
 
 
 @click.command(epilog="Example: roamcheck check figure-1b --protocol modular --json -")
-@click.argument("scenarios", nargs=-1, metavar="SCENARIO…")
+@click.argument("targets", nargs=-1, metavar="MODEL…")
 @world_option(BOTH)
 @question_options
 @click.option(
@@ -83,10 +68,7 @@ FIRST_OF = (
 @click.option(
     "--no-reduction",
     is_flag=True,
-    help=(
-        "Explore every state, also those that no verdict needs; all counterexamples are shortest"
-        " ones."
-    ),
+    help="Turn off partial-order reduction: explore every state.",
 )
 @click.option(
     "--without", multiple=True, type=click.Choice(["partial-order", "symmetry"]), hidden=True
@@ -107,7 +89,7 @@ FIRST_OF = (
 @click.option(
     "--checkpoint",
     metavar="DIR",
-    help="Write to DIR, level by level, how far the search has come; one SCENARIO.",
+    help="Write to DIR, level by level, how far the search has come; one MODEL.",
 )
 @click.option("--resume", is_flag=True, help="Go on from what is in the --checkpoint folder.")
 @click.option(
@@ -142,7 +124,7 @@ FIRST_OF = (
 @enumeration_options
 @json_option
 def check(
-    scenarios: tuple[str, ...],
+    targets: tuple[str, ...],
     json_to: str | None,
     traces: str | None,
     tell: str,
@@ -151,251 +133,158 @@ def check(
     without: tuple[str, ...],
     **options: Unpack[CheckOptions],
 ) -> None:
-    """Explore all interleavings of each SCENARIO and give a verdict per property.  SCENARIO is a
-    file, the name of a bundled one, or a protocol of one's own: FILE.py, or FILE.py:NAME.
+    """Explore all interleavings of each MODEL and give a verdict per property.
+
+    MODEL is FILE.py, FILE.py:NAME, package.module:NAME, FILE.toml or a bundled scenario.
 
     Exit code: 0 all hold, 1 a property is violated, 2 bad input, 3 undecided, 130 interrupted.
     """
-    from .enumerate import check_all
-
     if without:  # partial order is the only reduction, so "symmetry" is already off
         report.warn("warning: --without is deprecated; use --no-reduction")
         options["no_reduction"] |= "partial-order" in without
-    see_to_options(scenarios, options)
+    validate_options(targets, options)
+    engine_options = to_engine_options(options)
     if options["enumerating"]:
         check_all(options, json_to, traces)
-    lines = report.JsonLines(json_to)
-    folder = traces if traces is not None else (None if lines.quiet else "roamcheck-traces")
-    codes: list[ExitCode] = []
-    written: set[Path] = set()
-    own: dict[Path, str | None] = {}  # traces of networks, and the file of each
-    try:
-        if folder is not None and not can_write(folder, asked=traces is not None):
-            folder = None
-        for name in scenarios:
-            if is_python(name):
-                from .networks import check_network
-
-                try:
-                    arguments = pairs(given, "--set")
-                except QuestionError as error:
-                    codes.append(refuse(error))
-                    break
-                codes.append(check_network(name, arguments, lines, folder, tell, options, own))
-                continue
-            codes.append(check_one(name, lines, folder, written, tell, options, apart=bool(codes)))
-            if codes[-1] is ExitCode.INTERRUPTED:
-                break
-        lines.close()
-    except FileError as error:
-        codes.append(refuse(error))
-    if ExitCode.INTERRUPTED in codes:
-        report.warn("interrupted; this is what was found so far")
+    reporter = Reporter(json_to, traces, tell)
+    code = reporter.for_each(
+        targets, given, partial(check_target, reporter, options, engine_options)
+    )
     if opens:
-        open_shortest({**dict.fromkeys(written), **own})
-    sys.exit(next(code for code in FIRST_OF if code in codes))
+        open_shortest(reporter.folder)
+    sys.exit(code)
 
 
-def open_shortest(traces: dict[Path, str | None]) -> None:
-    """Show the shortest of these traces as a page; each comes with its network's file, if any."""
-    from .replay import open_page
-
-    if not traces:
-        report.warn("note: there is no counterexample to open")
-        return
-    shortest = min(traces, key=lambda path: (len(read_text(str(path)).splitlines()), path.name))
-    open_page(shortest, traces[shortest])
-
-
-def to_limits(options: CheckOptions) -> dict[str, Any]:
-    """The options that say how to search, by the names of `check.Limits`."""
-    same = {
-        name: options[name]
-        for name in (
-            "max_states",
-            "max_depth",
-            "first",
-            "workers",
-            "max_memory",
-            "resume",
-            "debug",
-            "master",
-            "partitions",
+def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
+    """Refuse options that do not go together, and warn about those without effect."""
+    for target in targets:
+        for flag in given_options(("enumerating", "cost")):
+            loader.require_scenario(target, flag)
+    if options["enumerating"]:
+        if targets:
+            raise click.UsageError("--enumerate makes the scenarios: name none, or leave it out")
+        reject_options(
+            SINGLE_MODEL_OPTIONS, "is for one model at a time: leave it out with --enumerate"
         )
-    }
-    folder = options["checkpoint"]
-    return {
-        **same,
-        "reduce": not options["no_reduction"],
-        "fingerprint_bits": int(options["fingerprint_bits"]),
-        "conf": pairs(options["conf"], "--conf"),
-        "checkpoint": None if folder is None else Path(folder),
-    }
-
-
-def see_to_options(scenarios: tuple[str, ...], options: CheckOptions) -> None:
-    """Refuse options that do not go together.  Raises click.UsageError."""
-    if not scenarios and not options["enumerating"]:
-        raise click.UsageError("name a SCENARIO, or give --enumerate and bounds")
-    if scenarios and options["enumerating"]:
-        raise click.UsageError("--enumerate makes the scenarios: name none, or leave it out")
-    for option in (
-        ("checkpoint", "max_memory", "debug", "counts", "cost", "first")
-        if options["enumerating"]
-        else ()
-    ):
-        if options[option]:
-            raise click.UsageError(
-                f"--{option.replace('_', '-')} is for one scenario at a time: leave it out with"
-                " --enumerate"
-            )
-    if options["enumerating"] and options["engine"] != "tabled":
-        raise click.UsageError("--enumerate explores by --engine tabled")
-    if options["world"] == BOTH and (options["enumerating"] or options["checkpoint"]):
-        other = "enumerate" if options["enumerating"] else "checkpoint"
-        raise click.UsageError(
-            f"--world both does not go with --{other}: ask one world after the other"
+        warn_unused(("tell", "opens"), "with --enumerate")
+        if options["engine"] != "tabled":
+            raise click.UsageError("--enumerate explores by --engine tabled")
+    elif not targets:
+        raise click.UsageError("name a MODEL, or give --enumerate and bounds")
+    else:
+        reject_enumeration_bounds()
+    if options["world"] == BOTH:
+        reject_options(
+            ("enumerating", "checkpoint", "cost"),
+            "does not go with --world both: check one world at a time",
         )
-    see_to_cost(scenarios, options)
-    if options["resume"] and options["checkpoint"] is None:
-        raise click.UsageError("--resume goes on from a folder: name it with --checkpoint DIR")
-    if options["checkpoint"] is not None and len(scenarios) > 1:
-        raise click.UsageError("--checkpoint is for one scenario: give one, or leave it out")
-    given: dict[str, Any] = {**options}
-    for option, engines in OF_ENGINES.items():
-        value = given[option]
-        if value and value != ANYWAY.get(option) and options["engine"] not in engines:
-            raise click.UsageError(
-                f"--{option.replace('_', '-')} is an option of --engine"
-                f" {' and --engine '.join(engines)}"
-            )
+    if options["mutant"] is not None:
+        reject_options(["cost"], "does not go with --mutant: leave one of them out")
+        warn_unused(["traces"], "with --mutant")
+    if options["checkpoint"] is not None and len(targets) > 1:
+        raise click.UsageError("--checkpoint is for one model: give one, or leave it out")
+    if options["engine"] == "spark":
+        reject_options(["counts"], "is an option of --engine tabled and --engine reference")
 
 
-def can_write(folder: str, asked: bool) -> bool:
-    """Traces can be written to the folder.
+def to_engine_options(options: CheckOptions) -> EngineOptions:
+    workers, bits = options["workers"], int(options["fingerprint_bits"])
+    if options["engine"] == "reference":
+        warn_unused(("workers", "fingerprint_bits"), "with --engine reference")
+        workers, bits = 1, 64
+    engine_options = EngineOptions(
+        max_states=options["max_states"],
+        max_depth=options["max_depth"],
+        first=options["first"],
+        reduce=not options["no_reduction"] and not options["counts"],
+        workers=workers,
+        fingerprint_bits=bits,
+        max_memory=options["max_memory"],
+        checkpoint=options["checkpoint"],
+        resume=options["resume"],
+        master=options["master"],
+        conf=pairs(options["conf"], "--conf"),
+        partitions=options["partitions"],
+        debug=options["debug"],
+        warn_only=True,
+    )
+    engine_options.validate(options["engine"])
+    return engine_options
 
-    Raises FileError where it was asked for; the default folder is done without, with a warning.
-    """
 
-    try:
-        writable(Path(folder))
-    except FileError as error:
-        if asked:
-            raise
-        report.warn(f"warning: {error}; no traces are written")
-        return False
-    return True
-
-
-def check_one(
-    name: str,
-    lines: Any,
-    folder: str | None,
-    written: set[Path],
-    tell: str,
+def check_target(
+    reporter: Reporter,
     options: CheckOptions,
-    apart: bool,
+    engine_options: EngineOptions,
+    target: str,
+    params: Sequence[str],
 ) -> ExitCode:
-    """One scenario of `check`, in one world or in both; a bad one is told and the rest go on.
-
-    `written` are the traces of those before it.
-    """
-    answers: list[asking.Answer] = []
-    try:
-        for world in WORLDS if options["world"] == BOTH else (options["world"],):
-            answers.append(ask(name, {**options, "world": world}))
-            if answers[-1].exit_code is ExitCode.INTERRUPTED:
-                break
-    except BAD_INPUT as error:
-        lines.add({"scenario": None, "file": name, "error": str(error)})
-        return refuse(error)
-    costs = {}
-    if options["cost"] and answers[0].model is not None:
-        costs = cost_of(answers[0].question, options["max_states"])
-    both, ended = len(answers) > 1, answers[-1].exit_code
-    # both: that of the real one
-    code = ended if ended is ExitCode.INTERRUPTED else answers[0].exit_code
-    for k, given in enumerate(answers):
-        try:
-            if folder is not None:
-                answers[k] = given = asking.write_traces(given, Path(folder), written, both)
-        except FileError as error:
-            code = refuse(error)
-        lines.add(asking.as_record(given) | costs)
-        warn_of(
-            name,
-            given,
-            options,
-            (
-                f"{given.question.scenario.name}: in the {given.question.assume.world} world"
-                if both
-                else ""
-            ),
-        )
-    if not lines.quiet:
-        if apart:
-            report.say("")
-        if both:
-            report.worlds(answers)
+    """Check one target in one world or in both; with both, the real one decides the exit code."""
+    cost_config = to_question(load_scenario(target), options) if options["cost"] else None
+    if cost_config is not None:
+        see_that_it_counts(cost_config)
+    results: list[Result] = []
+    for world in WORLDS if options["world"] == BOTH else (options["world"],):
+        system = load_target(target, {**options, "world": world}, params)
+        system = system.with_coverage() if options["counts"] else system
+        with report.aside(), report.progress(system.name) as progress:
+            results.append(check_system(system, options["engine"], engine_options, progress))
+        warn_if_stopped(target, results[-1], engine_options)
+        if results[-1].stats.interrupted:
+            break
+    result, is_both = results[0], len(results) > 1
+    costs = cost_of(cost_config, options["max_states"]) if cost_config and result.model else {}
+    paths = [
+        reporter.record(r, costs | (coverage(r) if options["counts"] else {}), is_both)
+        for r in results
+    ]
+    if not reporter.lines.quiet:
+        if is_both:
+            reporter.print_worlds(result, results[1], paths[0])
         else:
-            report.verdicts(answers[0])
-        if options["counts"]:
-            report.counts(answers[0])
+            reporter.print_result(result, paths[0])
+        if options["counts"] and result.model is not None:
+            print_counts(result)
         if costs:
             tell_cost(costs["cost"])
-        tell_counterexamples(answers[0], tell)
-    return code
+        reporter.print_traces(result)
+    return ExitCode.INTERRUPTED if results[-1].stats.interrupted else result.exit_code
 
 
-def ask(name: str, options: CheckOptions) -> asking.Answer:
-    """Explore one scenario in one world.  Raises what BAD_INPUT lists."""
-    asked, limits = to_question(load_scenario(name), options), asking.Limits(**to_limits(options))
-    if options["cost"]:
-        see_that_it_counts(asked)
-    if limits.resume and limits.checkpoint is not None and not asking.to_resume(limits.checkpoint):
-        report.warn(f"note: {limits.checkpoint} holds no checkpoint yet: the search begins anew")
-    with report.progress(asked.scenario.name) as observe:
-        return asking.answer(
-            asked,
-            engine=options["engine"],
-            limits=limits,
-            named=frozenset(options["properties"]),
-            observe=observe,
-            counts=options["counts"],
-            mutant=options["mutant"],
-        )
+def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None:
+    """Say why a search ended early, unless a violation ended it."""
+    has_cause = result.failure or (options.first and result.exit_code is ExitCode.VIOLATED)
+    if result.stats.stopped is not None and not has_cause:
+        why = result.stats.stopped.removeprefix("the search did not come to its end").lstrip(": ")
+        hint = "; --resume goes on from the last level" if checkpoint_file(options) else ""
+        report.warn(f"warning: {target}: the search ended early{why and f': {why}'}{hint}")
 
 
-def warn_of(name: str, given: asking.Answer, options: CheckOptions, where: str) -> None:
-    """What ended a search too early, and what is odd."""
-    found = given.exploration
-    # nobody's input is to blame: the model itself raised
-    if found is not None and found.failed is not None:
-        report.warn(f"error: {name}: the model failed: {found.failed}")
-    if found is not None and found.stopped is not None:
-        folder = options["checkpoint"]
-        kept = folder is not None and asking.to_resume(Path(folder))
-        resumed = "; --resume goes on from the last level" if kept else ""
-        report.warn(f"error: {name}: the search ended early: {found.stopped}{resumed}")
-    for warning in given.warnings:
-        report.warn(f"warning: {where or given.question.scenario.name}: {warning}")
+def coverage(result: Result) -> dict[str, Any]:
+    """Return what `--counts` adds to the JSON: the guards and moves that were not exercised."""
+    steps = [result.model.steps[index] for index in result.stats.unfired] if result.model else []
+    moves = [str(s) for s in steps if s.kind is Kind.ENVIRONMENT and "way" not in dict(s.arguments)]
+    return {"guards": result.system.guard_coverage(), "moves_never_taken": moves}
 
 
-def tell_counterexamples(given: Any, tell: str) -> None:
-    """Tell the shortest counterexample, or each."""
-    from roamcheck.checker.traces import narrate
-    from roamcheck.checker.traces.replay import replay
-
-    found = sorted(
-        given.traces.items(),
-        key=lambda item: (
-            item[0] in PROPERTIES and not PROPERTIES[item[0]].decisive,
-            item[1].header.length,
-        ),
+def print_counts(result: Result) -> None:
+    report.explored(result.stats)
+    unexercised = coverage(result)
+    for kind, guards in (unexercised["guards"] or {}).items():
+        report.paragraphs([f"guards {kind.replace('_', ' ')}: {'; '.join(guards) or 'none'}"])
+    report.paragraphs(
+        [f"moves never taken: {'; '.join(unexercised['moves_never_taken']) or 'none'}"]
     )
-    for name, trace in found[: {"none": 0, "shortest": 1, "all": None}[tell]]:
-        known = given.exploration is not None and name not in given.exploration.longer
-        what = f"a {'shortest ' if known else ''}counterexample"
-        what = what if name in PROPERTIES else "the way to the step that raised"
-        report.say(f"\n{name}: {what}, {trace.header.length} steps")
-        report.say(narrate.text(replay(trace)))
+
+
+def open_shortest(folder: TraceFolder | None) -> None:
+    """Show the shortest of the saved traces in the browser."""
+    from .replay import open_page
+
+    if folder is None or not folder.written:
+        report.warn("note: --open: there is no counterexample file to open")
+        return
+    path, trace = min(
+        folder.written.items(), key=lambda item: (item[1].is_witness, item[1].length, item[0].name)
+    )
+    open_page(trace, path)

@@ -7,7 +7,6 @@ from typing import Any
 import click
 
 from roamcheck.app import report
-from roamcheck.app.options import BOTH, CheckOptions, is_python
 from roamcheck.checker.costs import MOST, Cost, cost
 from roamcheck.checker.question import Question
 
@@ -16,17 +15,6 @@ cost_option = click.option(
     is_flag=True,
     help="Also tell the most messages of a run, and the links and matchings of the longest chains.",
 )
-
-
-def see_to_cost(scenarios: tuple[str, ...], options: CheckOptions) -> None:
-    """Refuse what does not go with `--cost`.  Raises click.UsageError."""
-    for apart, what in (
-        (options["world"] == BOTH, "--world both"),
-        (options["mutant"] is not None, "--mutant"),
-        (any(map(is_python, scenarios)), "a protocol of one's own"),
-    ):
-        if options["cost"] and apart:
-            raise click.UsageError(f"--cost does not go with {what}: leave one of them out")
 
 
 def cost_of(asked: Question, most: int | None) -> dict[str, Any]:

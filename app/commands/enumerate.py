@@ -16,15 +16,20 @@ from typing import Any
 
 import click
 
+from roamcheck.app import report
 from roamcheck.app.options import (
-    BAD_INPUT,
     CheckOptions,
     EnumerationOptions,
+    load_target,
     need_z3,
     refuse,
+    reject_options,
     to_question,
+    warn_unused,
 )
+from roamcheck.checker.check import check_system
 from roamcheck.checker.interrupts import heed, held_back
+from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.scenarios.enumeration import (
     KINDS,
     LINKS,
@@ -36,10 +41,17 @@ from roamcheck.checker.scenarios.enumeration import (
     Size,
     to_scenario,
 )
-from roamcheck.checker.verdict import CannotBegin, ExitCode
+from roamcheck.checker.traces.folder import TraceFolder
+from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.scenario import Scenario, to_toml
 from roamcheck.model.scenario.writing import as_json_output
+from roamcheck.spec.errors import (
+    EngineSetupError,
+    RoamcheckError,
+)
 from roamcheck.spec.protocols import OVERLAY
+
+from .results import save_traces
 
 MANY = 50_000  # candidates beyond which --yes is asked for
 SIZES = ("brokers", "components", "subscribers", "publishers", "filters", "events", "moves")
@@ -136,6 +148,14 @@ def enumeration_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return command
 
 
+def reject_enumeration_bounds(*used: str) -> None:
+    """Refuse the bounds of `--enumerate` in a call without it, except those that are `used`."""
+    harmless = ("yes", "at_most")
+    bounds = EnumerationOptions.__annotations__.keys() - {*harmless, *used}
+    reject_options(bounds, "applies only with --enumerate")
+    warn_unused(harmless, "without --enumerate")
+
+
 def to_bounds(options: EnumerationOptions) -> Bounds:
     """The bounds that were given.  Raises BoundsError."""
     by_messages = options["overlay"] == "heartbeat"
@@ -173,7 +193,6 @@ def to_bounds(options: EnumerationOptions) -> Bounds:
 
 def enumerated(options: EnumerationOptions) -> Iterator[Scenario]:
     """The scenarios, in order.  Raises BoundsError, PhraseError, Undecided."""
-    from roamcheck.app import report
     from roamcheck.checker.scenarios import choosing as solving
     from roamcheck.checker.scenarios.phrases import constraint
 
@@ -233,22 +252,20 @@ def outcome(task: Callable[[], int], options: EnumerationOptions) -> ExitCode | 
 
     `task` answers how many scenarios there were.
     """
-    from roamcheck.app import report
 
     try:
         need_z3("--enumerate")
-    except CannotBegin as error:
+    except EngineSetupError as error:
         return refuse(error)
     from concurrent.futures.process import BrokenProcessPool
 
-    from roamcheck.checker.scenarios.phrases import PhraseError
     from roamcheck.checker.solving import Undecided
 
     try:
         with held_back():
             count = task()
         return None if count else refuse(BoundsError(nothing_found(options)))
-    except (*BAD_INPUT, BoundsError, PhraseError) as error:
+    except RoamcheckError as error:
         return refuse(error)
     except Undecided as error:
         report.warn(f"error: {error}")
@@ -281,7 +298,6 @@ def nothing_found(options: EnumerationOptions) -> str:
 
 def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) -> None:
     """Print a line for each scenario, or write it to a file in `out`; exits."""
-    from roamcheck.app import report
     from roamcheck.checker.files import writable, write_text
 
     lines, began, count = report.JsonLines(json_to), monotonic(), 0
@@ -316,7 +332,6 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
     """Explore each scenario to the end and say how many violate
     what, and the distinct causes; exits.
     """
-    from roamcheck.app import report
     from roamcheck.checker.files import writable
     from roamcheck.checker.scenarios import batch
 
@@ -336,6 +351,8 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
             options["mutant"],
             options["max_states"],
             options["max_depth"],
+            not options["no_reduction"],
+            int(options["fingerprint_bits"]),
         )
         for finding in batch.findings(enumerated(options), task, options["workers"]):
             tally.add(finding)
@@ -352,7 +369,7 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
             lines.add(batch.tally_record(tally, complete, seconds))
             written = write_examples(tally, options, folder)
         lines.close()
-    except BAD_INPUT as error:
+    except RoamcheckError as error:
         code = refuse(error)
     if tally.scenarios and not lines.quiet:
         report.tally(tally, complete, seconds, written)
@@ -363,19 +380,15 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
 
 def write_examples(tally: Any, options: CheckOptions, folder: str | None) -> dict[Any, Path]:
     """A trace of the smallest example of each cause; by cause, where it is.  Raises FileError."""
-    from roamcheck.checker import check
-
     # a trace is replayed by the algorithms as printed
     if folder is None or not tally.causes or options["mutant"] is not None:
         return {}
-    written: set[Path] = set()
-    answers: dict[str, Any] = {}
-    paths = {}
+    traces, saved, paths = TraceFolder(Path(folder)), dict[str, dict[str, Path]](), {}
+    limits = EngineOptions(options["max_states"], options["max_depth"], reduce=False)
     for cause, example in tally.ordered():
         name = example.scenario.name
-        if name not in answers:
-            limits = check.Limits(options["max_states"], options["max_depth"], reduce=False)
-            given = check.answer(to_question(example.scenario, options), limits=limits)
-            answers[name] = check.write_traces(given, Path(folder), written)
-        paths[cause] = answers[name].paths[cause.property]
+        if name not in saved:
+            result = check_system(load_target(example.scenario, options), options=limits)
+            saved[name] = save_traces(result, traces)
+        paths[cause] = saved[name][cause.property]
     return paths

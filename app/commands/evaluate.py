@@ -13,12 +13,15 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.figures import saved
-from roamcheck.app.options import BAD_INPUT, SEED, pairs, refuse
+from roamcheck.app.options import SEED, pairs, refuse
 from roamcheck.checker.sweeps import grid
 from roamcheck.checker.sweeps.grid import RUNS
-from roamcheck.checker.verdict import CannotBegin, ExitCode
+from roamcheck.checker.verdict import ExitCode
 from roamcheck.model import formats
 from roamcheck.simulator.world import CONFIGURATIONS
+from roamcheck.spec.errors import (
+    RoamcheckError,
+)
 
 from .fields import SAID, Asked, known, middle, once, published_of, row
 from .sweep import need_parquet
@@ -92,7 +95,7 @@ def evaluate(
         complete = fill(folder, points, also, found, master)
         keep(folder, found)
         drawn = draw(Path(figures), found) if figures is not None else []
-    except (*BAD_INPUT, CannotBegin) as error:
+    except RoamcheckError as error:
         lines.add({"error": str(error)})
         sys.exit(refuse(error))
     for record in found:
@@ -122,7 +125,7 @@ def wanted(
 
 
 def asked(point: grid.Point, given: Mapping[str, str], reading: Mapping[str, str]) -> Asked:
-    """What is to be run.  Raises QuestionError."""
+    """What is to be run.  Raises UsageError."""
     protocol, _, readings = point["protocol"].partition(" ")
     own = {} if protocol == "aodv" else reading
     return known(point["configuration"], point["speed"], protocol, readings, own, given)
@@ -220,7 +223,7 @@ FIGURES = (  # by the papers' number: what is drawn, its name, and whether by it
 
 
 def draw(folder: Path, found: Sequence[Mapping[str, Any]]) -> list[Path]:
-    """The papers' figures 5 to 9, at each speed.  Raises FileError, CannotBegin."""
+    """The papers' figures 5 to 9, at each speed.  Raises FileError, EngineSetupError."""
     made = {
         name: partial(figure, found, key, label, logarithmic)
         for name, key, label, logarithmic in FIGURES

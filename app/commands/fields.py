@@ -12,13 +12,15 @@ from typing import Any
 from roamcheck.app import report
 from roamcheck.checker.interrupts import heed, held_back
 from roamcheck.checker.lines.mutants import apply
-from roamcheck.checker.question import QuestionError
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.simulator.field import Run
 from roamcheck.simulator.measured import Measured
 from roamcheck.simulator.published import AODV, MFT_PUBSUB
 from roamcheck.simulator.world import CONFIGURATIONS, World
 from roamcheck.spec.aodv import Careful
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS, PRINTED, Readings, named_set
 
@@ -40,7 +42,7 @@ SAID = (
 def world_of(given: Mapping[str, str], protocol: str) -> tuple[World, Careful]:
     """The papers' world, with other values where they are given; and what AODV is careful about.
 
-    Raises QuestionError.
+    Raises UsageError.
     """
     known = {of.name: type(getattr(World(), of.name)) for of in fields(World)}
     if protocol == "aodv":
@@ -48,28 +50,28 @@ def world_of(given: Mapping[str, str], protocol: str) -> tuple[World, Careful]:
     changes: dict[str, Any] = {}
     for name, text in given.items():
         if name not in known:
-            raise QuestionError(f"--set {name}: no such parameter; there are {', '.join(known)}")
+            raise UsageError(f"--set {name}: no such parameter; there are {', '.join(known)}")
         try:
             changes[name] = known[name](text)
         except ValueError:
-            raise QuestionError(f"--set {name}={text}: a number is meant") from None
+            raise UsageError(f"--set {name}={text}: a number is meant") from None
     careful = {name: changes.pop(name) for name in Careful._fields if name in changes}
     return replace(World(), **changes), Careful(**careful)
 
 
 def readings_of(protocol: str, label: str, given: Mapping[str, str]) -> Readings:
-    """Those that are asked for.  Raises QuestionError, or another ValueError."""
+    """Those that are asked for.  Raises UsageError, or another ValueError."""
     if protocol not in PROTOCOLS:
         every = ", ".join([*PROTOCOLS, "aodv"])
-        raise QuestionError(f"no protocol is called {protocol!r}; choose from {every}")
+        raise UsageError(f"no protocol is called {protocol!r}; choose from {every}")
     if "attach" not in PROTOCOLS[protocol].moves:
-        raise QuestionError(f"{protocol} knows no clients that move, and here all do")
+        raise UsageError(f"{protocol} knows no clients that move, and here all do")
     label = label or "printed"
     if label not in NAMED_SETS:
-        raise QuestionError(f"no set of readings is called {label!r}; choose from printed, amended")
+        raise UsageError(f"no set of readings is called {label!r}; choose from printed, amended")
     readings = named_set(label, True).with_values({**PROTOCOLS[protocol].printed(), **given})
     if readings.removed:
-        raise QuestionError(f"reading {min(readings.removed)} is deprecated; use --mutant here")
+        raise UsageError(f"reading {min(readings.removed)} is deprecated; use --mutant here")
     return readings
 
 
@@ -94,16 +96,16 @@ def known(
     given: Mapping[str, str],
     mutant: str | None = None,
 ) -> Asked:
-    """Raises QuestionError for what there is not, or another ValueError."""
+    """Raises UsageError for what there is not, or another ValueError."""
     if name not in CONFIGURATIONS:
-        raise QuestionError(f"no configuration {name!r}; there are {', '.join(CONFIGURATIONS)}")
+        raise UsageError(f"no configuration {name!r}; there are {', '.join(CONFIGURATIONS)}")
     world, careful = world_of({"speed": speed, **given}, protocol)
     if protocol != "aodv":
         return Asked(
             name, protocol, readings_of(protocol, readings, reading), world, careful, mutant
         )
     if mutant or reading or readings:
-        raise QuestionError("aodv has no readings and no mutants: give --set keeps=0 or the like")
+        raise UsageError("aodv has no readings and no mutants: give --set keeps=0 or the like")
     return Asked(name, protocol, PRINTED, world, careful)
 
 

@@ -9,9 +9,12 @@ from typing import Any
 import click
 
 from roamcheck.app import report
-from roamcheck.app.options import BAD_INPUT, everywhere, refuse
+from roamcheck.app.options import everywhere, refuse
 from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
+from roamcheck.spec.errors import (
+    RoamcheckError,
+)
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import ABLATIONS, ALL_READINGS
@@ -33,7 +36,7 @@ def list_command(what: str, json_to: str | None) -> None:
         for row in rows:
             lines.add(row)
         lines.close()
-    except BAD_INPUT as error:
+    except RoamcheckError as error:
         sys.exit(refuse(error))
     if not lines.quiet:
         rows = [row for row in rows if row["name"] not in ABLATIONS]  # deprecated: JSON only

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
-from roamcheck.checker.engines import default
+from roamcheck.app import api
+from roamcheck.checker import loader
 from roamcheck.checker.files import write_text
 from roamcheck.checker.question import question
-from roamcheck.checker.traces.trace import dumps, record
-from roamcheck.checker.verdict import Violated
 from roamcheck.model.scenario import to_toml
 from roamcheck.simulator.field import Run
 from roamcheck.simulator.history import Lost, scenario_of
@@ -43,12 +43,10 @@ def shorten(run: Run, protocol: str, readings: Readings, folder: Path, stem: str
             asked = question(
                 scenario, protocol=protocol, reading=readings.as_dict(protocol), properties=(of,)
             )
-            model = asked.model()
-            found = default.explore(model, max_states=STATES).verdicts[of]
-            if isinstance(found, Violated):
-                toml, trace = folder / f"{stem}.toml", folder / f"{stem}.jsonl"
+            result = api.check(loader.scenario_system(asked), max_states=STATES, reduce=False)
+            if (trace := result[of].trace) is not None:
+                toml, path = folder / f"{stem}.toml", folder / f"{stem}.jsonl"
                 write_text(toml, to_toml(asked.as_asked()))
-                told = record(asked, model, found.counterexample, engine="simulator", property=of)
-                write_text(trace, dumps(told))
-                return Short(lost, found.counterexample.length, toml, trace)
+                replace(trace, engine="simulator").save(path)
+                return Short(lost, trace.length, toml, path)
     return None

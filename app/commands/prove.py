@@ -9,9 +9,20 @@ from typing import Any, TypedDict, Unpack
 
 import click
 
-from roamcheck.app.options import BAD_INPUT, everywhere, need_z3, pairs, refuse
+from roamcheck.app.options import (
+    everywhere,
+    need_z3,
+    pairs,
+    refuse,
+    warn_unused,
+)
+from roamcheck.checker import loader
 from roamcheck.checker.interrupts import held_back
 from roamcheck.checker.verdict import ExitCode
+from roamcheck.spec.errors import (
+    RoamcheckError,
+    UsageError,
+)
 
 STYLES = {"violated": "bold red", "proved": "green"}
 
@@ -87,26 +98,29 @@ def prove(
 
     lines = report.JsonLines(json_to)
     try:
+        for target in filter(None, (*protocols, scenario)):
+            loader.require_scenario(target, "prove")
+        if scenario is not None:
+            warn_unused([*options, *(["protocols"] if protocols else [])], "with --filters")
         need_z3("prove")
         code = (
             compare_filters(scenario, lines)
             if scenario is not None
             else prove_all(protocols, lines, options)
         )
-    except BAD_INPUT as error:
+    except RoamcheckError as error:
         code = refuse(error)
     sys.exit(code)
 
 
 def prove_all(protocols: tuple[str, ...], lines: Any, options: ProveOptions) -> ExitCode:
-    """Every property of every protocol.  Raises QuestionError."""
+    """Every property of every protocol.  Raises UsageError."""
     from roamcheck.app import report
     from roamcheck.checker.proofs import proving
-    from roamcheck.checker.question import QuestionError
 
     for name in options["properties"]:
         if name not in proving.PROVABLE:
-            raise QuestionError(
+            raise UsageError(
                 f"no property that can be proved is called {name!r}; choose from"
                 f" {', '.join(proving.PROVABLE)}"
             )

@@ -8,11 +8,16 @@ from pathlib import Path
 from time import monotonic
 from typing import Any
 
-from roamcheck.app.options import BAD_INPUT, SearchOptions, need_z3, refuse, to_question
-from roamcheck.checker.files import FileError, load_scenario, writable, write_text
+from roamcheck.app.options import SearchOptions, need_z3, refuse, to_question
+from roamcheck.checker.exit_code import worst
+from roamcheck.checker.files import FileError, load_scenario, writable
 from roamcheck.checker.interrupts import held_back
-from roamcheck.checker.reach.conditions import ConditionError
-from roamcheck.checker.verdict import CannotBegin, ExitCode
+from roamcheck.checker.traces.folder import TraceFolder
+from roamcheck.checker.verdict import ExitCode
+from roamcheck.spec.errors import (
+    EngineSetupError,
+    RoamcheckError,
+)
 
 
 def reach_all(
@@ -37,19 +42,12 @@ def reach_all(
             writable(Path(folder))
         for name in scenarios:
             codes.append(reach_one(name, text, lines, folder, tell, options))
-    except (FileError, CannotBegin) as error:
+    except (FileError, EngineSetupError) as error:
         codes.append(refuse(error))
     except KeyboardInterrupt:
         report.warn("interrupted; what was asked of the scenarios before stands")
         codes.append(ExitCode.INTERRUPTED)
-    order = (
-        ExitCode.INTERRUPTED,
-        ExitCode.USAGE,
-        ExitCode.VIOLATED,
-        ExitCode.UNDECIDED,
-        ExitCode.HOLDS,
-    )
-    sys.exit(next(code for code in order if code in codes))
+    sys.exit(worst(codes))
 
 
 def reach_one(
@@ -58,9 +56,6 @@ def reach_one(
     """One scenario; a bad one is told and the rest go on."""
     from roamcheck.app import report
     from roamcheck.checker.reach import reaching
-    from roamcheck.checker.traces import narrate
-    from roamcheck.checker.traces.replay import replay
-    from roamcheck.checker.traces.trace import dumps
 
     began = monotonic()
 
@@ -78,18 +73,18 @@ def reach_one(
                 stop=late,
                 observe=observe,
             )
-    except (*BAD_INPUT, ConditionError) as error:
+    except RoamcheckError as error:
         lines.add({"scenario": None, "file": name, "error": str(error)})
         return refuse(error)
     path = None
     if found.trace is not None and folder is not None:
-        path = Path(folder) / f"{asked.scenario.name}.{asked.protocol}.reach.jsonl"
-        write_text(path, dumps(found.trace))
+        stem = f"{asked.scenario.name}.{asked.protocol}.reach"
+        path = TraceFolder(Path(folder)).save(found.trace, stem)
     lines.add(reaching.as_record(found, path))
     if not lines.quiet:
         where = "" if path is None else f"  {path}"
         tried = f"orders tried: {found.solutions:,}, runs among them: {found.replayed:,}"
         report.say(f"{asked.scenario.name}: {text}: {found.answer} ({found.how}; {tried}){where}")
         if found.trace is not None and tell != "none":
-            report.say(narrate.text(replay(found.trace)))
+            report.say(str(found.trace))
     return found.exit_code

@@ -13,37 +13,43 @@ from typing import Any
 
 import click
 
-from roamcheck.app import report
+from roamcheck.app import api, report
 from roamcheck.app.options import (
-    BAD_INPUT,
     SEED,
     Seconds,
     everywhere,
+    load_target,
     pairs,
     refuse,
+    reject_options,
     set_option,
 )
+from roamcheck.checker import loader
+from roamcheck.checker.exit_code import worst
 from roamcheck.checker.files import write_text
-from roamcheck.checker.logs.judging import Held
+from roamcheck.checker.logs.judging import ValidationResult, validate_logs
 from roamcheck.checker.logs.judging import Verdict as Is
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
+from roamcheck.checker.system import System
 from roamcheck.checker.verdict import ExitCode, Holds, Verdict, Violated
+from roamcheck.model.heard import NodeConfig
 from roamcheck.server.driver import Address, Driver, Pace, Ran
-from roamcheck.server.node import Setting
 from roamcheck.server.processes import start, start_tasks
 from roamcheck.simulator.pace import Span
-from roamcheck.spec.node import Mistake
+from roamcheck.spec.errors import (
+    ModelError,
+    RoamcheckError,
+)
 
 from .serve import read_peers
-from .subjects import NETWORK, SCENARIO, OfNetwork, OfScenario, Subject, subject_of
-from .validate import as_record, exit_code
 
 FAULTS = {"half-open": "200ms", "delay": "5ms", "loss": "0.05"}  # each with an example
-Runs = list[tuple[Ran, Held]]
+MAX_CHECKED_STATES = 100_000  # for the verdicts that are shown beside the runs
+Runs = list[tuple[Ran, ValidationResult]]
 
 
 @click.command(epilog="Example: roamcheck run broker-migration-publish --times 20 --logs runs.d")
-@click.argument("name", metavar="SCENARIO|FILE.py")
+@click.argument("name", metavar="MODEL")
 @click.option("--protocol", metavar="NAME", help="The protocol (default: the scenario's).")
 @click.option("--readings", metavar="SET", help="A named set of readings.")
 @click.option("--reading", multiple=True, metavar="NAME=VALUE", help="One reading (repeatable).")
@@ -88,7 +94,7 @@ def run(
     logs: str | None,
     json_to: str | None,
 ) -> None:
-    """Run the nodes of a SCENARIO, or of the network of FILE.py, each as a process, over TCP on
+    """Run the nodes of a MODEL, each as a process, over TCP on
     this machine.
 
     They are the very functions that `check` explores. Their logs are held against the model, and
@@ -99,51 +105,61 @@ def run(
     """
     lines, runs = report.JsonLines(json_to), Runs()
     try:
-        asked = {"protocol": protocol, "readings": readings, "reading": pairs(reading, "--reading")}
-        subject = subject_of(name, pairs(given, "--set"), **asked)
-        pace = pace_of(subject, spread, pairs(faults, "--fault"), most)
-        settings = subject.settings(mutant)
-        if isinstance(subject, OfNetwork) and (noted := next(iter(settings.values())).of.noted):
+        options = {"protocol": protocol, "readings": readings, "reading": reading}
+        system = load_target(name, options, given).on_sockets()
+        click.get_current_context().with_resource(system.imports())
+        pace = pace_of(system, spread, pairs(faults, "--fault"), most)
+        settings = system.node_configs(mutant)
+        if noted := getattr(next(iter(settings.values())).of, "noted", None):
             report.warn(f"note: {', '.join(noted)}: a Note is no message, and nobody sends it")
+        if tasks:
+            reject_options(["peers"], "does not go with --tasks, which runs every node here")
+        if peers is not None:
+            reject_options(["mutant"], "does not reach the nodes of --peers: pass it to `serve`")
         at = {} if tasks else start(settings) if peers is None else read_peers(peers, settings)
         with TemporaryDirectory() as scratch:
             folder = Path(logs or scratch)
             try:
-                for done in play(subject, settings, at, pace, times, seed, folder):
+                for done in play(system, settings, at, pace, times, seed, folder):
                     runs.append(done)
             except KeyboardInterrupt:
                 report.warn("interrupted; this is what was seen so far")
-        verdicts = subject.check() if runs else {}
+        with report.aside(), report.progress(f"check {system.name}") as progress:
+            verdicts = (
+                api.check(system, max_states=MAX_CHECKED_STATES, progress=progress).verdicts
+                if runs
+                else {}
+            )
         lines.add(record_of(name, runs, verdicts))
         lines.close()
-    except (*BAD_INPUT, Mistake) as error:
+    except RoamcheckError as error:
         lines.add({"name": name, "error": str(error)})
         sys.exit(refuse(error))
     if not lines.quiet:
-        show(name, subject, runs, verdicts, logs)
-    codes = {exit_code(held) for _, held in runs}
+        show(name, system, runs, verdicts, logs)
+    codes = {held.exit_code for _, held in runs}
     codes |= {ExitCode.UNDECIDED for ran, _ in runs if not ran.silent}
     if len(runs) < times:
         sys.exit(ExitCode.INTERRUPTED)
-    sys.exit(next((c for c in (ExitCode.VIOLATED, ExitCode.UNDECIDED) if c in codes), 0))
+    sys.exit(worst(codes))
 
 
-def pace_of(subject: Subject, spread: Span, faults: Mapping[str, str], most: float) -> Pace:
-    """How the runs are played.  Raises Mistake."""
+def pace_of(system: System, spread: Span, faults: Mapping[str, str], most: float) -> Pace:
+    """How the runs are played.  Raises ModelError."""
     found: dict[str, float] = {}
     for fault, value in faults.items():
         if fault not in FAULTS:
             known = ", ".join(f"{name}={example}" for name, example in FAULTS.items())
-            raise Mistake(f"--fault {fault}: there are {known}")
+            raise ModelError(f"--fault {fault}: there are {known}")
         try:
             found[fault] = (
                 float(value) if fault == "loss" else Seconds().convert(value, None, None)[1]
             )
         except (ValueError, click.BadParameter):
-            raise Mistake(f"--fault {fault}={value}: write {fault}={FAULTS[fault]}") from None
+            raise ModelError(f"--fault {fault}={value}: write {fault}={FAULTS[fault]}") from None
     loss = found.get("loss", 0.0)
-    if loss and not repairs(subject):
-        raise Mistake(
+    if loss and not system.tolerates_loss:
+        raise ModelError(
             "--fault loss: TCP loses nothing; add --reading acknowledged-links=on, which"
             " mft-pubsub-r has, or `losses` to your network"
         )
@@ -151,22 +167,15 @@ def pace_of(subject: Subject, spread: Span, faults: Mapping[str, str], most: flo
     return Pace(spread[1], finds_out, loss, found.get("delay", 0.0), most)
 
 
-def repairs(subject: Subject) -> bool:
-    """Messages may be lost there."""
-    if isinstance(subject, OfScenario):
-        return subject.question.readings.acknowledged_links == "on"
-    return bool(subject.net.losses)
-
-
 def play(
-    subject: Subject,
-    settings: Mapping[str, Setting],
+    system: System,
+    settings: Mapping[str, NodeConfig],
     at: Mapping[str, Address],  # of each node; empty: they run as tasks of this process
     pace: Pace,
     times: int,
     seed: int,
     to: Path,
-) -> Iterator[tuple[Ran, Held]]:
+) -> Iterator[tuple[Ran, ValidationResult]]:
     """One run after the other, and what its logs are."""
 
     async def tasks() -> dict[str, Address]:
@@ -178,35 +187,35 @@ def play(
         runner.run(driver.connect())
         for number in range(times):
             ran = runner.run(driver.run(f"{seed} {number}"))
-            folder, mine = to / f"{number:04}", subject.losing(ran.lost)
+            folder, mine = to / f"{number:04}", system.allowing_losses(ran.lost)
             for old in folder.glob("*.ndjson"):
                 reject_newer_log(old)
-            for old in (*folder.glob("*.ndjson"), folder / SCENARIO, folder / NETWORK):
+            for old in (
+                *folder.glob("*.ndjson"),
+                *(folder / name for name in loader.LOG_MANIFESTS),
+            ):
                 old.unlink(missing_ok=True)
             for file, text in (
-                mine.file(),
+                mine.log_manifest(),
                 *((f"{me}.ndjson", add_marker(log)) for me, log in ran.logs.items()),
             ):
                 write_text(folder / file, text)
-            yield ran, mine.hold(folder)
+            yield ran, validate_logs(mine, folder)
             count(number + 1)
 
 
 # ---- told ----------------------------------------------------------------------------------------
 
 
-def outcome(subject: Subject, ran: Ran, held: Held) -> tuple[str, str, str]:
+def outcome(system: System, ran: Ran, held: ValidationResult) -> tuple[str, str, str]:
     """What a run came to: who received what, what was breached, and whether the model knows it."""
-    got = ""
-    if isinstance(subject, OfScenario):
-        clients = [s.name for s in subject.question.scenario.subscribers]
-        got = "; ".join(f"{s}: {', '.join(received(ran.logs[s])) or '–'}" for s in clients)
+    got = "; ".join(f"{s}: {', '.join(received(ran.logs[s])) or '–'}" for s in system.subscribers)
     unknown = "?" if held.verdict is Is.NONE else "–"
-    breached = ", ".join(held.breaches) or unknown
+    breached = ", ".join(held.violations) or unknown
     if not ran.silent:
         return got, breached, "still going"
     if held.verdict is Is.NONE:
-        return got, breached, f"no, but with {held.elsewhere}" if held.elsewhere else "no"
+        return got, breached, f"no, but with {held.alternative}" if held.alternative else "no"
     return got, breached, "yes" if held.verdict is Is.RUN else held.verdict.value
 
 
@@ -217,38 +226,35 @@ def received(log: str) -> list[str]:
 
 
 def show(
-    name: str, subject: Subject, runs: Runs, verdicts: Mapping[str, Verdict], logs: str | None
+    name: str, system: System, runs: Runs, verdicts: Mapping[str, Verdict], logs: str | None
 ) -> None:
     """A row for each outcome, the commonest first; and what the checker says."""
-    if isinstance(subject, OfScenario):
-        report.head(subject.question, report.assumptions_text(subject.question))
-    else:
-        report.say(subject.name)
+    report.paragraphs(system.heading())
     steps, seconds = sum(ran.steps for ran, _ in runs), sum(ran.seconds for ran, _ in runs)
     nodes = len(runs[0][0].logs) if runs else 0
     report.say(
         f"{nodes} nodes over TCP on this machine, {len(runs):,} runs, {steps:,} steps,"
         f" {seconds:.1f} s"
     )
-    found = Counter(outcome(subject, ran, held) for ran, held in runs)
+    found = Counter(outcome(system, ran, held) for ran, held in runs)
     columns = ["runs", "received", "properties breached", "a run of the model?"]
     rows = [[str(n), *what] for what, n in found.most_common()]
-    if not isinstance(subject, OfScenario):
+    if not system.subscribers:
         for row in (columns, *rows):
             del row[1]
     report.table(columns, rows)
-    breached = Counter(of for _, held in runs for of in held.breaches)
-    first = {of: n for n, (_, held) in reversed([*enumerate(runs)]) for of in held.breaches}
+    breached = Counter(of for _, held in runs for of in held.violations)
+    first = {of: n for n, (_, held) in reversed([*enumerate(runs)]) for of in held.violations}
     rows.clear()
     for of, verdict in verdicts.items():
         if of in breached or isinstance(verdict, Violated):
             where = f"{logs}/{first[of]:04}" if logs and of in first else ""
-            judged = sum(of in held.breaches or held.verdict is not Is.NONE for _, held in runs)
+            judged = sum(of in held.violations or held.verdict is not Is.NONE for _, held in runs)
             rows.append([of, f"{breached[of]} of {judged}", check_says(verdict), where])
     if rows:
         report.table(("property", "breached in", "check says", "the first"), rows)
     if breached and not logs:
-        of = "" if isinstance(subject, OfScenario) else f" --of {name}"
+        of = "" if system.required_target is None else f" --of {name}"
         tell = f"`roamcheck validate DIR/{min(first.values()):04}{of} --tell`"
         report.say(f"with --logs DIR the logs are kept, and {tell} tells the first of them")
 
@@ -271,7 +277,7 @@ def record_of(name: str, runs: Runs, verdicts: Mapping[str, Verdict]) -> dict[st
                 "seconds": round(ran.seconds, 3),
                 "moves": ran.moves,
                 "lost": ran.lost,
-                **as_record(held),
+                **held.to_json(),
             }
             for ran, held in runs
         ],

@@ -8,12 +8,20 @@ from typing import Unpack
 import click
 
 from roamcheck.app import report
-from roamcheck.app.options import BAD_INPUT, EnumerationOptions, everywhere, refuse
+from roamcheck.app.options import (
+    EnumerationOptions,
+    everywhere,
+    refuse,
+    warn_unused,
+)
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.scenario import to_toml
 from roamcheck.model.scenario import warnings as scenario_warnings
 from roamcheck.model.scenario.writing import as_json_output
+from roamcheck.spec.errors import (
+    RoamcheckError,
+)
 
 from .enumerate import enumeration_options
 from .lists import list_command
@@ -50,6 +58,7 @@ def scenarios_group(
         list_all(options, out, json_to)
     elif context.invoked_subcommand is None:
         raise click.UsageError("give list, show or validate, or --enumerate and bounds")
+    warn_unused(context.params, f"before `{context.invoked_subcommand}`")
 
 
 @scenarios_group.command("list", epilog="Example: roamcheck scenarios list --json -")
@@ -70,7 +79,7 @@ def scenarios_show(file: str, json_to: str | None) -> None:
         scenario = load_scenario(file)
         lines.add(as_json_output(scenario))
         lines.close()
-    except BAD_INPUT as error:
+    except RoamcheckError as error:
         sys.exit(refuse(error))
     if not lines.quiet:
         report.say(to_toml(scenario).rstrip("\n"))
@@ -89,7 +98,7 @@ def scenarios_validate(files: tuple[str, ...], json_to: str | None) -> None:
     for file in files:
         try:
             scenario = load_scenario(file)
-        except BAD_INPUT as error:
+        except RoamcheckError as error:
             lines.add({"file": file, "valid": False, "error": str(error)})
             code = refuse(error)
             continue

@@ -3,36 +3,50 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
-from pathlib import Path
-from typing import Any, Unpack
+from collections.abc import Sequence
+from functools import partial
+from typing import Unpack
 
 import click
-from click.core import ParameterSource
 
+from roamcheck.app import api, report
 from roamcheck.app.deprecated import generate
 from roamcheck.app.options import (
-    BAD_INPUT,
     SEED,
     SearchOptions,
     everywhere,
+    given_options,
+    load_target,
     question_options,
-    refuse,
-    to_question,
+    reject_options,
+    set_option,
     trace_options,
+    warn_unused,
     world_option,
 )
-from roamcheck.checker.files import FileError, load_scenario, writable
+from roamcheck.checker import loader
+from roamcheck.checker.options import MAX_RUN_LENGTH, STRATEGIES
+from roamcheck.checker.result import Result
+from roamcheck.checker.runs.sampler import Sampled
 from roamcheck.checker.verdict import ExitCode
-from roamcheck.model.scenario import Scenario
 
-STRATEGIES = ("hypothesis", "random", "swarm")
-SOLUTIONS = 200  # of Z3, which takes its time
-LONGEST = 500  # steps of a run: what Hypothesis can hold
+from .results import Reporter
+
+Z3_SOLUTIONS = 200  # unless --examples is given
+SAMPLING_ONLY = (
+    "strategy",
+    "steps",
+    "compare",
+    "mutant",
+    "no_targets",
+    "database",
+    "generate",
+    "given",
+)
 
 
 @click.command(epilog="Example: roamcheck search hunt-child-above-parent --strategy swarm --seed 7")
-@click.argument("scenarios", nargs=-1, metavar="SCENARIO…")
+@click.argument("targets", nargs=-1, metavar="MODEL…")
 @world_option()
 @question_options
 @click.option(
@@ -69,7 +83,7 @@ LONGEST = 500  # steps of a run: what Hypothesis can hold
 )
 @click.option(
     "--steps",
-    type=click.IntRange(1, LONGEST),
+    type=click.IntRange(1, MAX_RUN_LENGTH),
     default=200,
     show_default=True,
     metavar="N",
@@ -97,203 +111,117 @@ LONGEST = 500  # steps of a run: what Hypothesis can hold
 )
 @trace_options
 @generate.generation_options
+@set_option
 @everywhere
-@click.pass_context
 def search(
-    context: click.Context,
-    /,
-    scenarios: tuple[str, ...],
+    targets: tuple[str, ...],
     json_to: str | None,
     traces: str | None,
     tell: str,
+    given: tuple[str, ...],
     **options: Unpack[SearchOptions],
 ) -> None:
-    """Search runs of each SCENARIO for violations, where exploring all interleavings would take too
-    long; what is found is shrunk and replayed.
+    """Sample runs of each MODEL that is too large to check, and shrink those that fail.
 
-    With --guide z3 and --reach, Z3 looks for a run on which a condition comes about, and no
-    property is asked.
+    With --guide z3 and --reach, Z3 looks for a run of a scenario that reaches a condition, and no
+    property is checked.
 
     Exit code: 1 a property is violated, 2 bad input, 3 nothing was found, 4 what was found does
     not replay, 130 interrupted.
     """
-    from roamcheck.app import report
-
-    from .check import FIRST_OF, can_write
-
-    chosen = {
-        name
-        for name in options
-        if context.get_parameter_source(name) is ParameterSource.COMMANDLINE
-    }
-    if bool(scenarios) == (options["generate"] is not None):
-        raise click.UsageError(
-            "--generate takes no SCENARIO" if scenarios else "Missing argument 'SCENARIO…'"
-        )
-    for bound in sorted(chosen.intersection(generate.BOUNDS)) if scenarios else ():
-        report.warn(f"warning: --{bound} has no effect without --generate")
-    see_to_options(options, chosen)
+    validate_options(targets, options)
+    has_examples = bool(given_options(["examples"]))
     if options["reach"] is not None:
         from .reach import reach_all
 
-        solutions = options["examples"] if "examples" in chosen else SOLUTIONS
-        reach_all(
-            scenarios, options["reach"], json_to, traces, tell, {**options, "examples": solutions}
+        options["examples"] = options["examples"] if has_examples else Z3_SOLUTIONS
+        reach_all(targets, options["reach"], json_to, traces, tell, options)
+    reporter = Reporter(json_to, traces, tell)
+    if options["generate"] is None:
+        sys.exit(reporter.for_each(targets, given, partial(search_target, reporter, options)))
+    options["examples"] = options["examples"] if has_examples else generate.RUNS_PER_SCENARIO
+    failing = generate.find_failing_scenario(options, reporter.lines, reporter.folder)
+    if failing is None:
+        sys.exit(ExitCode.UNDECIDED)
+    options |= {
+        "properties": failing[1:],
+        "strategy": "swarm",
+        "database": None,
+        "no_targets": False,
+    }
+    sys.exit(search_target(reporter, options, failing[0], given))
+
+
+def validate_options(targets: Sequence[str], options: SearchOptions) -> None:
+    """Refuse options that do not go together, and warn about those without effect."""
+    if bool(targets) == (options["generate"] is not None):
+        raise click.UsageError(
+            "--generate takes no MODEL" if targets else "Missing argument 'MODEL…'"
         )
-    lines = report.JsonLines(json_to)
-    folder = traces if traces is not None else (None if lines.quiet else "roamcheck-traces")
-    codes: list[ExitCode] = []
-    written: set[Path] = set()
-    try:
-        if options["database"] is not None:
-            writable(Path(options["database"]))
-        if folder is not None and not can_write(folder, asked=traces is not None):
-            folder = None
-        targets: list[str | Scenario] = [*scenarios]
-        if options["generate"] is not None:
-            if "examples" not in chosen:
-                options["examples"] = generate.RUNS_PER_SCENARIO
-            failing = generate.find_failing_scenario(options, to_effort(options), lines, folder)
-            if failing is None:
-                sys.exit(ExitCode.UNDECIDED)
-            targets, options["properties"], options["strategy"] = [failing[0]], failing[1:], "swarm"
-        for name in targets:
-            codes.append(search_one(name, lines, folder, written, tell, options, apart=bool(codes)))
-            if codes[-1] is ExitCode.INTERRUPTED:
-                break
-    except BAD_INPUT as error:
-        codes.append(refuse(error))
-    if ExitCode.INTERRUPTED in codes:
-        report.warn("interrupted; this is what was found so far")
-    sys.exit(next(code for code in FIRST_OF if code in codes))
-
-
-def see_to_options(options: SearchOptions, chosen: set[str]) -> None:
-    """Refuse options that do not go together; `chosen` are those that were given.
-
-    Raises click.UsageError.
-    """
+    if targets:
+        warn_unused(generate.BOUNDS, "without --generate")
+    else:
+        reject_options(["given"], "applies only to Python models")
+        warn_unused(("database", "no_targets"), "with --generate")
     if (options["guide"] is None) != (options["reach"] is None):
         raise click.UsageError("--guide z3 and --reach CONDITION go together: give both or neither")
-    beside = [
-        option
-        for option in (
-            "strategy",
-            "steps",
-            "compare",
-            "mutant",
-            "no_targets",
-            "database",
-            "generate",
-        )
-        if option in chosen
-    ]
-    if options["guide"] is not None and beside:
-        raise click.UsageError(f"--{beside[0].replace('_', '-')} is no option of --guide z3")
-    for option in ("no_targets", "database"):
-        if options[option] and options["strategy"] != "hypothesis":
-            raise click.UsageError(
-                f"--{option.replace('_', '-')} is an option of --strategy hypothesis"
-            )
+    if options["guide"] is not None:
+        for target in targets:
+            loader.require_scenario(target, "--guide z3")
+        reject_options(SAMPLING_ONLY, "is no option of --guide z3")
+        warn_unused(["properties"], "with --guide z3")
+    if options["mutant"] is not None:
+        warn_unused(["traces"], "with --mutant")
 
 
-def search_one(
-    target: str | Scenario,
-    lines: Any,
-    folder: str | None,
-    written: set[Path],
-    tell: str,
-    options: SearchOptions,
-    apart: bool,
+def search_target(
+    reporter: Reporter, options: SearchOptions, target: loader.Target, params: Sequence[str]
 ) -> ExitCode:
-    """One scenario; a bad one is told and the rest go on.
-
-    `written` are the traces of those before it.
-    """
-    from roamcheck.app import report
-    from roamcheck.checker.check import write_traces
-    from roamcheck.checker.runs import searching
-
-    from .check import tell_counterexamples
-
-    name = target if isinstance(target, str) else target.name
-    try:
-        asked = to_question(load_scenario(target) if isinstance(target, str) else target, options)
-        with report.status(asked.scenario.name) as tick:
-            named, observe = frozenset(options["properties"]), observer(tick)
-            given = searching.search(
-                asked, to_effort(options), named=named, observe=observe, mutant=options["mutant"]
-            )
-    except BAD_INPUT as error:
-        lines.add({"scenario": None, "file": name, "error": str(error)})
-        return refuse(error)
-    code = given.exit_code
-    try:
-        if folder is not None:
-            given = searching.with_answer(given, write_traces(given.answer, Path(folder), written))
-    except FileError as error:
-        code = refuse(error)
-    lines.add(searching.as_record(given))
-    for what in given.disagreements:
-        report.warn(f"error: {name}: {what}")
-    if given.failed is not None:  # nobody's input is to blame: the model itself raised
-        report.warn(f"error: {name}: the model failed: {given.failed}")
-    for warning in given.answer.warnings:
-        report.warn(f"warning: {asked.scenario.name}: {warning}")
-    if not lines.quiet:
-        if apart:
-            report.say("")
-        show(given)
-        tell_counterexamples(given.answer, tell)
-    return code
-
-
-def to_effort(options: SearchOptions) -> Any:
-    """The options that say how to search."""
-    from roamcheck.checker.runs.searching import Effort
-
-    folder = options["database"]
-    return Effort(
-        options["strategy"],
-        not options["no_targets"],
-        options["examples"],
-        options["steps"],
-        options["seed"],
-        options["seconds"],
-        None if folder is None else Path(folder),
-        options["compare"],
-    )
-
-
-def observer(tick: Callable[[str], None]) -> Callable[[Any], None]:
-    """What a search reports, in words."""
-
-    def observe(now: Any) -> None:
-        rate = now.steps / now.seconds if now.seconds else 0
-        found = f"{now.found} properties violated" if now.found != 1 else "1 property violated"
-        tick(
-            f"{now.examples:,} of {now.of:,} runs, {now.steps:,} steps, {rate:,.0f} steps/s,"
-            f" {now.states:,} states seen, {found}"
+    system = load_target(target, options, params)
+    with report.aside(), report.status(system.name) as show:
+        result = api.search(
+            system,
+            strategy=options["strategy"],
+            examples=options["examples"],
+            steps=options["steps"],
+            seed=options["seed"],
+            seconds=options["seconds"],
+            database=options["database"],
+            targets=not options["no_targets"],
+            compare=options["compare"],
+            progress=lambda progress: show(progress_text(progress)),
         )
+    if result.model is not None and not system.measures():
+        warn_unused(["no_targets"], "on a model without measures")
+    paths = reporter.record(result)
+    if not reporter.lines.quiet:
+        reporter.print_result(result, paths)
+        print_discoveries(result)
+        reporter.print_traces(result)
+    return result.exit_code
 
-    return observe
 
-
-def show(given: Any) -> None:
-    """The verdicts, how they came about, and how far the search went."""
-    from roamcheck.app import report
-
-    report.verdicts(given.answer)
-    if given.answer.model is None:
-        return
-    runs = "1 run" if given.examples == 1 else f"{given.examples:,} runs"
-    report.say(
-        f"{runs} {given.effort.says()}: {given.steps:,} steps, the longest run {given.reached},"
-        f" {given.states:,} states seen; {given.seconds:.2f} s"
+def progress_text(progress: Sampled) -> str:
+    rate = progress.steps / progress.seconds if progress.seconds else 0
+    return (
+        f"{progress.examples:,} of {progress.of:,} runs, {progress.steps:,} steps,"
+        f" {rate:,.0f} steps/s, {progress.states:,} states seen, {progress.found} traces found"
     )
-    if given.hits:
-        rows = []
-        for name, hit in sorted(given.hits.items(), key=lambda item: item[1].example):
-            shortest = "not known" if hit.shortest is None else str(hit.shortest)
-            rows.append([name, f"{hit.example:,}", str(hit.length), str(hit.shrunk), shortest])
-        report.table(["found", "in run", "steps", "shrunk to", "shortest (breadth first)"], rows)
+
+
+def print_discoveries(result: Result) -> None:
+    """Print in which run each trace was found, and how far it was shrunk."""
+    hits = [(p.discovery, name) for name, p in result.properties.items() if p.discovery]
+    rows = [
+        (
+            name,
+            f"{hit.example:,}",
+            str(hit.length),
+            str(result.traces[name].length),
+            "not known" if hit.shortest is None else str(hit.shortest),
+        )
+        for hit, name in sorted(hits, key=lambda item: item[0].example)
+    ]
+    report.property_table(
+        ("found", "in run", "steps", "shrunk to", "shortest (breadth first)"), rows, ()
+    )

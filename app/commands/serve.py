@@ -14,20 +14,26 @@ from pathlib import Path
 import click
 
 from roamcheck.app import report
-from roamcheck.app.options import BAD_INPUT, everywhere, pairs, refuse, set_option
+from roamcheck.app.options import (
+    everywhere,
+    load_target,
+    refuse,
+    set_option,
+)
 from roamcheck.checker.files import FileError, read_text, writable
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
 from roamcheck.server.driver import Address
 from roamcheck.server.node import Node
 from roamcheck.server.processes import serve as listen
 from roamcheck.server.wire import as_line
-from roamcheck.spec.node import Mistake
-
-from .subjects import subject_of
+from roamcheck.spec.errors import (
+    ModelError,
+    RoamcheckError,
+)
 
 
 @click.command(epilog="Example: roamcheck serve broker-migration b1 --peers peers.toml")
-@click.argument("name", metavar="SCENARIO|FILE.py")
+@click.argument("name", metavar="MODEL")
 @click.argument("node", metavar="NODE")
 @click.option(
     "--peers", required=True, metavar="FILE",
@@ -52,7 +58,7 @@ def serve(
     log: str | None,
     json_to: str | None,
 ) -> None:
-    """Run one NODE of a SCENARIO, or of the network of FILE.py, until it is interrupted.
+    """Run one NODE of a MODEL, until it is interrupted.
 
     `roamcheck run … --peers FILE` plays the moves, once all nodes are there. Clients may be written
     in any language: they connect, say {"hello": "s1"}, and then one message a line.
@@ -61,12 +67,13 @@ def serve(
     """
     lines = report.JsonLines(json_to)
     try:
-        asked = {"protocol": protocol, "readings": readings, "reading": pairs(reading, "--reading")}
-        subject = subject_of(name, pairs(given, "--set"), **asked)
-        settings = subject.settings(mutant)
+        options = {"protocol": protocol, "readings": readings, "reading": reading}
+        system = load_target(name, options, given).on_sockets()
+        click.get_current_context().with_resource(system.imports())
+        settings = system.node_configs(mutant)
         at = read_peers(peers, settings)
         if node not in settings:
-            raise Mistake(f"{name} has no node {node!r}, only {', '.join(settings)}")
+            raise ModelError(f"{name} has no node {node!r}, only {', '.join(settings)}")
         path = None if log is None else Path(log) / f"{node}.ndjson"
         if path is not None:
             reject_newer_log(path)
@@ -75,7 +82,7 @@ def serve(
         listens = listening(at[node])
         lines.add({"node": node, "at": list(at[node])})
         lines.close()
-    except (*BAD_INPUT, Mistake) as error:
+    except RoamcheckError as error:
         lines.add({"name": name, "error": str(error)})
         sys.exit(refuse(error))
     if not lines.quiet:

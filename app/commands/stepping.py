@@ -1,137 +1,129 @@
-"""Stepping through a replayed trace: takes a line, returns text, knows no terminal."""
+"""`replay --interactive`: step through a trace. Takes a command line and returns text."""
 
 from __future__ import annotations
 
 import re
 from dataclasses import replace
+from functools import partial
 
-from roamcheck.checker.traces.changes import in_full
-from roamcheck.checker.traces.narrate import MARGIN, headline, step_text
-from roamcheck.checker.traces.replay import Replay, enabled, told, why_disabled
-from roamcheck.model.interface import Disabled, State, fire
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+from roamcheck.checker.failures import INDENT
+from roamcheck.checker.system import System
+from roamcheck.checker.traces.replay import Execution, build_trace, enabled, path_in, why_disabled
+from roamcheck.checker.traces.trace import Trace
+from roamcheck.model.interface import Model, State, Step
 
 HELP = """n, Enter   the next step            p         the previous one
-g N        go to step N             s [NAME]  the state, or that of one place or channel (b2→b3)
-e          the steps enabled here   w STEP    why a step cannot fire here: w deliver(b2, b3)
-t STEP     take this step instead: the run goes on from there
+g N        go to step N             s [NAME]  the state, or one node or channel
+e          the steps enabled here   w STEP    why STEP cannot fire here
+t STEP     take STEP instead, and go on from there: t deliver(b2, b3)
 h          this text                q         leave"""
 NUMBER = re.compile(r"[0-9]{1,9}")
 
 
 class Session:
-    """A place in a run."""
+    """A position in a trace."""
 
-    def __init__(self, found: Replay, at: int = 0) -> None:
-        self.found = found
-        self.at = at  # steps taken
+    def __init__(self, system: System, trace: Trace, position: int = 0) -> None:
+        self.system, self.trace = system, trace
+        self.position = position  # the number of steps taken
         self.done = False
 
     @property
     def prompt(self) -> str:
-        """Where we are."""
-        return f"[{self.at}/{len(self.found.steps)}] "
+        return f"[{self.position}/{self.trace.length}] "
 
     @property
     def state(self) -> State:
-        """The state we are in."""
-        return self.found.state(self.at)
+        return self.trace.vectors[self.position]
 
-    def ask(self, line: str) -> str:
-        """Answer one line of input."""
-        word, _, rest = line.strip().partition(" ")
-        match word:
+    def execute(self, line: str) -> str:
+        """Return the response to one line of input."""
+        return self.system.with_model(partial(self.execute_in, line))
+
+    def execute_in(self, line: str, model: Model) -> str:
+        if model is not self.trace.model:  # a network is rebuilt as it discovers more branches
+            rebuilt = build_trace(self.system, model, path_in(model, self.trace), engine="")
+            self.trace = replace(self.trace, model=model, steps=rebuilt.steps)
+        command, _, argument = map(str.strip, line.strip().partition(" "))
+        match command:
             case "" | "n" | "next":
-                return self.go(self.at + 1) if self.at < len(self.found.steps) else self.end()
+                return (
+                    self.go(self.position + 1) if self.position < self.trace.length else self.end()
+                )
             case "p" | "prev" | "previous":
-                return self.go(self.at - 1) if self.at else "this is the start"
+                return self.go(self.position - 1) if self.position else "this is the start"
             case "g" | "go":
-                return (
-                    self.go(int(rest))
-                    if NUMBER.fullmatch(rest.strip())
-                    else "g takes the number of a step"
-                )
+                is_number = NUMBER.fullmatch(argument)
+                return self.go(int(argument)) if is_number else "g takes the number of a step"
             case "s" | "state":
-                return self.show(rest.strip())
+                return self.show(argument)
             case "e" | "enabled":
-                return (
-                    "\n".join(str(step) for step in enabled(self.found.model, self.state))
-                    or "nothing can happen here"
-                )
+                return "\n".join(map(str, enabled(model, self.state))) or "nothing can happen here"
             case "w" | "why":
-                return self.why(rest.strip())
+                return self.why(argument)
             case "t" | "take":
-                return self.take(rest.strip())
+                return self.take(argument)
             case "q" | "quit":
                 self.done = True
                 return ""
             case "h" | "help" | "?":
                 return HELP
-        return f"no command {word!r}; h lists them"
+        return f"no command {command!r}; h lists them"
 
     def go(self, number: int) -> str:
-        """Go to the state after step `number`, and tell that step."""
-        if number > len(self.found.steps):
-            return f"there are {len(self.found.steps)} steps"
-        self.at = number
-        return "\n".join(step_text(self.found.steps[number - 1])) if number else "the start"
+        """Go to the state after step `number`, and describe that step."""
+        if number > self.trace.length:
+            return f"there are {self.trace.length} steps"
+        self.position = number
+        if number == 0:
+            return "the start"
+        return "\n".join(self.system.presenter.step_lines(self.trace.steps[number - 1]))
 
     def end(self) -> str:
-        """What the run shows."""
-        header = self.found.header
-        if header.property is None:
+        trace, loop = self.trace, self.trace.loop_start
+        if trace.property is None:
             return "this is the end"
-        again = (
-            f"; steps {header.loop + 1}–{header.length} repeat for ever"
-            if header.loop is not None
-            else ""
-        )
-        return f"this is the end: {header.property} is violated: {header.breach}{again}"
+        cycle = "" if loop is None else f"; steps {loop + 1}–{trace.length} repeat for ever"
+        return f"this is the end: {trace.outcome}: {trace.violation}{cycle}"
 
     def show(self, name: str) -> str:
-        """The state, or one slot of it, in full."""
-        slots = self.found.model.layout.slots
-        names = [spec.name for spec in slots]
+        """Return the state, or the slot `name`, in full."""
+        names = [spec.name for spec in self.trace.model.layout.slots]
         if name and name not in names:
             return f"nothing is called {name!r}; names are {', '.join(names)}"
-        parts = []
-        for spec, value in zip(slots, self.state, strict=True):
-            if spec.name == name or (not name and value != ()):
-                parts += [spec.name, *(f"{'':{MARGIN}}{line}" for line in in_full(value) or ())]
-        return "\n".join(parts)
+        lines = []
+        for slot, value in zip(names, self.state, strict=True):
+            if slot == name or (not name and value != ()):
+                lines += [
+                    slot,
+                    *(INDENT + line for line in self.system.presenter.slot_lines(value)),
+                ]
+        return "\n".join(lines)
 
     def why(self, name: str) -> str:
-        """The guard that keeps a step from firing."""
-        for step in self.found.model.steps:
-            if name in (str(step), str(step).replace(" ", "")):
-                guard = why_disabled(self.found.model, step, self.state)
-                return (
-                    f"{step} can fire"
-                    if guard is None
-                    else f"{step} cannot fire, since this does not hold: {guard}"
-                )
+        """Return the guard that disables the step `name`."""
+        for step in self.trace.model.steps:
+            if is_named(step, name):
+                guard = why_disabled(self.trace.model, step, self.state)
+                if guard is None:
+                    return f"{step} can fire"
+                return f"{step} cannot fire, since this does not hold: {guard}"
+        upcoming = next((f"{s.step} ({s})" for s in self.trace.steps[self.position :]), "none")
         return (
-            f"no step is called {name!r}; e lists those enabled, and this run's next is"
-            f" {self.next_step()}"
+            f"no step is called {name!r}; e lists those enabled, and this run's next is {upcoming}"
         )
 
     def take(self, name: str) -> str:
-        """Leave the run for another one."""
-        model, header = self.found.model, self.found.header
+        """Replace the rest of the trace with the step `name`."""
+        model = self.trace.model
         for step in enabled(model, self.state):
-            if name in (str(step), str(step).replace(" ", "")):
-                after = fire(model, step, self.state)
-                assert not isinstance(after, Disabled)
-                margin, number = KNOWN_PROTOCOLS[header.protocol].margin, self.at + 1
-                done = told(model, margin, number, step, self.state, after)
-                left = replace(header, property=None, breach=None, loop=None, length=number)
-                self.found = Replay(left, model, (*self.found.steps[: self.at], done))
-                return self.go(number)
+            if is_named(step, name):
+                kept = [s.index for s in self.trace.steps[: self.position] if s.error is None]
+                path = Execution((*kept, model.steps.index(step)), self.trace.initial_index)
+                self.trace = build_trace(self.system, model, path, engine=self.trace.engine)
+                return self.go(self.trace.length)
         return self.why(name)
 
-    def next_step(self) -> str:
-        """The run's next step."""
-        if self.at == len(self.found.steps):
-            return "none"
-        replayed = self.found.steps[self.at]
-        return f"{replayed.step} ({headline(replayed)})"
+
+def is_named(step: Step, name: str) -> bool:
+    return name in (str(step), str(step).replace(" ", ""))

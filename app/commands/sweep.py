@@ -1,7 +1,5 @@
 """`roamcheck sweep`: many scenarios × protocols × readings × assumptions × seeds, on
 Spark or in one process, into a folder of Parquet files.
-
-One file, since half of it are the options.
 """
 
 from __future__ import annotations
@@ -16,26 +14,32 @@ from typing import Any, Unpack
 import click
 
 from roamcheck.app.options import (
-    BAD_INPUT,
     BOTH,
     SweepOptions,
     everywhere,
-    is_python,
     pairs,
     refuse,
+    refuse_target,
+    reject_options,
+    warn_unused,
 )
+from roamcheck.checker import loader
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.files import FileError
-from roamcheck.checker.question import QuestionError
+from roamcheck.checker.options import MAX_RUN_LENGTH, STRATEGIES, require_choice
 from roamcheck.checker.sources import version
-from roamcheck.checker.verdict import CannotBegin, ExitCode
+from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS
+from roamcheck.spec.errors import (
+    EngineSetupError,
+    RoamcheckError,
+    UsageError,
+)
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 
-from .enumerate import SIZES, enumerated, enumeration_options, outcome
-from .search import LONGEST, STRATEGIES
+from .enumerate import SIZES, enumerated, enumeration_options, outcome, reject_enumeration_bounds
 
 ALL, NONE = "all", "none"
 SEEDS = 3
@@ -100,7 +104,6 @@ AXES = (
         "--property",
         "properties",
         multiple=True,
-        type=click.Choice(list(PROPERTIES)),
         metavar="NAME",
         help="Ask only this (repeatable).",
     ),
@@ -147,7 +150,7 @@ BUDGET = (
     ),
     click.option(
         "--steps",
-        type=click.IntRange(1, LONGEST),
+        type=click.IntRange(1, MAX_RUN_LENGTH),
         default=200,
         show_default=True,
         metavar="N",
@@ -241,16 +244,26 @@ def sweep(
     if not scenarios and options["generate"] is None and not options["enumerating"]:
         raise click.UsageError("name SCENARIOs, or give --generate N, or --enumerate and bounds")
     lines, began = report.JsonLines(json_to), monotonic()
-    if any(map(is_python, scenarios)):
-        from .networks import sweep_network
+    if options["master"] == NONE:
+        warn_unused(["conf"], "with --master none")
+    if any(map(loader.takes_params, scenarios)):
+        from .grid import sweep_grid
 
         if len(scenarios) > 1:
-            raise click.UsageError("a protocol of one's own is swept alone: name one FILE.py")
+            raise click.UsageError("a Python model is swept alone: name one")
         try:
-            values = pairs(parameters, "--set")
-        except QuestionError as error:
-            sys.exit(refuse(error))
-        sys.exit(sweep_network(scenarios[0], values, out, lines, resume, options))
+            sys.exit(
+                sweep_grid(
+                    scenarios[0], pairs(parameters, "--set"), Path(out), lines, resume, options
+                )
+            )
+        except RoamcheckError as error:
+            sys.exit(refuse_target(scenarios[0], error, lines))
+    reject_options(["parameters"], "applies only to Python models")
+    for name in options["properties"]:
+        require_choice("--property", name, tuple(PROPERTIES))
+    if not options["enumerating"]:
+        reject_enumeration_bounds(*(("brokers", "subscribers") if options["generate"] else ()))
     code: ExitCode | None = None
     folder = Folder(Path(out).absolute())
     jobs, code = gather(scenarios, options)
@@ -284,7 +297,7 @@ def sweep(
 def need_parquet() -> None:
     """Exits with one line where pyarrow is not installed."""
     if find_spec("pyarrow") is None:
-        sys.exit(refuse(CannotBegin(f"pyarrow is not installed: {install_hint('spark')}")))
+        sys.exit(refuse(EngineSetupError(f"pyarrow is not installed: {install_hint('spark')}")))
 
 
 # ---- what is asked -------------------------------------------------------------------------------
@@ -305,14 +318,14 @@ def gather(scenarios: tuple[str, ...], options: SweepOptions) -> tuple[list[Any]
         sources += list(given(scenarios, options))
         code = outcome(enumerate_all, options) if options["enumerating"] else None
         return list(questions(sources, to_axes(options))) if code is None else [], code
-    except BAD_INPUT as error:
+    except RoamcheckError as error:
         return [], refuse(error)
     except KeyboardInterrupt:
         return [], ExitCode.INTERRUPTED
 
 
 def given(scenarios: tuple[str, ...], options: SweepOptions) -> Iterator[Any]:
-    """The scenarios that are named, and those that are drawn.  Raises FileError, CannotBegin."""
+    """Yield the named scenarios, then the generated ones."""
     from roamcheck.checker.runs.generating import Bounds
     from roamcheck.checker.sweeps.sources import generated, named
 
@@ -327,7 +340,7 @@ def given(scenarios: tuple[str, ...], options: SweepOptions) -> Iterator[Any]:
 
 
 def to_axes(options: SweepOptions) -> Any:
-    """Raises QuestionError."""
+    """Raises UsageError."""
     from roamcheck.checker.sweeps.jobs import Axes, to_radio
 
     def several(given: tuple[str, ...], every: Any = ()) -> tuple[str | None, ...]:
@@ -388,15 +401,15 @@ def done(
     )
     try:
         if options["strategy"] == "hypothesis":
-            from roamcheck.checker.runs.searching import imported
+            from roamcheck.checker.runs.searching import import_hypothesis_guide
 
-            imported()
+            import_hypothesis_guide()
         if resume and folder.manifest() is None:
             report.warn(f"note: {folder.path} holds no sweep yet: it begins anew")
         if folder.begin(asked, jobs, resume):
             folder.tidy()
             folder.see()
-    except BAD_INPUT as error:
+    except RoamcheckError as error:
         return refuse(error)
     except KeyboardInterrupt:
         return ExitCode.INTERRUPTED
@@ -405,7 +418,7 @@ def done(
             run_all(
                 Work(folder, budget), jobs, lambda phase, text: tell(f"{phase}: {text}"), options
             )
-    except (QuestionError, CannotBegin) as error:
+    except (UsageError, EngineSetupError) as error:
         folder.forget()
         return refuse(error)
     except KeyboardInterrupt:
@@ -426,7 +439,7 @@ def run_all(
 ) -> None:
     """Here, or on Spark.
 
-    Raises what doing a job raises, QuestionError, CannotBegin, SparkFailed, KeyboardInterrupt.
+    Raises what doing a job raises, UsageError, EngineSetupError, SparkFailed, KeyboardInterrupt.
     """
     from roamcheck.checker.sweeps.driving import in_this_process
     from roamcheck.checker.sweeps.driving import sweep as do_all

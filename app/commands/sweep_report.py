@@ -12,11 +12,19 @@ from typing import Any
 
 import click
 
-from roamcheck.app.options import BAD_INPUT, everywhere, pairs, refuse
+from roamcheck.app.options import (
+    everywhere,
+    pairs,
+    refuse,
+    warn_unused,
+)
 from roamcheck.checker.files import FileError, writable, write_text
 from roamcheck.checker.interrupts import held_back
 from roamcheck.checker.lines.margins import Lines, describe
 from roamcheck.checker.verdict import ExitCode
+from roamcheck.spec.errors import (
+    RoamcheckError,
+)
 from roamcheck.spec.properties import PROPERTIES
 
 from .sweep import NONE, SPARK, need_parquet, options_of
@@ -62,7 +70,7 @@ def sweep_report(
         found, causes, drawn = summarized(Path(folder), traces, figures, lines.quiet, master, conf)
         lines.add({**found, "causes": causes, "figures": drawn})
         lines.close()
-    except BAD_INPUT as error:
+    except RoamcheckError as error:
         sys.exit(refuse(error))
     except RuntimeError as error:  # Spark's
         report.warn(f"error: {error}")
@@ -82,7 +90,7 @@ def summarized(
     master: str | None,
     conf: tuple[str, ...],
 ) -> tuple[dict[str, Any], list[dict[str, Any]], list[str]]:
-    """What was found, the causes, and the figures.  Raises FileError, CannotBegin, SparkFailed."""
+    """Return the summary, the causes of violations, and the figures."""
     from roamcheck.app import report
     from roamcheck.checker.sweeps.folder import Folder
     from roamcheck.checker.sweeps.summary import Summary, trace_path
@@ -119,9 +127,11 @@ def summarized(
 def to_session(master: str | None, conf: tuple[str, ...]) -> AbstractContextManager[Any]:
     """A session of Spark's, or None where the files are read without it.
 
-    Raises QuestionError, CannotBegin.
+    Raises UsageError, EngineSetupError.
     """
     if master == NONE:
+        if conf:
+            warn_unused(["conf"], "with --master none")
         return nullcontext()
     from roamcheck.checker.spark.session import spark_session
 

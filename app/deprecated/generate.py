@@ -3,23 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from functools import partial
-from pathlib import Path
 from random import Random
 from typing import Any
 
 import click
 
-from roamcheck.app import report
-from roamcheck.app.options import SearchOptions, to_question
+from roamcheck.app import api, report
+from roamcheck.app.options import (
+    SearchOptions,
+    load_target,
+)
 from roamcheck.checker.files import write_text
-from roamcheck.checker.question import QuestionError
 from roamcheck.checker.runs import searching
 from roamcheck.checker.runs.generating import Bounds, draw
+from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.model.scenario import Scenario, to_toml
 from roamcheck.model.scenario.writing import as_json_output
-from roamcheck.spec.properties import PROPERTIES
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.protocols import PROTOCOLS
 
 RUNS_PER_SCENARIO = 100  # unless --examples is given
@@ -41,11 +44,13 @@ def draw_scenarios(options: SearchOptions) -> list[Scenario]:
     """Return the random scenarios, smallest first."""
     count, protocol = options["generate"] or 0, options["protocol"] or "mft-pubsub"
     if protocol not in PROTOCOLS:
-        raise QuestionError(f"unknown protocol {protocol!r}; choose from {', '.join(PROTOCOLS)}")
+        raise UsageError(f"unknown protocol {protocol!r}; choose from {', '.join(PROTOCOLS)}")
     bounds = Bounds(count, options["brokers"], options["subscribers"], options["budget"])
     make = partial(draw, bounds=bounds, protocol=protocol)
     if options["strategy"] == "hypothesis":
-        scenarios: list[Scenario] = searching.imported().drawn(make, count, options["seed"])
+        scenarios: list[Scenario] = searching.import_hypothesis_guide().drawn(
+            make, count, options["seed"]
+        )
     else:
         random = Random(options["seed"])
         scenarios = [make(random.randrange) for _ in range(count)]
@@ -59,18 +64,20 @@ def size(scenario: Scenario) -> tuple[int, int, int]:
 
 
 def find_failing_scenario(
-    options: SearchOptions, effort: searching.Effort, lines: report.JsonLines, folder: str | None
+    options: SearchOptions, lines: report.JsonLines, folder: TraceFolder | None
 ) -> tuple[Scenario, str] | None:
     """Report and return the smallest drawn scenario that fails, with the violated property."""
     report.warn("warning: --generate is deprecated; use `check --enumerate` or `sweep --generate`")
-    scenarios, effort = draw_scenarios(options), replace(effort, strategy="swarm", compare=0)
+    scenarios, runs, seed = draw_scenarios(options), options["examples"], options["seed"]
 
     def violated(scenario: Scenario, properties: tuple[str, ...]) -> list[str]:
-        system = to_question(scenario, {**options, "properties": properties})  # type: ignore[typeddict-unknown-key]
-        result = searching.search(system, effort, mutant=options["mutant"])
-        if result.interrupted:
+        system = load_target(scenario, {**options, "properties": properties})
+        result = api.search(
+            system, strategy="swarm", examples=runs, steps=options["steps"], seed=seed
+        )
+        if result.stats.interrupted:
             raise KeyboardInterrupt
-        return [name for name in result.hits if properties or PROPERTIES[name].decisive]
+        return [name for name in result.traces if result[name].required]
 
     with report.status("generating") as show:
         for count, scenario in enumerate(scenarios, 1):
@@ -81,7 +88,7 @@ def find_failing_scenario(
                     return scenario, name
     bound = (
         f"{len(scenarios):,} scenarios of at most {options['brokers']} brokers,"
-        f" {effort.examples:,} runs of each by swarm, seed {effort.seed}"
+        f" {runs:,} runs of each by swarm, seed {seed}"
     )
     lines.add({"scenario": None, "drawn": len(scenarios), "bound": bound})
     if not lines.quiet:
@@ -90,11 +97,15 @@ def find_failing_scenario(
 
 
 def report_scenario(
-    scenario: Scenario, violated: str, count: int, lines: report.JsonLines, folder: str | None
+    scenario: Scenario,
+    violated: str,
+    count: int,
+    lines: report.JsonLines,
+    folder: TraceFolder | None,
 ) -> None:
     data = as_json_output(scenario)
     lines.add({"scenario": scenario.name, "drawn": count, "breaches": violated, "generated": data})
     if not lines.quiet:
         report.say(f"scenario {count:,} violates {violated}:\n\n{to_toml(scenario)}")
     if folder is not None:
-        write_text(Path(folder) / f"{scenario.name}.toml", to_toml(scenario))
+        write_text(folder.path / f"{scenario.name}.toml", to_toml(scenario))

@@ -6,26 +6,55 @@ Their steps are functions `react(head, values)` that return an `Effect` or `Disa
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
+from roamcheck.checker.networks import NetworkSystem
+from roamcheck.checker.system import T
 from roamcheck.model.deprecated import Effect, SelectedFootprint
 from roamcheck.model.interface import At, Disabled, Footprint, Model, Step, fire
-from roamcheck.spec.node import Mistake, see_that_it_is_frozen
+from roamcheck.model.network import Network
+from roamcheck.spec.errors import (
+    ModelError,
+)
+from roamcheck.spec.node import see_that_it_is_frozen
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class ModelSystem(NetworkSystem):
+    """A system without nodes, whose transition system is given."""
+
+    model: Model
+
+    def with_model(self, use: Callable[[Model], T]) -> T:
+        return use(self.model)
+
+    def heading(self) -> list[str]:
+        return [self.name]
+
+    def is_required(self, name: str) -> bool:
+        return all(prop.decisive for prop in self.model.properties if prop.name == name)
+
+
+def system_of(model: Model) -> ModelSystem:
+    adapted = adapt_model(model)
+    return ModelSystem(Network({}), adapted.name, model=adapted)
 
 
 def adapt_model(model: Model) -> Model:
-    """Return `model` with steps that follow the current interface. Raises Mistake."""
+    """Return `model` with steps that follow the current interface. Raises ModelError."""
     if not isinstance(model, Model):
-        raise Mistake(
+        raise ModelError(
             f"roamcheck.model takes a roamcheck.model.interface.Model, not {type(model).__name__}"
         )
     slots, names = len(model.layout.slots), [prop.name for prop in model.properties]
     if not model.initial_states or any(len(state) != slots for state in model.initial_states):
-        raise Mistake(f"{model.name}: expected at least one initial state, each of {slots} values")
+        raise ModelError(
+            f"{model.name}: expected at least one initial state, each of {slots} values"
+        )
     if len(set(names)) < len(names):
-        raise Mistake(f"{model.name}: property names must be unique, got {', '.join(names)}")
+        raise ModelError(f"{model.name}: property names must be unique, got {', '.join(names)}")
     see_that_it_is_frozen(tuple(model.initial_states), model.name)
     return replace(
         model,
@@ -51,11 +80,11 @@ def apply_effect(step: Step, at: At) -> Disabled | None:
     values = tuple(at[slot] for slot in step.touches.reads)
     effect = react(at.head, values)
     if effect != react(at.head, values):
-        raise Mistake(f"{step} is not pure: two calls with {values} returned different results")
+        raise ModelError(f"{step} is not pure: two calls with {values} returned different results")
     if isinstance(effect, Disabled):
         return Disabled(effect.guard)
     if not isinstance(effect, Effect) or len(effect.values) != len(values):
-        raise Mistake(
+        raise ModelError(
             f"{step} must return Disabled or an Effect with {len(values)} values, got {effect!r}"
         )
     see_that_it_is_frozen(effect, str(step))

@@ -12,6 +12,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import fields, is_dataclass
 from typing import Any
 
+from roamcheck.spec.errors import (
+    UsageError,
+)
+
 COMPARISONS: Mapping[type[ast.cmpop], Callable[[Any, Any], Any]] = {
     ast.Eq: operator.eq,
     ast.NotEq: operator.ne,
@@ -25,7 +29,7 @@ COMPARISONS: Mapping[type[ast.cmpop], Callable[[Any, Any], Any]] = {
 LONGEST = 500  # characters
 
 
-class ConditionError(ValueError):
+class ConditionError(UsageError):
     """No condition; one line that says why."""
 
 

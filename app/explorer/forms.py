@@ -1,54 +1,44 @@
-"""A recorded run as a page, as a chart alone, or for ShiViz; written to a file and opened."""
+"""Render a trace as a page, as a chart alone, or for ShiViz."""
 
 from __future__ import annotations
 
 import webbrowser
+from collections.abc import Sequence
 from pathlib import Path
 
 from roamcheck.checker.files import read_text, write_text
-from roamcheck.checker.traces import own as own_traces
-from roamcheck.checker.traces.replay import Replay, replay
-from roamcheck.checker.traces.trace import loads
+from roamcheck.checker.pubsub.presenter import PubSubPresenter
+from roamcheck.checker.traces.presenter import NodePresenter
+from roamcheck.checker.traces.trace import Trace, TraceStep
 
 from . import own, page, papers, shiviz
 from .picture import Picture
 
-FORMS = ("html", "svg", "shiviz")
+# Each presenter has a graphical counterpart: a picture, and the commands that reproduce a trace.
+PICTURES = {NodePresenter: own.picture, PubSubPresenter: papers.picture}
+COMMANDS = {NodePresenter: own.commands, PubSubPresenter: papers.commands}
 
 
-def of_replay(found: Replay, form: str, path: str) -> str:
-    """A trace of the papers' protocols that has been replayed."""
-    name = Path(path).name
-    picture = papers.picture(found)
-    return drawn(picture, form, path, papers.commands(found, name))
+def picture_of(trace: Trace, ahead: Sequence[TraceStep] | None = None) -> Picture:
+    """Return what a page shows of a trace, and of the steps that may follow it."""
+    with trace.system.imports():
+        return PICTURES[type(trace.system.presenter)](trace, ahead)
 
 
-def of_network(found: own_traces.Replayed, form: str, path: str, model: str) -> str:
-    """A run of a network of one's own."""
-    steps = own.played(found.model, found.run)
-    initial = found.model.initial_states[found.run.initial]
-    picture = own.picture(found.model, initial, steps, found.property, found.run)
-    file = Path(model).name if Path(model).is_absolute() else model
-    again = f"roamcheck replay {Path(path).name} --model {file}"
-    return drawn(picture, form, path, [again])
-
-
-def drawn(picture: Picture, form: str, path: str, commands: list[str]) -> str:
-    """The text of the file."""
+def render(trace: Trace, form: str, path: Path) -> str:
+    """Return the trace, which is stored at `path`, as "html", "svg" or "shiviz"."""
+    picture = picture_of(trace)
     if form == "svg":
         return page.svg(picture)
     if form == "shiviz":
         return shiviz.log(picture)
-    return page.of_trace(picture, Path(path).name, read_text(path), commands)
+    commands = COMMANDS[type(trace.system.presenter)](trace, path.name)
+    return page.of_trace(picture, path.name, read_text(str(path)), commands)
 
 
-def open_page(trace: Path, model: str | None = None) -> Path:
-    """Write the page of a trace beside it, and show it in the browser.  Raises FileError."""
-    if model is None:
-        text = of_replay(replay(loads(read_text(str(trace)), str(trace))), "html", str(trace))
-    else:
-        text = of_network(own_traces.replay(trace, model), "html", str(trace), model)
-    written = trace.with_suffix(".html")
-    write_text(written, text)
-    webbrowser.open(written.resolve().as_uri())
-    return written
+def open_page(trace: Trace, path: Path) -> Path:
+    """Write the page beside the trace file, open it in the browser, and return its path."""
+    page_path = path.with_suffix(".html")
+    write_text(page_path, render(trace, "html", path))
+    webbrowser.open(page_path.resolve().as_uri())
+    return page_path

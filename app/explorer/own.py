@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import fields, is_dataclass
+from pathlib import Path
 from typing import Any
 
 from roamcheck.checker.reach.endings import Endings
 from roamcheck.checker.traces import fates
 from roamcheck.checker.traces.changes import show
-from roamcheck.checker.traces.replay import Replayed
-from roamcheck.checker.traces.retelling import different, headline, word_of
-from roamcheck.checker.verdict import Counterexample
-from roamcheck.model.interface import Disabled, Model, Scope, State, fire
+from roamcheck.checker.traces.presenter import different
+from roamcheck.checker.traces.trace import Trace, TraceStep
+from roamcheck.model.interface import Scope, State
 from roamcheck.spec.node import Place, method_of
 
 from .picture import Arrow, Net, Picture, Row, Table, as_items, cut, lanes, taking_part
@@ -20,45 +20,28 @@ from .picture import Arrow, Net, Picture, Row, Table, as_items, cut, lanes, taki
 WHO = {"deliver": "to", "deliver again later": "to", "return": "to", "tell": "to"}  # else who, node
 
 
-def played(model: Model, run: Counterexample) -> tuple[Replayed, ...]:
-    """The steps of a run, fired anew."""
-    state, steps = model.initial_states[run.initial], []
-    for number, index in enumerate(run.steps, 1):
-        step = model.steps[index]
-        after = fire(model, step, state)
-        assert not isinstance(after, Disabled), f"step {number}, {step}, cannot fire"
-        steps.append(Replayed(number, step, word_of(step, state), state, after, (), ()))
-        state = after
-    return tuple(steps)
+def commands(trace: Trace, file_name: str) -> list[str]:
+    """Return the command that replays the trace."""
+    model = Path(str(trace.system.required_target))
+    return [f"roamcheck replay {file_name} --model {model.name if model.is_absolute() else model}"]
 
 
-def picture(
-    model: Model,
-    initial: State,
-    steps: Sequence[Replayed],
-    property: str | None = None,
-    run: Counterexample | None = None,
-    ahead: Sequence[Replayed] | None = None,
-) -> Picture:
-    """The run, with the breach that it ends in, if it is one of a property."""
+def picture(trace: Trace, ahead: Sequence[TraceStep] | None = None) -> Picture:
+    """Return the picture of a trace, and of the steps `ahead` that may follow it."""
+    model, steps, states, property = trace.model, trace.steps, trace.vectors, trace.property
     slots = [spec.name for spec in model.layout.slots]
-    nodes = {
-        name: value.node
-        for name, value in zip(slots, initial, strict=True)
-        if isinstance(value, Place)
-    }
-    states = [initial, *(done.after for done in steps)]
-    messages = fates.follow(model, initial, steps, fates.has_returned(nodes))
+    nodes = trace.system.presenter.nodes(model, states[0])
+    messages = trace.system.presenter.messages(trace)
     arriving(messages, ahead or ())
     arrows = tuple(arrow(message) for message in messages)
     rows = (Row("The start", "The start"), *(row(done, nodes) for done in steps))
     coming = tuple(row(done, nodes) for done in ahead or ())
-    named = {name for name in nodes if run and any(name == key for key, _ in run.breach.values)}
+    named = nodes.keys() & dict(trace.violation.values if trace.violation else ())
     busy = taking_part(arrows, (*rows, *coming), named)
     of = next((of for of in model.properties if of.name == property), None)
-    loop = None if run is None else run.loop
+    loop = trace.loop_start
     decides = None if of is None or loop is not None else Endings(model, of).decisive(states)
-    sentence, detail, end = judged(property, of.scope if of else None, run)
+    sentence, detail, end = judged(trace, of.scope if of else Scope.EVERY_STATE)
     if decides is not None and decides < len(rows):
         detail += "." * bool(detail) + f" Step {decides} decides it: {rows[decides].say}."
     return Picture(
@@ -74,33 +57,31 @@ def picture(
         lanes=lanes(tuple(nodes), busy, ahead is not None),
         nets=tuple(net(slots, state) for state in states),
         tables=tuple(tables(slots, state) for state in states),
-        wrong=run is not None and of is not None and of.scope is not Scope.SOMETIMES,
+        wrong=trace.violation is not None and not trace.is_witness,
         loop=loop,
         decides=decides,
         ahead=coming,
     )
 
 
-def judged(
-    property: str | None, scope: Scope | None, run: Counterexample | None
-) -> tuple[str, str, str]:
+def judged(trace: Trace, scope: Scope) -> tuple[str, str, str]:
     """What the run shows, the values that show it, and how it ends."""
-    if run is None or property is None:
+    if trace.violation is None or trace.property is None:
         return "", "", "The end"
-    name, said = property.replace("_", " "), run.breach.conjunct
-    values = "; ".join(f"{name} = {cut(value, 200)}" for name, value in run.breach.values)
+    name, said = trace.property.replace("_", " "), trace.violation.conjunct
+    values = "; ".join(f"{name} = {cut(value, 200)}" for name, value in trace.violation.values)
     if said.startswith("the run "):  # it ends here, or goes on for ever
         said, values = name, f"In the end {said}"
     said = said or name
     if scope is Scope.SOMETIMES:
         return f"It can come about: {name}.", values, "✓ It has come about."
-    if run.loop is not None:
-        return f"Violated: {said}.", values, f"↻ and again from step {run.loop + 1} on"
+    if trace.loop_start is not None:
+        return f"Violated: {said}.", values, f"↻ and again from step {trace.loop_start + 1} on"
     end = "✗ It has gone wrong." if scope is Scope.EVERY_STATE else "✗ Nothing more will happen."
     return f"Violated: {said}.", values, end
 
 
-def arriving(messages: Sequence[fates.Message], ahead: Sequence[Replayed]) -> None:
+def arriving(messages: Sequence[fates.Message], ahead: Sequence[TraceStep]) -> None:
     """What may arrive next has an arrow that ends where it would."""
     for done in ahead:
         given = dict(done.step.arguments)
@@ -115,9 +96,9 @@ def arriving(messages: Sequence[fates.Message], ahead: Sequence[Replayed]) -> No
                 break
 
 
-def row(done: Replayed, nodes: Mapping[str, Any]) -> Row:
+def row(done: TraceStep, nodes: Mapping[str, Any]) -> Row:
     """A step in words, and what it changed in the nodes."""
-    said = headline(done.step, done.before) or str(done.step)
+    said = str(done)
     said = said.replace(show(done.message), plain(done.message))
     given = dict(done.step.arguments)
     who = given.get(WHO.get(done.step.action, "")) or given.get("who") or given.get("node")
@@ -135,7 +116,7 @@ def row(done: Replayed, nodes: Mapping[str, Any]) -> Row:
     return Row(cut(said, 300), cut(brief, 80), who, moved, told=tuple(cut(t, 400) for t in told))
 
 
-def changed(nodes: Mapping[str, Any], done: Replayed) -> dict[str, tuple[Any, Any]]:
+def changed(nodes: Mapping[str, Any], done: TraceStep) -> dict[str, tuple[Any, Any]]:
     """The nodes that the step has changed."""
     pairs = zip(nodes, done.before, done.after, strict=False)  # nodes come first among the slots
     return {name: (old, new) for name, old, new in pairs if old != new}

@@ -8,16 +8,18 @@ from collections.abc import Sequence
 from dataclasses import asdict, fields, is_dataclass, replace
 from typing import Any, cast
 
+from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.checker.lines.margins import claimed, executed
 from roamcheck.checker.lines.margins import describe as describe_lines
 from roamcheck.checker.lines.recompiled import source
+from roamcheck.checker.pubsub import sentences
+from roamcheck.checker.pubsub.presenter import config_of, executed_lines
 from roamcheck.checker.question import question
 from roamcheck.checker.reach.endings import Endings
-from roamcheck.checker.traces import fates, sentences
+from roamcheck.checker.traces import fates
 from roamcheck.checker.traces.changes import Change
-from roamcheck.checker.traces.narrate import headline
-from roamcheck.checker.traces.replay import Replay, Replayed
+from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.model.interface import Scope, State
 from roamcheck.model.pubsub.heartbeats import Heartbeats
 from roamcheck.model.pubsub.overlay import Overlay
@@ -59,20 +61,20 @@ BRIEFLY = (  # a step in words, and beside the chart, where an arrow says the re
 SAID = r"N|C|publishers|P\(|greets"  # by the network or by a message, and therefore not again
 
 
-def picture(found: Replay, ahead: Sequence[Replayed] | None = None) -> Picture:
+def picture(found: Trace, ahead: Sequence[TraceStep] | None = None) -> Picture:
     """The run of a trace; or one that may go on, with the steps `ahead`."""
-    header, messages = found.header, fates.of_replay(found)
+    config, messages = config_of(found), found.system.presenter.messages(found)
     arriving(messages, ahead or ())
-    states = [found.initial, *(done.after for done in found.steps)]
+    states = [found.vectors[0], *(done.after for done in found.steps)]
     subject = sentences.subject(found)
     arrows = tuple(arrow(message, subject) for message in messages)
     code: dict[str, str] = {}
     rows = (Row("The start", "The start"), *(row(done, code) for done in found.steps))
     coming = tuple(row(done, code) for done in ahead or ())
-    local = {v.me: v for v in found.initial if isinstance(v, tuple(LOCAL))}  # type: ignore[attr-defined]
-    order = in_order(cast(Overlay, found.initial[0]))
-    alone = header.protocol == OVERLAY  # the brokers are nothing but members of it
-    values = dict(header.breach.values) if header.breach else {}
+    local = {v.me: v for v in found.vectors[0] if isinstance(v, tuple(LOCAL))}  # type: ignore[attr-defined]
+    order = in_order(cast(Overlay, found.vectors[0][0]))
+    alone = config.protocol == OVERLAY  # the brokers are nothing but members of it
+    values = dict(found.violation.values) if found.violation else {}
     named = {word for text in values.values() for word in re.findall(r"[\w-]+", text)}
     busy = taking_part(arrows, (*rows, *coming), named & local.keys())
     sides = [
@@ -85,13 +87,13 @@ def picture(found: Replay, ahead: Sequence[Replayed] | None = None) -> Picture:
         detail += " That decides it." if named_there else f" Step {decides} decides it: "
         detail += "" if named_there else f"{rows[decides].say}."
         detail += " Until then it could still have ended well."
-    lacks = "received" in values and "event" in values and header.property != "no-duplicate"
+    lacks = "received" in values and "event" in values and found.property != "no-duplicate"
     return Picture(
-        title=" · ".join(filter(None, (header.scenario.name, header.protocol, header.property))),
+        title=" · ".join(filter(None, (config.scenario.name, config.protocol, found.property))),
         sentence=told.sentence,
         detail=detail,
-        setting=f"Setting: {header.scenario.title}"
-        if header.breach and header.scenario.title
+        setting=f"Setting: {config.scenario.title}"
+        if found.violation and config.scenario.title
         else "",
         end=ending(found),
         rows=rows,
@@ -103,8 +105,8 @@ def picture(found: Replay, ahead: Sequence[Replayed] | None = None) -> Picture:
         lanes=lanes((*sides[0], *order, *sides[1]), busy, ahead is not None),
         nets=tuple(map(net, states)),
         tables=tuple(map(tables, states)),
-        wrong=header.breach is not None,
-        loop=header.loop,
+        wrong=found.violation is not None,
+        loop=found.loop_start,
         decides=decides,
         lacking=(values["subscriber"], values["event"]) if lacks else None,
         subject=subject,
@@ -115,57 +117,59 @@ def picture(found: Replay, ahead: Sequence[Replayed] | None = None) -> Picture:
     )
 
 
-def decisive(found: Replay, states: Sequence[State]) -> int | None:
+def decisive(found: Trace, states: Sequence[State]) -> int | None:
     """The step after which no run ends well any more."""
-    of = next((of for of in found.model.properties if of.name == found.header.property), None)
+    of = next((of for of in found.model.properties if of.name == found.property), None)
     return None if of is None else Endings(found.model, of).decisive(states)
 
 
-def ending(found: Replay) -> str:
+def ending(found: Trace) -> str:
     """What comes after the last step."""
-    header = found.header
-    if header.property is None:
+    config = config_of(found)
+    if found.property is None:
         return "The end"
-    if header.loop is not None:
-        return f"↻ and again from step {header.loop + 1} on"
-    of = next(of for of in found.model.properties if of.name == header.property)
+    if found.loop_start is not None:
+        return f"↻ and again from step {found.loop_start + 1} on"
+    if found.property == NO_EXCEPTION:
+        return "✗ It has gone wrong."
+    of = next(of for of in found.model.properties if of.name == found.property)
     if of.scope in (Scope.AGAIN, Scope.SAME):
         return "↻ and so on, period after period"
     if of.scope is Scope.EVERY_STATE:
         return "✗ It has gone wrong."
-    return f"✗ Nothing more will happen{' in this period' * (header.scenario.overlay is not None)}."
+    return f"✗ Nothing more will happen{' in this period' * (config.scenario.overlay is not None)}."
 
 
-def whose(found: Replay, messages: list[fates.Message], subscribers: list[str]) -> str | None:
+def whose(found: Trace, messages: list[fates.Message], subscribers: list[str]) -> str | None:
     """The subscriber whose next hops are worth looking at."""
-    wrong = dict(found.header.breach.values) if found.header.breach else {}
+    wrong = dict(found.violation.values) if found.violation else {}
     turning = [getattr(m.word, "subscriber", None) for m in messages if m.fate == fates.TAKEN]
     moved = [v for done in found.steps for k, v in done.step.arguments if k == "subscriber"]
-    loops = turning[-1:] if found.header.loop is not None else []
+    loops = turning[-1:] if found.loop_start is not None else []
     wanted = [wrong.get("subscriber"), *loops, *moved, *subscribers]
     return next((s for s in wanted if s in subscribers), None)
 
 
-def commands(found: Replay, trace: str) -> list[str]:
+def commands(found: Trace, trace: str) -> list[str]:
     """What runs this run again; and, of a bundled scenario, what finds the breach anew: with each
     option in which it differs from the file.
     """
-    header, again = found.header, [f"roamcheck replay {trace}"]
-    if header.property is None or header.scenario.name not in bundled():
+    config, again = config_of(found), [f"roamcheck replay {trace}"]
+    if found.property is None or config.scenario.name not in bundled():
         return again
-    file, free = load_scenario(header.scenario.name), header.scenario.free
+    file, free = load_scenario(config.scenario.name), config.scenario.free
     if replace(file, free=replace(file.free, losses=free.losses, repeats=free.repeats)) != (
-        header.scenario
+        config.scenario
     ):
         return again  # another scenario of the same name
-    plain = question(file, protocol=header.protocol, world=header.assume.world)
+    plain = question(file, protocol=config.protocol, world=config.assume.world)
     usual, readings = (
-        plain.readings.as_dict(header.protocol),
-        header.readings.as_dict(header.protocol),
+        plain.readings.as_dict(config.protocol),
+        config.readings.as_dict(config.protocol),
     )
-    options = [f"--protocol {header.protocol}"] * (header.protocol != file.protocol)
-    options += [f"--world {header.assume.world}"] * (header.assume.world != "real")
-    assumed, taken = asdict(plain.assume), asdict(header.assume)
+    options = [f"--protocol {config.protocol}"] * (config.protocol != file.protocol)
+    options += [f"--world {config.assume.world}"] * (config.assume.world != "real")
+    assumed, taken = asdict(plain.assume), asdict(config.assume)
     if taken["notice"] == BROKERS_APART:  # no flag selects it
         taken["notice"] = "apart"
     options += [
@@ -179,16 +183,16 @@ def commands(found: Replay, trace: str) -> list[str]:
         if getattr(free, name) != getattr(file.free, name)
     ]
     options += [f"--reading {k}={v}" for k, v in readings.items() if v != usual[k]]
-    asked = ["roamcheck check", header.scenario.name, *options, "--property", header.property]
+    asked = ["roamcheck check", config.scenario.name, *options, "--property", found.property]
     return [*again, " ".join(asked)]
 
 
 # ---- steps and messages --------------------------------------------------------------------------
 
 
-def row(done: Replayed, code: dict[str, str]) -> Row:
+def row(done: TraceStep, code: dict[str, str]) -> Row:
     """A step in words; the text of the printed lines that ran goes into `code`."""
-    arguments, said = dict(done.step.arguments), headline(done)
+    arguments, said = dict(done.step.arguments), str(done)
     if done.message is not None:
         said = said.replace(describe(done.message), short(done.message))
     said = said.replace(" migrates to ", " moves to ")
@@ -197,7 +201,7 @@ def row(done: Replayed, code: dict[str, str]) -> Row:
     who = next((arguments[key] for key in whose if key in arguments), None)
     takes = done.message is not None or done.step.action in ("hear", "miss", "delay")
     falls = tuple(arguments["link"].split("–")) if "link" in arguments else None
-    ran = lines_run(done, code)
+    ran = lines_run(done, code) if done.error is None else ()
     return Row(
         say=said,
         brief=reworded(said, BRIEFLY),
@@ -206,11 +210,11 @@ def row(done: Replayed, code: dict[str, str]) -> Row:
         falls=cast("tuple[str, str] | None", falls),
         told=together([text for change in done.changes if (text := told(change))]),
         ran=ran,
-        lines=describe_lines(done.lines),
+        lines=describe_lines(executed_lines(done)),
     )
 
 
-def lines_run(done: Replayed, code: dict[str, str]) -> tuple[str, ...]:
+def lines_run(done: TraceStep, code: dict[str, str]) -> tuple[str, ...]:
     """The printed lines that ran, algorithm by algorithm as they were entered."""
     ran: dict[str, set[int]] = {}
     for module, line in executed(done.step, done.before):

@@ -6,7 +6,8 @@ Served on loopback alone, under an address that nobody can guess.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from html import escape
 from secrets import token_urlsafe
@@ -17,17 +18,33 @@ from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
 import bottle
 
 from roamcheck.checker.engines import default
+from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.reach.endings import ASKED, Endings
-from roamcheck.checker.runs.lookup import Graph, Raised
-from roamcheck.checker.traces.replay import Replayed, why_disabled
+from roamcheck.checker.result import Result
+from roamcheck.checker.runs.lookup import Graph
+from roamcheck.checker.traces.replay import (
+    Execution,
+    build_trace,
+    execute_step,
+    path_in,
+    why_disabled,
+    with_violation,
+)
+from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.interface import Kind, Predicate, Property, Scope, State
 from roamcheck.spec.breach import Breach
+from roamcheck.spec.errors import (
+    RebuildModel,
+    ReplayMismatch,
+    RoamcheckError,
+    UsageError,
+)
 
 from . import page
 from .condition import ConditionError, an_example, parse
-from .picture import Picture
-from .subjects import Run, Subject, Wrong, passed
+from .forms import picture_of
+from .picture import Picture, Row
 
 LOOK = 200_000  # steps that are tried to tell what can come of one, so that a page is soon there
 FAR = 200_000  # to find a state of which a condition holds
@@ -43,15 +60,16 @@ HEADERS = {
 }
 
 
-Way = tuple[Run, Wrong]
-
-
 class Explorer:
-    """Answers for one subject.  `ways`: the shortest runs to what fails, by their properties."""
+    """Renders the pages for one system. `result` supplies its model and its counterexamples."""
 
-    def __init__(self, subject: Subject, ways: Mapping[str, Way], token: str) -> None:
-        self.subject, self.ways, self.root = subject, ways, f"/{token}/"
-        self.model, self.graph = subject.model, Graph(subject.model)
+    def __init__(self, result: Result, token: str) -> None:
+        if result.model is None:
+            raise UsageError(f"{result.system.name}: {result.system.why_not_applicable()}")
+        self.system, self.model, self.root = result.system, result.model, f"/{token}/"
+        self.counterexamples = {name: t for name, t in result.traces.items() if not t.is_witness}
+        self.ways = {name: path_in(self.model, t) for name, t in self.counterexamples.items()}
+        self.graph = Graph(self.model)
         look = max(200, LOOK // max(1, len(self.model.steps)))  # states
         self.asked = {
             of.name: Endings(self.model, of, look, self.graph)
@@ -59,69 +77,74 @@ class Explorer:
             if of.scope in ASKED and of.predicates
         }
 
-    def address(self, run: Run, of: str, page: str = "") -> str:
+    def address(self, run: Execution, of: str, page: str = "") -> str:
         """Where a state is shown."""
         steps = ".".join(map(str, run.steps))
         return f"{self.root}{page}?" + urlencode({"from": run.initial, "run": steps, "of": of})
 
-    def link(self, run: Run, of: str, text: str, page: str = "") -> str:
+    def link(self, run: Execution, of: str, text: str, page: str = "") -> str:
         """A link there."""
         return f'<a href="{escape(self.address(run, of, page))}">{escape(text)}</a>'
 
     # ---- the page of a state ---------------------------------------------------------------------
 
-    def page(self, run: Run, of: str, said: str = "") -> str:
+    def page(self, run: Execution, of: str, said: str = "") -> str:
         """The run so far, and what can come next."""
-        states = passed(self.model, run)
-        state = states[-1]
         of = of if of in (*self.ways, *self.asked) else next(iter([*self.ways, *self.asked]), "")
-        wrong = self.wrong(run, state, of)
-        ahead = [*self.ahead(run, state)][:MANY]
-        shown = self.subject.picture(run, wrong, [done for _, done in ahead])
-        fates = {index: self.fate(done.after, of) for index, done in ahead}
-        if wrong is None:
+        trace = self.trace(run, of)
+        states, state = trace.vectors, trace.vectors[-1]
+        ahead = [*self.ahead(trace)][:MANY]
+        shown = picture_of(trace, ahead)
+        fates = {s.index: "must fail" if s.error else self.fate(s.after, of) for s in ahead}
+        if trace.violation is None:
             shown = self.headed(shown, run, of, list(fates.values()))
             shown = self.broken_before(shown, states)
         again = states.index(state)
-        if wrong is None and again < len(run.steps):
+        if trace.violation is None and again < len(run.steps):
             round = f"This is the state after step {again} again, and it can go round for ever."
             come = f"After {len(run.steps)} steps, the run has come round."
             shown = replace(shown, sentence=come, detail=round, loop=again, wrong=False)
         return page.filled(
             shown,
             self.side(run, of, said, states),
-            self.next_steps(run, state, of, ahead, fates),
+            self.next_steps(run, state, of, shown.ahead, fates),
             self.links(run, of),
         )
 
-    def wrong(self, run: Run, state: State, of: str) -> Wrong | None:
-        """What a run breaches; the property that is looked at comes first."""
-        for name in dict.fromkeys([of, *self.ways, *self.asked]):
-            if name in self.ways and self.ways[name][0] == run:
-                return self.ways[name][1]
-            if name in self.asked:
-                endings = self.asked[name]
-                breach = endings.breach(endings.graph.of(state))
-                if breach is not None:
-                    return Wrong(name, breach)
-        return None
+    def trace(self, run: Execution, preferred: str = "") -> Trace:
+        """Return the trace with the violation that it shows, trying property `preferred` first."""
+        is_known = all(0 <= index < len(self.model.steps) for index in run.steps)
+        if not is_known or not 0 <= run.initial < len(self.model.initial_states):
+            raise UsageError("the model has no such step or initial state")
+        trace = build_trace(self.system, self.model, run, engine="explore")
+        if any(step.error for step in trace.steps[:-1]):
+            raise UsageError("no step can follow an exception")
+        for name in dict.fromkeys([NO_EXCEPTION, preferred, *self.ways, *self.asked]):
+            if self.ways.get(name) == run:
+                return replace(self.counterexamples[name], engine="explore")
+            if name in (NO_EXCEPTION, *self.asked):
+                with suppress(ReplayMismatch):
+                    return with_violation(trace, name, None, None)
+        return trace
 
-    def ahead(self, run: Run, state: State) -> Iterator[tuple[int, Replayed]]:
-        """The steps that can come next, by their numbers."""
-        graph = self.graph
-        number = len(run.steps) + 2  # rows of the chart
-        for index, node in graph.out(graph.of(state)):
-            after = graph.state(node)
-            if after != state:
-                yield index, self.subject.coming(number, index, state, after)
-                number += 1
+    def ahead(self, trace: Trace) -> Iterator[TraceStep]:
+        """Yield the steps that can follow the trace, numbered as rows of the chart."""
+        state, has_failed = trace.vectors[-1], trace.steps and trace.steps[-1].error
+        indices = [] if has_failed else self.graph.enabled(self.graph.of(state))
+        for number, index in enumerate(indices, trace.length + 2):
+            step = execute_step(self.system.presenter, self.model, number, index, state)
+            assert isinstance(step, TraceStep)
+            yield step
+
+    def nodes(self, state: State) -> dict[str, Any]:
+        return self.system.presenter.nodes(self.model, state)
 
     def fate(self, after: State, of: str) -> str:
         """What can come of a step, in a word or two; nothing where that is too much to tell."""
         fate = self.asked[of].after(after) if of in self.asked else None
         return "" if fate is None else fate.name
 
-    def headed(self, shown: Picture, run: Run, of: str, fates: list[str]) -> Picture:
+    def headed(self, shown: Picture, run: Execution, of: str, fates: list[str]) -> Picture:
         """With what there is to say where nothing is wrong."""
         steps, risky = len(run.steps), sum(fate not in ("", "safe") for fate in fates)
         begin = "At the start" if not steps else f"After {steps} step{'s' * (steps > 1)}"
@@ -132,18 +155,18 @@ class Explorer:
 
     def next_steps(
         self,
-        run: Run,
+        run: Execution,
         state: State,
         of: str,
-        ahead: list[tuple[int, Replayed]],
+        ahead: Sequence[Row],
         fates: Mapping[int, str],
     ) -> str:
         """A line for each step that can be taken; and what cannot, and why."""
         lines = []
-        for index, done in ahead:
-            there = escape(self.address(Run(run.initial, (*run.steps, index)), of))
+        for index, row in zip(fates, ahead, strict=True):
+            there = escape(self.address(Execution((*run.steps, index), run.initial), of))
             mark = {"must fail": "bad", "safe": "safe"}.get(fates[index], "")
-            said = escape(self.subject.row(done).brief)
+            said = escape(row.brief)
             fate = f' <i class="{mark}">{fates[index]}</i>'
             lines.append(
                 f'<li><a href="{there}"><b>+</b><span><em>{said}</em>{fate}</span></a></li>'
@@ -164,15 +187,15 @@ class Explorer:
                 if why is not None:  # a network of one's own does not say why
                     yield f"{step}" if self.model.hints else f"{step}: unmet: {why}"
 
-    def side(self, run: Run, of: str, said: str, states: list[State]) -> str:
+    def side(self, run: Execution, of: str, said: str, states: list[State]) -> str:
         """Where one can go from here, and what holds so far."""
-        go = [self.link(way, name, name) for name, (way, _) in self.ways.items()]
+        go = [self.link(way, name, name) for name, way in self.ways.items()]
         hidden = {"from": run.initial, "run": ".".join(map(str, run.steps)), "of": of}
         kept = "".join(
             f'<input type="hidden" name="{name}" value="{escape(str(value))}">'
             for name, value in hidden.items()
         )
-        example = escape(an_example(self.subject.nodes(states[-1])))
+        example = escape(an_example(self.nodes(states[-1])))
         form = (
             f'<form action="{self.root}find">{kept}<label>Go to the next state where'
             f' <input name="where" placeholder="{example}" autocomplete="off"></label></form>'
@@ -200,7 +223,7 @@ class Explorer:
         said = f"Step {broken[name]} has broken “{name}”; nothing is wrong now."
         return replace(shown, sentence=said, wrong=True)
 
-    def so_far(self, run: Run, states: list[State]) -> str:
+    def so_far(self, run: Execution, states: list[State]) -> str:
         """For each property, whether the run has broken it yet."""
         rows, broken = [], self.broken(states)
         for name in self.asked:
@@ -213,32 +236,32 @@ class Explorer:
         table = f"<summary>Each property</summary><table>{''.join(rows)}</table>"
         return f'<details class="so-far">{table}</details>'
 
-    def links(self, run: Run, of: str) -> str:
+    def links(self, run: Execution, of: str) -> str:
         """One step back, another beginning, and the run as a file."""
         said = []
         if run.steps:
-            before = Run(run.initial, run.steps[:-1])
+            before = Execution(run.steps[:-1], run.initial)
             said.append(self.link(before, of, "take the last step back"))
-            said.append(self.link(Run(run.initial), of, "to the start"))
+            said.append(self.link(Execution((), run.initial), of, "to the start"))
             said.append(self.link(run, of, "save this run as a trace", "trace"))
         beginnings = len(self.model.initial_states)
         if beginnings > 1:
-            other = Run((run.initial + 1) % beginnings)
+            other = Execution((), (run.initial + 1) % beginnings)
             said.append(self.link(other, of, f"another of {beginnings} beginnings"))
         return " · ".join(said)
 
     # ---- going to a state ------------------------------------------------------------------------
 
-    def find(self, run: Run, where: str) -> Run | str:
+    def find(self, run: Execution, where: str) -> Execution | str:
         """The way on to the nearest state where a condition holds, or why there is none.
 
         Raises ConditionError.
         """
-        state = passed(self.model, run)[-1]
-        holds = parse(where, self.subject.nodes(state))
+        state = self.trace(run).vectors[-1]
+        holds = parse(where, self.nodes(state))
 
         def check(values: tuple[Any, ...]) -> Breach | None:
-            return Breach(where) if holds(self.subject.nodes(values)) else None
+            return Breach(where) if holds(self.nodes(values)) else None
 
         every = tuple(range(len(self.model.layout.slots)))
         wanted = Property("found", Scope.EVERY_STATE, (Predicate(every, check),))
@@ -246,19 +269,10 @@ class Explorer:
         explored = default.explore(model, max_states=FAR, first=True)
         found = explored.verdicts["found"]
         if isinstance(found, Violated):
-            return Run(run.initial, (*run.steps, *found.counterexample.steps))
+            return Execution((*run.steps, *found.counterexample.steps), run.initial)
         if explored.complete:
             return f"No state after this one has {where}"
         return f"None of the next {explored.counts.states:,} states has {where}; there are more"
-
-
-def ways_of(verdicts: Mapping[str, Any]) -> dict[str, Way]:
-    """The shortest runs that an exploration has found; one that never ends, once round."""
-    found = {n: v.counterexample for n, v in verdicts.items() if isinstance(v, Violated)}
-    return {
-        name: (Run(run.initial, run.steps), Wrong(name, run.breach, run.loop))
-        for name, run in found.items()
-    }
 
 
 # ---- HTTP ----------------------------------------------------------------------------------------
@@ -271,19 +285,24 @@ class Quiet(WSGIRequestHandler):
         pass
 
 
-def serve(subject: Subject, ways: Mapping[str, Way], port: int) -> tuple[WSGIServer, str]:
-    """A server on loopback that is ready, and the address of its page.  Raises OSError."""
+def serve(result: Result, port: int, start: Trace | None = None) -> tuple[WSGIServer, str]:
+    """Return a server on loopback, and the address of the page for `start`. Raises OSError."""
     token = token_urlsafe(12)
-    explorer = Explorer(subject, ways, token)
+    explorer = Explorer(result, token)
     server = make_server("127.0.0.1", port, site(explorer, token), handler_class=Quiet)
-    return server, f"http://127.0.0.1:{server.server_port}/{token}/"
+    path = (
+        explorer.root
+        if start is None
+        else explorer.address(path_in(explorer.model, start), start.property or "")
+    )
+    return server, f"http://127.0.0.1:{server.server_port}{path}"
 
 
-def asked_for() -> tuple[Run, str]:
+def asked_for() -> tuple[Execution, str]:
     """The run and the property in the address.  Raises ValueError."""
     query = bottle.request.query
     steps = tuple(int(step) for step in query.run.split(".") if step)
-    return Run(int(query.get("from") or 0), steps), query.of
+    return Execution(steps, int(query.get("from") or 0)), query.of
 
 
 def site(explorer: Explorer, token: str) -> bottle.Bottle:
@@ -300,7 +319,7 @@ def site(explorer: Explorer, token: str) -> bottle.Bottle:
             bottle.abort(403, "This page is for the machine that serves it.")
         try:
             return page_of(*asked_for())
-        except (ValueError, Raised) as error:
+        except (ValueError, RoamcheckError, RebuildModel) as error:
             bottle.abort(404, f"There is no such run: {error}")
 
     @app.get(f"/{token}/")  # type: ignore[untyped-decorator]
@@ -309,21 +328,16 @@ def site(explorer: Explorer, token: str) -> bottle.Bottle:
 
     @app.get(f"/{token}/trace")  # type: ignore[untyped-decorator]
     def trace() -> Any:
-        name = f"{explorer.subject.name}.explored.jsonl"
+        name = f"{explorer.system.name}.explored.jsonl"
         bottle.response.content_type = "application/jsonl"
         bottle.response.set_header("Content-Disposition", f'attachment; filename="{name}"')
-
-        def text(run: Run, of: str) -> str:
-            wrong = explorer.wrong(run, passed(explorer.model, run)[-1], of)
-            return explorer.subject.trace(run, wrong)
-
-        return answer(text)
+        return answer(lambda run, of: explorer.trace(run, of).dumps())
 
     @app.get(f"/{token}/find")  # type: ignore[untyped-decorator]
     def find() -> Any:
         where = bottle.request.query.where
 
-        def there(run: Run, of: str) -> Any:
+        def there(run: Execution, of: str) -> Any:
             try:
                 found = explorer.find(run, where)
             except ConditionError as error:

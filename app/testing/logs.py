@@ -2,50 +2,49 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import cached_property
 from pathlib import Path
-from typing import NoReturn
+from typing import Self
 
-from roamcheck.app.commands.subjects import subject_of_logs
-from roamcheck.app.commands.validate import in_words
-from roamcheck.app.options import BAD_INPUT
-from roamcheck.checker.logs.judging import Held, Verdict
-from roamcheck.spec.node import Mistake
+import pytest
+
+from roamcheck.app import api
+from roamcheck.checker.loader import Target
+from roamcheck.checker.logs.judging import ValidationResult, Verdict
+from roamcheck.checker.result import PropertyName, property_name
+
+from .claims import attempt, fail
 
 
 class LogClaim:
-    """What a test claims of logs; a claim that is wrong fails it with what `validate` says."""
+    """Assertions about a folder of logs. They fail with the output of `validate`."""
 
-    def __init__(self, folder: Path, of: str | None, fail: Callable[[str], NoReturn]) -> None:
-        self.folder, self.of, self.fail = folder, of, fail
-        self.was_asked = False
+    def __init__(self, item: pytest.Item, folder: Path, target: Target | None) -> None:
+        self._item, self.folder, self.target = item, folder, target
+        self.is_used = False
 
     @cached_property
-    def held(self) -> Held:
-        """The logs against the model."""
-        self.was_asked = True
-        try:
-            return subject_of_logs(self.folder, self.of, {}).hold(self.folder)
-        except (*BAD_INPUT, Mistake) as error:
-            wrong = str(error)
-        self.fail(wrong)
+    def result(self) -> ValidationResult:
+        self.is_used = True
+        return attempt(self._item, api.validate, self.folder, self.target)
 
-    def is_a_run(self) -> LogClaim:
-        """Of the model, from its beginning to its end."""
-        if self.held.verdict is not Verdict.RUN:
-            self.fail(f"{self.folder}: {chr(10).join(in_words(self.held))}")
+    def is_a_run(self) -> Self:
+        """Assert that the logs are a complete execution of the model."""
+        if self.result.verdict is not Verdict.RUN:
+            fail(self._item, f"{self.folder}: {self.result}")
         return self
 
-    def holds(self, *names: str) -> LogClaim:
-        """The run breaches none of these properties; without a name, none that counts."""
-        if self.held.verdict is Verdict.NONE:
+    def holds(self, *names: PropertyName) -> Self:
+        """Assert that the run violates none of the properties; by default, no required one."""
+        if self.result.verdict is Verdict.NONE:
             self.is_a_run()
-        known = {of.name: of.decisive for of in self.held.against.model.properties}
-        for name in names:
+        known = [prop.name for prop in self.result.model.properties]
+        for name in [*map(property_name, names)] or filter(self.result.system.is_required, known):
             if name not in known:
-                self.fail(f"no property is called {name!r}; there are {', '.join(known)}")
-        for of, (at, breach) in self.held.breaches.items():
-            if of in names or (not names and known[of]):
-                self.fail(f"{self.folder}: {of} is breached after step {at}: {breach}")
+                fail(self._item, f"no property is called {name!r}; there are {', '.join(known)}")
+            if name in self.result.violations:
+                step, violation = self.result.violations[name]
+                fail(
+                    self._item, f"{self.folder}: {name} is violated after step {step}: {violation}"
+                )
         return self

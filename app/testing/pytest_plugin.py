@@ -12,6 +12,7 @@ roamcheck until something is asked.
     def test_far_move_amended(): ...
 
     def test_mine(roamcheck):
+        roamcheck(cafe()).holds("arrives")
 """
 
 from __future__ import annotations
@@ -26,7 +27,9 @@ import pytest
 from .names import SAMPLED, TRACE
 
 if TYPE_CHECKING:
-    from .pytest_claims import Asker, Claim, ScenarioFile
+    from .claims import Claim
+    from .fixture import Checker
+    from .scenario_files import ScenarioFile
 
 HEAD = 1 << 16  # characters of a file that are looked at to see whether it is a scenario
 FORMAT = re.compile(r"""^\s*["']?format["']?\s*=\s*["']roamcheck-scenario/""", re.MULTILINE)
@@ -119,7 +122,7 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> ScenarioFi
     )
     if not asked and EXPECT.search(head) is None:
         return None
-    from .pytest_claims import ScenarioFile
+    from .scenario_files import ScenarioFile
 
     return ScenarioFile.from_parent(parent, path=file_path)
 
@@ -130,34 +133,31 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     was also claimed.
     """
     if item.get_closest_marker("roamcheck") is not None:
-        from .pytest_claims import see_to_marker
+        from .fixture import check_marker
 
-        see_to_marker(item)
+        check_marker(item)
     result = yield
     if "roamcheck" in getattr(item, "fixturenames", ()):
-        from .pytest_claims import see_that_all_was_asked
+        from .fixture import require_assertions
 
-        see_that_all_was_asked(item)
+        require_assertions(item)
     return result
 
 
 @pytest.fixture
-def roamcheck(request: pytest.FixtureRequest) -> Asker:
-    """Ask about a scenario, `roamcheck("figure-1b",
-    protocol="modular").holds("delivered")`, or a model,
-    `roamcheck.model(mine).holds()`.
-    """
-    from .pytest_claims import Asker
+def roamcheck(request: pytest.FixtureRequest) -> Checker:
+    """Check a network or scenario: `roamcheck(cafe()).holds("arrives")`."""
+    from .fixture import Checker
 
-    return Asker(request.node)
+    return Checker(request.node)
 
 
 @pytest.fixture
 def roamcheck_answer(request: pytest.FixtureRequest) -> Claim:
     """What came of the question that the test's marker asks."""
-    from .pytest_claims import answer_of
+    from .fixture import marker_claim
 
-    return answer_of(request.node)
+    return marker_claim(request.node)
 
 
 def pytest_terminal_summary(terminalreporter: Any) -> None:

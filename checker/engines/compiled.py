@@ -26,6 +26,7 @@ from roamcheck.checker.engines.tabled.store import StoreError
 from roamcheck.checker.interrupts import held_back
 from roamcheck.checker.verdict import (
     EVERY_RUN,
+    NETWORK_KINDS,
     Counterexample,
     Counts,
     Exploration,
@@ -63,7 +64,7 @@ def explore(
     that goes on for ever, or one to the breach of a property of every state, may then not be the
     shortest: the result says which.  None is left out where there are fewer than `whole`.  Beyond
     `max_memory` bytes the search goes on in files.  `debug` holds every step to its footprint and
-    its promises.  Raises CannotBegin.
+    its promises.  Raises EngineSetupError.
     """
     if not are_compiled():
         load()
@@ -148,7 +149,13 @@ def restated(
         if isinstance(verdict, Violated)
     }
     verdicts = judge(
-        model, known | found, told.counts, told.complete, told.failed, bool(told.reductions)
+        model,
+        known | found,
+        told.counts,
+        told.complete,
+        told.failed,
+        bool(told.reductions),
+        NETWORK_KINDS,
     )
     rests, nowhere = told.counts.quiescent > 0, None if told.counts.states else NOWHERE
     return replace(

@@ -41,7 +41,7 @@ def explore(
 
     The options are those of `roamcheck.checker.engines.compiled.explore`.  What is small is
     explored whole, whatever may be reduced. With a limit of memory, a checkpoint or `debug` the
-    compiled loops do all of it.  Raises CannotBegin.
+    compiled loops do all of it.  Raises EngineSetupError.
     """
     began, grows, known = monotonic(), "", 0
     # the compiled loops do not know what comes again and again

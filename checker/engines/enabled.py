@@ -15,6 +15,7 @@ from typing import Any
 
 from roamcheck.checker.verdict import (
     EVERY_RUN,
+    NETWORK_KINDS,
     Counterexample,
     Exploration,
     Holds,
@@ -56,6 +57,9 @@ class ByEnabledness(reference.Search):
         self.why: dict[str, str] = {}  # by property: why it is unknown
         # runs are judged; otherwise where the steps lead need not be kept
         self.judges = any(of.scope in EVERY_RUN for of in model.properties)
+
+    def supports(self) -> frozenset[Scope]:
+        return NETWORK_KINDS
 
     def is_quiescent(self, state: Any) -> bool:
         """Known once the state was expanded; sooner only where a step waits for it."""

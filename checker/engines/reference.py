@@ -17,6 +17,8 @@ from functools import cache
 from time import monotonic
 
 from roamcheck.checker.verdict import (
+    AGAIN,
+    BASIC_KINDS,
     Counterexample,
     Counts,
     Exploration,
@@ -118,6 +120,10 @@ class Search:
                     due = monotonic() + OFTEN
                 self.expand(i)
         self.judge_cycles()
+
+    def supports(self) -> frozenset[Scope]:
+        """Return the property kinds that this search evaluates."""
+        return BASIC_KINDS.union(AGAIN)
 
     def admits(self, state: State) -> bool:
         """A run may begin there."""
@@ -254,7 +260,7 @@ class Search:
             self.waiting_cycles,
         )
         by_action = by_actions(self.model, self.fired)
-        verdicts = judge(self.model, self.found, counts, complete, failed)
+        verdicts = judge(self.model, self.found, counts, complete, failed, supports=self.supports())
         unfired = tuple(i for i, times in enumerate(self.fired) if not times)
         return Exploration(
             counts,

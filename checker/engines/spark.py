@@ -19,7 +19,6 @@ from roamcheck.checker.interrupts import held_back
 from roamcheck.checker.scratch import scratch
 from roamcheck.checker.verdict import (
     AGAIN,
-    CannotBegin,
     Counterexample,
     Counts,
     Exploration,
@@ -28,6 +27,9 @@ from roamcheck.checker.verdict import (
     judge,
 )
 from roamcheck.model.interface import Model
+from roamcheck.spec.errors import (
+    EngineSetupError,
+)
 
 from .compiled import collision_bound
 
@@ -67,19 +69,19 @@ def explore(
     Executors make the model by `recipe`, a function that can be sent to them.  A limit, a first
     breach or a failed step ends the search between two levels, so more states than `max_states` may
     have been found.  Without a session, which is Spark's, one begins and ends here.  Raises
-    CannotBegin.
+    EngineSetupError.
     """
     from roamcheck.checker.spark.gateway import spark_home
     from roamcheck.checker.spark.session import spark_session
 
     if again := [of.name for of in model.properties if of.scope in AGAIN]:
-        raise CannotBegin(
+        raise EngineSetupError(
             f"{', '.join(again)}: what comes again and again is judged on one machine; leave"
             " --engine spark out, or ask for another --property"
         )
     spark_home()
     if find_spec("pyarrow") is None:
-        raise CannotBegin(f"pyarrow is not installed; {install_hint('spark')}")
+        raise EngineSetupError(f"pyarrow is not installed; {install_hint('spark')}")
     from roamcheck.checker.engines.distributed.files import Folder
     from roamcheck.checker.engines.distributed.frontier import Frontier
     from roamcheck.checker.engines.distributed.jobs import Cluster
@@ -91,7 +93,7 @@ def explore(
                 begun = spark_session(where.master, where.properties, quick=True)
                 session = stack.enter_context(begun)
             if where.folder is None and not str(session.sparkContext.master).startswith("local"):
-                raise CannotBegin(
+                raise EngineSetupError(
                     "executors on other machines need a folder that all of them see: name it with"
                     " --checkpoint DIR"
                 )
@@ -110,7 +112,7 @@ def explore(
 
 
 def attempt(search: Frontier, observe: Callable[[Progress], None] | None) -> Exploration:
-    """Search to the end, or as far as one is told to.  Raises CannotBegin."""
+    """Search to the end, or as far as one is told to.  Raises EngineSetupError."""
     from roamcheck.checker.engines.distributed.cycles import judge_cycles
 
     complete = interrupted = False

@@ -21,8 +21,11 @@ from types import ModuleType
 from typing import Any
 
 from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.question import Question, QuestionError, question
+from roamcheck.checker.question import Question, question
 from roamcheck.checker.verdict import Holds, Violated
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS, PHOENIX
 
@@ -38,7 +41,7 @@ LATE = ("printed matching=first-broker", "printed replay=unwanted")
 LARGE = 40_000
 
 
-class MutantError(QuestionError):
+class MutantError(UsageError):
     """No such mutant, or one that no longer fits the source; one line that says which."""
 
 

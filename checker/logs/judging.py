@@ -6,33 +6,32 @@ network does not keep.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+import json
+from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass, replace
 from enum import Enum
-from functools import lru_cache, partial
+from functools import cached_property, partial
 from pathlib import Path
 from time import monotonic
+from typing import Any
 
-from roamcheck.checker.lines.margins import describe, printed_lines
-from roamcheck.checker.networks import with_enough
-from roamcheck.checker.question import Question
 from roamcheck.checker.runs.lookup import Graph
-from roamcheck.checker.runs.told import RESTLESS, told
-from roamcheck.model.asking import questions
-from roamcheck.model.closing import ONE, Closing, Many
-from roamcheck.model.heard import Terms, terms_of
+from roamcheck.checker.runs.told import told
+from roamcheck.checker.system import System
+from roamcheck.checker.traces.replay import build_trace
+from roamcheck.checker.traces.trace import Trace
+from roamcheck.checker.verdict import RESTLESS, Counterexample, ExitCode
+from roamcheck.model.heard import terms_of
 from roamcheck.model.interface import Disabled, Model, Scope, fire
-from roamcheck.model.network import ALL, Network
 from roamcheck.model.places import Places
-from roamcheck.model.pubsub.build import build
-from roamcheck.model.pubsub.world import World, in_force
+from roamcheck.model.pubsub.world import World
 from roamcheck.spec.breach import Breach
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 from .explaining import Explained, Explainer
 from .reading import read_logs
 
 MOST = 20_000  # steps of a run whose every state is judged; of a longer one the last
+MAX_LINES_SHOWN = 3
 FEW = 2_000  # what is tried under another assumption
 PATIENCE, SLOWEST = 10, 200_000  # seconds, and bytes a second besides, before it gives up
 
@@ -45,137 +44,135 @@ class Verdict(Enum):
     UNFINISHED = "unfinished"
 
 
-@dataclass(frozen=True, slots=True)
-class Beside:
-    """A model that logs are held against."""
+@dataclass(frozen=True, repr=False)
+class ValidationResult:
+    """Whether logs are an execution of a model, and which properties that execution violates."""
 
+    system: System
     model: Model
-    of: Places
-    terms: Terms
-
-
-@dataclass(frozen=True, slots=True)
-class Held:
-    """What came of it."""
-
     verdict: Verdict
-    against: Beside
-    found: Explained
-    # by property, the number of steps after which it was breached, and how
-    breaches: Mapping[str, tuple[int, Breach]]
-    elsewhere: str | None = None  # the assumption under which it is a run
-    cut_short: tuple[str, ...] = ()  # logs whose last line was left out
-    without: tuple[str, ...] = ()  # nodes that have no log: they may have done anything
+    explanation: Explained  # the longest execution that matches the logs
+    violations: Mapping[str, tuple[int, Breach]]  # by property: after how many steps, and how
+    alternative: str | None = None  # another assumption, under which the logs are an execution
+    truncated: tuple[str, ...] = ()  # logs whose incomplete last line was skipped
+    unlogged: tuple[str, ...] = ()  # nodes without a log, which may have done anything
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """The exit code of `roamcheck validate`."""
+        if self.verdict is Verdict.NONE or any(map(self.system.is_required, self.violations)):
+            return ExitCode.VIOLATED
+        return ExitCode.UNDECIDED if self.verdict is Verdict.UNFINISHED else ExitCode.HOLDS
+
+    @property
+    def ok(self) -> bool:
+        """Whether the logs are a complete execution that violates no required property."""
+        return self.exit_code is ExitCode.HOLDS
+
+    def __bool__(self) -> bool:
+        return self.ok
+
+    @cached_property
+    def trace(self) -> Trace:
+        """The execution up to its first violation, or all of it."""
+        steps, initial = self.explanation.steps, self.explanation.initial
+        name = min(self.violations, key=lambda name: self.violations[name][0], default=None)
+        length, violation = (len(steps), Breach("")) if name is None else self.violations[name]
+        path = Counterexample(initial, steps[:length], None, violation)
+        with self.system.imports():
+            return build_trace(self.system, self.model, path, name, engine="log")
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the object that `validate --json` prints."""
+        explanation = self.explanation
+        return {
+            "verdict": self.verdict.value,
+            "lines": explanation.lines,
+            "steps": len(explanation.steps),
+            "unexplained": [
+                {"log": f"{node}.ndjson", "line": line.number, "why": why}
+                for node, line, why in explanation.why
+            ],
+            "under": self.alternative,
+            "without_log": list(self.unlogged),
+            "owed": list(explanation.owed),
+            "breaches": {
+                name: {"step": step, "what": str(violation)}
+                for name, (step, violation) in self.violations.items()
+            },
+        }
+
+    def lines(self) -> Iterator[str]:
+        """Yield the verdict, the log lines that do not match, and the violations."""
+        explanation = self.explanation
+        extent = f"{explanation.lines:,} lines, {len(explanation.steps):,} steps"
+        yield f"{self.verdict.value}: {extent}{'' if explanation.whole else ' up to there'}"
+        for node, line, why in explanation.why[:MAX_LINES_SHOWN]:
+            event = {k: v for k, v in line.data.items() if k not in ("sends", "changes", "state")}
+            yield f"  {node}.ndjson:{line.number}: {json.dumps(event, ensure_ascii=False)}"
+            yield f"    {why}"
+        if explanation.gave_up:
+            yield "  the search for a matching execution ran out of time"
+        if self.verdict is Verdict.NONE:
+            answer = f"yes, with {self.alternative}" if self.alternative else "no"
+            yield f"is it a run under another assumption? {answer}"
+        for pending in explanation.owed[:MAX_LINES_SHOWN]:
+            yield f"  {pending} has yet to come, and is in no log"
+        for name, (step, violation) in self.violations.items():
+            yield f"{name} is violated after step {step}: {violation}"
+        if len(explanation.steps) > MOST:
+            yield f"properties were checked only in the last state: the run exceeds {MOST:,} steps"
+        elif not self.violations:
+            yield "no property is violated on the way"
+
+    def __repr__(self) -> str:
+        return "\n".join(self.lines())
 
 
-# makes one with so many steps for a reaction, and whether nodes change their links
-Against = Callable[[Many, bool], Beside]
+def validate_logs(system: System, folder: Path) -> ValidationResult:
+    """Validate the logs in `folder` against the system. Raises FileError."""
+    result = system.with_layout(partial(validate_model, system, folder, monotonic()))
+    for difference, variant in system.alternatives() if result.verdict is Verdict.NONE else ():
+        if variant.with_layout(partial(match_logs, folder, FEW, monotonic()))[1].whole:
+            return replace(result, alternative=difference)
+    return result
 
 
-def of_question(question: Question, many: Many = ONE, relinks: bool = False) -> Beside:
-    """A scenario; each of its steps ends in one way."""
-    return of_scenario(question)
+def validate_model(
+    system: System, folder: Path, start_time: float, model: Model, layout: Places
+) -> ValidationResult:
+    explainer, explanation = match_logs(folder, None, start_time, model, layout)
+    wrong = explainer.wrong
+    if wrong is not None and explanation.why:
+        source = system.presenter.source_lines(model.steps[wrong.step], wrong.state)
+        (node, line, why), *rest = explanation.why
+        explanation = replace(
+            explanation, why=((node, line, f"{why}  [{source}]" if source else why), *rest)
+        )
+    verdict = Verdict.RUN if explanation.whole else Verdict.NONE
+    return ValidationResult(
+        system,
+        model,
+        Verdict.UNFINISHED if explanation.owed or explanation.gave_up else verdict,
+        explanation,
+        judged(model, explanation),
+        truncated=tuple(log.path.name for log in explainer.logs.values() if log.cut_short),
+        unlogged=tuple(n for n in layout.nodes if n not in (*layout.witnesses, *explainer.logs)),
+    )
 
 
-@lru_cache(8)  # many logs of one question
-def of_scenario(question: Question) -> Beside:
-    """The model of a scenario."""
-    w = question.world()
-    return Beside(build(w, question.properties), w, terms_of(w))
-
-
-def other_questions(question: Question) -> Iterator[tuple[str, Against]]:
-    """The same under other assumptions, from the likeliest on."""
-    protocol, free = KNOWN_PROTOCOLS[question.protocol], question.scenario.free
-    for name, value in (
-        ("in_flight", "doubtful"),
-        ("in_flight", "lost"),
-        ("notice", "together"),
-        ("bounce", "atomic"),
-        ("radio", "silent"),
-    ):
-        assume = in_force(replace(question.assume, **{name: value}), protocol)  # type: ignore[arg-type]
-        scenario = question.scenario
-        if name == "radio":
-            scenario = replace(scenario, free=replace(free, losses=max(10, free.losses)))
-        if assume != question.assume:
-            other = replace(question, scenario=scenario, assume=assume)
-            yield f"{name.replace('_', '-')} = {value}", partial(of_question, other)
-
-
-def of_network(net: Network, name: str, many: Many = ONE, relinks: bool = False) -> Beside:
-    """A network of one's own."""
-    of = Closing(net, many, relinks)
-    model = replace(of.model(name), properties=tuple(questions(of)))
-    return Beside(model, of, terms_of(of))
-
-
-def other_networks(net: Network, name: str) -> Iterator[tuple[str, Against]]:
-    """The same under other assumptions."""
-    for what, value in (
-        ("early", ALL),
-        ("losses", ALL),
-        ("order", "any"),
-        ("duplicates", ALL),
-        ("world", "ideal"),
-    ):
-        if getattr(net, what) != value:
-            other = replace(net, **{what: value})  # type: ignore[arg-type]
-            shown = "ALL" if value == ALL else value
-            yield f"{what} = {shown}", partial(of_network, other, name)
-
-
-def hold(
-    folder: Path,
-    against: Against,
-    others: Iterable[tuple[str, Against]] = (),
-    margin: str | None = None,
-) -> Held:
-    """Hold the logs of a folder against a model.  Raises FileError.
-
-    `margin` is Protocol.margin, of a scenario: what went wrong is told with its printed lines.
-    """
-    mine, explainer, found = explained(folder, against)
-    if explainer.wrong is not None and found.why and margin is not None:
-        step = mine.model.steps[explainer.wrong.step]
-        lines = describe(printed_lines(step, explainer.wrong.state, margin))
-        (me, line, why), *rest = found.why
-        found = replace(found, why=((me, line, f"{why}  [{lines}]" if lines else why), *rest))
-    nodes = [name for name in mine.of.nodes if name not in mine.of.witnesses]
-    cut_short = tuple(log.path.name for log in explainer.logs.values() if log.cut_short)
-    without = tuple(name for name in nodes if name not in explainer.logs)
-    breaches = judged(mine.model, found)
-    verdict, elsewhere = Verdict.RUN if found.whole else Verdict.NONE, None
-    if found.owed or found.gave_up:
-        verdict = Verdict.UNFINISHED
-    elif not found.whole:
-        possible = (name for name, other in others if explained(folder, other, FEW)[2].whole)
-        elsewhere = next(possible, None)
-    return Held(verdict, mine, found, breaches, elsewhere, cut_short, without)
-
-
-def explained(
-    folder: Path, against: Against, tries: int | None = None
-) -> tuple[Beside, Explainer, Explained]:
-    """How far the logs are a run of a model that has as many steps as they need.
-
-    Raises FileError.
-    """
-    began = monotonic()
-
-    def attempt(many: Many, relinks: bool) -> tuple[Beside, Explainer, Explained]:
-        mine = against(many, relinks)
-        logs = read_logs(folder, names_of(mine.of))
-        explainer = Explainer(mine.model, mine.of, mine.terms, logs)
-        size = sum(len(log.text) for log in logs.values())
-        explainer.tries = tries or explainer.tries
-        explainer.until = until = began + PATIENCE + size / SLOWEST
-        if monotonic() > until:
-            state = mine.model.initial_states[0]
-            return mine, explainer, Explained(0, (), 0, False, True, state)
-        return mine, explainer, explainer.explain()
-
-    return with_enough(attempt)
+def match_logs(
+    folder: Path, tries: int | None, start_time: float, model: Model, layout: Places
+) -> tuple[Explainer, Explained]:
+    """Search for the longest execution of `model` that matches the logs."""
+    logs = read_logs(folder, names_of(layout))
+    explainer = Explainer(model, layout, terms_of(layout), logs)
+    size = sum(len(log.text) for log in logs.values())
+    explainer.tries = tries or explainer.tries
+    explainer.until = deadline = start_time + PATIENCE + size / SLOWEST
+    if monotonic() > deadline:
+        return explainer, Explained(0, (), 0, False, True, model.initial_states[0])
+    return explainer, explainer.explain()
 
 
 def names_of(of: Places) -> dict[str, Container[str]]:

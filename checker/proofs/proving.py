@@ -11,10 +11,12 @@ from functools import partial
 from typing import Any
 
 from roamcheck.checker.lines.mutants import MUTANTS, apply, protocols_of
-from roamcheck.checker.question import QuestionError
 from roamcheck.checker.solving import Undecided
 from roamcheck.checker.traces.changes import changes, in_full
 from roamcheck.model.encoding import to_data
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.messages import describe
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, Protocol
@@ -272,17 +274,17 @@ def failures(found: Sequence[Induction], name: str) -> tuple[Counterexample | Un
 
 
 def asked_protocols(names: Sequence[str], mutant: str | None) -> list[str]:
-    """The protocols named, or all that run the mutant's function, or all.  Raises QuestionError."""
+    """The protocols named, or all that run the mutant's function, or all.  Raises UsageError."""
     for name in names:
         if name not in KNOWN_PROTOCOLS:
-            raise QuestionError(
+            raise UsageError(
                 f"no protocol is called {name!r}; choose from {', '.join(KNOWN_PROTOCOLS)}"
             )
     if mutant is not None and mutant not in MUTANTS:
-        raise QuestionError(f"no mutant is called {mutant!r}; `roamcheck list mutants` names them")
+        raise UsageError(f"no mutant is called {mutant!r}; `roamcheck list mutants` names them")
     runs = protocols_of(MUTANTS[mutant]) if mutant is not None else list(KNOWN_PROTOCOLS)
     if names and mutant is not None and not set(names) & set(runs):
-        raise QuestionError(
+        raise UsageError(
             f"mutant {mutant} changes nothing that {', '.join(names)} runs; it is a fault of"
             f" {', '.join(runs)}"
         )
@@ -292,16 +294,16 @@ def asked_protocols(names: Sequence[str], mutant: str | None) -> list[str]:
 def asked_readings(label: str, values: Mapping[str, str], protocol: str) -> tuple[Readings, str]:
     """A named set under what the protocol's own text prints, with single values replaced.
 
-    Raises QuestionError.
+    Raises UsageError.
     """
     if label not in NAMED_SETS:
-        raise QuestionError(
+        raise UsageError(
             f"no set of readings is called {label!r}; choose from {', '.join(NAMED_SETS)}"
         )
     try:
         readings = NAMED_SETS[label].with_values({**KNOWN_PROTOCOLS[protocol].printed(), **values})
     except ValueError as error:
-        raise QuestionError(str(error)) from None
+        raise UsageError(str(error)) from None
     return readings, label + "".join(f" {name}={value}" for name, value in values.items())
 
 

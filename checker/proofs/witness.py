@@ -10,12 +10,13 @@ from dataclasses import dataclass
 from functools import cache
 from types import ModuleType
 
-from roamcheck.checker.check import STEP_FAILED, Limits, answer
+from roamcheck.checker.check import check_system
 from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.checker.lines.mutants import apply
+from roamcheck.checker.loader import scenario_system
+from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.question import Question, question
 from roamcheck.checker.solving import Undecided
-from roamcheck.checker.verdict import Violated
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.model.scenario import Scenario
 from roamcheck.spec.breach import Breach
@@ -101,30 +102,13 @@ def explored_for(name: str, asked: Question, mutant: str | None) -> tuple[Reache
     """A breach of a property of the registry, or a step that raises;
     and how many states were explored.
     """
-    given = answer(asked, limits=Limits(max_states=STATES, first=True), mutant=mutant)
-    assert given.exploration is not None
-    verdict, explored = given.verdicts[name], given.exploration.counts.states
-    if isinstance(verdict, Violated):
-        return (
-            Reached(
-                asked.scenario.name,
-                asked.assume.radio,
-                verdict.counterexample.length,
-                verdict.counterexample.breach,
-            ),
-            explored,
-        )
-    if (failed := given.exploration.failed) is not None:
-        return (
-            Reached(
-                asked.scenario.name,
-                asked.assume.radio,
-                len(failed.steps) + 1,
-                Breach(f"{STEP_FAILED}: {failed}"),
-            ),
-            explored,
-        )
-    return None, explored
+    system = scenario_system(asked, mutant=mutant)
+    result = check_system(system, options=EngineOptions(max_states=STATES, first=True))
+    trace = result.traces.get(name) or (result.failure.trace if result.failure else None)
+    if trace is None or trace.violation is None:
+        return None, result.stats.states
+    reached = Reached(asked.scenario.name, asked.assume.radio, trace.length, trace.violation)
+    return reached, result.stats.states
 
 
 def watched(name: str, asked: Question, mutant: str | None) -> tuple[Reached | None, int]:

@@ -33,6 +33,9 @@ from roamcheck.model.pubsub.overlay import Overlay, link
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.scenario import MESSAGE_KINDS
 from roamcheck.spec.breach import Breach
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.messages import Bmig, BmigOnce, Bsub, Frame, Message, Pub, PubFor, Turn, kind
 
 REACHED = "reached"
@@ -52,7 +55,7 @@ FORMS = (
 FALLS = ("link-down", "migrate", "merge", "crash")
 
 
-class ConditionError(ValueError):
+class ConditionError(UsageError):
     """Words that are not understood, or names that the scenario does not have; one line."""
 
 

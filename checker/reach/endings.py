@@ -9,9 +9,12 @@ from dataclasses import dataclass
 
 import networkx as nx
 
-from roamcheck.checker.runs.lookup import Graph, Node
+from roamcheck.checker.runs.lookup import Graph, Node, Raised
 from roamcheck.model.interface import Model, Property, Scope, State
 from roamcheck.spec.breach import Breach
+from roamcheck.spec.errors import (
+    RebuildModel,
+)
 
 MOST = 3_000  # states that are looked at for one answer
 ASKED = (Scope.EVERY_STATE, Scope.QUIESCENT, Scope.RUN, Scope.LAST)
@@ -43,14 +46,8 @@ class Endings:
 
     def rests(self, node: Node) -> bool:
         """Nothing is left to do but moves; where the end is asked about, not even these."""
-        if not self.model.hints:
-            return node.quiescent
-        asked = self.property.scope is Scope.LAST
-        for step, after in self.graph.out(node):
-            kind = self.model.steps[step].kind
-            if after is not node and (kind.owed if asked else kind.of_nodes):
-                return False
-        return True
+        is_final = self.property.scope is Scope.LAST
+        return self.graph.is_terminal(node) if is_final else self.graph.is_quiescent(node)
 
     def is_outside(self, node: Node) -> bool:
         """The model looks no further here."""
@@ -67,6 +64,13 @@ class Endings:
         return self.look(state, set())
 
     def look(self, state: State, lost: set[Node]) -> Fate | None:
+        """As `explore`, but None if a handler raises or the model has too few branches."""
+        try:
+            return self.explore(state, lost)
+        except (Raised, RebuildModel):
+            return None
+
+    def explore(self, state: State, lost: set[Node]) -> Fate | None:
         """The same, but for what lies behind `lost`: no run that passes there ends well."""
         start = self.graph.of(state)
         if self.property.scope not in ASKED:

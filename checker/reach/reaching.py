@@ -9,8 +9,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.checker.engines import default
+from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.question import Question
-from roamcheck.checker.traces.trace import Trace, record
+from roamcheck.checker.traces.replay import Execution, build_trace
+from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import ExitCode, Holds, Progress, Violated
 from roamcheck.model.interface import Model
 
@@ -87,19 +89,11 @@ def reach(
     )
 
 
-@dataclass(frozen=True, slots=True)
-class Way:
-    """A run to be recorded for its own sake."""
-
-    initial: int
-    steps: tuple[int, ...]
-
-
 def recorded(
     question: Question, model: Model, steps: tuple[int, ...], engine: str, seed: int
 ) -> Trace:
     """The run as a trace."""
-    return record(question, model, Way(0, steps), engine=engine, seed=seed)
+    return build_trace(scenario_system(question), model, Execution(steps), engine=engine, seed=seed)
 
 
 def as_record(found: Reach, path: Any) -> dict[str, Any]:
@@ -110,7 +104,7 @@ def as_record(found: Reach, path: Any) -> dict[str, Any]:
         "reach": found.text,
         "answer": found.answer,
         "how": found.how,
-        "length": None if found.trace is None else found.trace.header.length,
+        "length": None if found.trace is None else found.trace.length,
         "trace": None if path is None else str(path),
         "solutions": found.solutions,
         "replayed": found.replayed,

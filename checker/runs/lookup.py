@@ -8,6 +8,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from roamcheck.checker.engines.rows import Question, Row, Rows, question
+from roamcheck.checker.failures import is_handler_failure
+from roamcheck.checker.traces.violations import ReferenceSpace, StateSpace
 from roamcheck.model.interface import Measure, Model, Predicate, Property, Scope, Slot, State
 from roamcheck.spec.breach import Breach
 
@@ -15,11 +17,14 @@ MOST = 200_000  # states kept; beyond them the graph is forgotten and begun anew
 
 
 class Raised(Exception):
-    """The model raised `cause` where a step was to be fired."""
+    """A handler raised `cause` in the step with index `step`."""
 
     def __init__(self, step: int, cause: Exception) -> None:
         super().__init__(step, cause)
         self.step, self.cause = step, cause
+
+    def __str__(self) -> str:
+        return str(self.cause)
 
 
 @dataclass(slots=True, eq=False)
@@ -35,14 +40,15 @@ class Node:
     measured: list[float] | None = None  # by measure, once asked for
 
 
-class Graph:
+class Graph(StateSpace[Node]):
     """Grows as runs go on.
 
     `Node`s are the same objects for the same states until the graph is forgotten.
     """
 
     def __init__(self, model: Model, measures: tuple[Measure, ...] = ()) -> None:
-        self.model, self.rows = model, Rows(model)
+        super().__init__(model)
+        self.rows = Rows(model)
         self.measures = [question(of.reads, of.value) for of in measures]
         self._questions: dict[int, Question] = {}  # by predicate
         self._asked: dict[tuple[int, tuple[Slot, ...]], tuple[Predicate, ...]] = {}
@@ -51,7 +57,7 @@ class Graph:
     def initial(self, which: int = 0) -> Node:
         """One of the model's initial states."""
         if len(self.nodes) > MOST:
-            self.nodes = {}
+            self.nodes, self.fairness_classes = {}, {}
         return self.of(self.model.initial_states[which])
 
     def of(self, state: State) -> Node:
@@ -80,9 +86,47 @@ class Graph:
             try:
                 ways = list(self.rows.onward(node.row, node.quiescent))
             except Exception as cause:
+                if not is_handler_failure(self.model, cause):
+                    raise
                 raise Raised(self.rows.firing, cause) from cause
             node.out = [(step, self.node(after)) for step, after in ways]
         return node.out
+
+    def enabled(self, node: Node) -> list[int]:
+        try:
+            return [step for step, target in self.out(node) if target.row != node.row]
+        except Raised:
+            return [*ReferenceSpace(self.model).enabled(self.state(node))]
+
+    def evaluate(self, predicate: Predicate, node: Node) -> Breach | None:
+        return self.breach((predicate,), node.row)
+
+    def is_quiescent(self, node: Node) -> bool:
+        return node.quiescent if self.model.says_idle else super().is_quiescent(node)
+
+    def is_terminal(self, node: Node) -> bool:
+        return node.quiescent and node.spent if self.model.says_idle else super().is_terminal(node)
+
+    def is_within(self, node: Node) -> bool:
+        """Return whether the state satisfies the model's state constraint."""
+        return self.breach(self.model.within, node.row) is None
+
+    def choices(self, node: Node) -> list[tuple[int, Node]]:
+        """Return the transitions that an exhaustive search would follow. Raises Raised."""
+        if self.model.says_idle:
+            return self.out(node)
+        return [(s, to) for s, to in self.out(node) if to.row != node.row and self.is_within(to)]
+
+    def is_checked(self, prop: Property, node: Node) -> bool:
+        """Return whether the state alone can violate the property."""
+        match prop.scope:
+            case Scope.EVERY_STATE | Scope.SOMETIMES:
+                return True
+            case Scope.QUIESCENT:
+                return self.is_quiescent(node)
+            case Scope.RUN | Scope.LAST:
+                return self.is_terminal(node)
+        return False
 
     # ---- what is asked ---------------------------------------------------------------------------
 
@@ -97,17 +141,18 @@ class Graph:
         step leads here from, where it is known.
         """
         if node.breaches is None:
-            node.breaches = {}
+            violations = {}
             known = None if before is None else before.breaches
             changed = () if before is None else differing(before.row, node.row)
             for i, of in enumerate(self.model.properties):
-                if asked_in(of, node):
+                if self.is_checked(of, node):
                     same = of.scope is Scope.EVERY_STATE and known is not None and i not in known
                     breach = self.breach(
                         self._touched(i, changed) if same else of.predicates, node.row
                     )
                     if breach is not None:
-                        node.breaches[i] = breach
+                        violations[i] = breach
+            node.breaches = violations
         return node.breaches
 
     def _touched(self, of: int, changed: tuple[Slot, ...]) -> tuple[Predicate, ...]:
@@ -139,16 +184,3 @@ class Graph:
 def differing(one: Row, other: Row) -> tuple[Slot, ...]:
     """The slots in which two states differ."""
     return tuple(slot for slot, (a, b) in enumerate(zip(one, other, strict=True)) if a != b)
-
-
-def asked_in(of: Property, node: Node) -> bool:
-    """The property is asked in this state."""
-    match of.scope:
-        case Scope.EVERY_STATE:
-            return True
-        case Scope.QUIESCENT:
-            return node.quiescent
-        case Scope.RUN:
-            return node.quiescent and node.spent
-        case _:
-            return False

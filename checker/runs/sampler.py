@@ -7,17 +7,18 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from time import monotonic
+from typing import TypeVar
 
+from roamcheck.checker.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.interrupts import heed
+from roamcheck.checker.traces.violations import find_violations
 from roamcheck.checker.verdict import (
     EVERY_RUN,
     Counterexample,
     HoldsWithin,
-    StepFailed,
     Unknown,
     Verdict,
     Violated,
-    goes_on_for_ever,
 )
 from roamcheck.model.interface import Kind, Measure, Model, Scope
 from roamcheck.spec.breach import Breach
@@ -25,6 +26,9 @@ from roamcheck.spec.breach import Breach
 from .lookup import Graph, Node, Raised
 
 Choices = list[tuple[int, Node]]  # enabled steps in the model's order, and where they lead
+EXCEPTION = -1  # the index of the built-in property no_exception
+LIVENESS = (Scope.RUN, Scope.LAST, Scope.RESTS, Scope.LEADS_TO)
+T = TypeVar("T")
 OFTEN = 0.2  # seconds between two reports of progress
 
 
@@ -40,10 +44,13 @@ class Run:
         self.nodes = [graph.initial(initial)]
         # by property: what fails at the end, and where the loop begins if it is one
         self.breaches: dict[int, tuple[Breach, int | None]] = {}
-        # with the budget spent, and none but protocol steps since: when each state was reached
-        # first
-        self._since: dict[Node, int] = {}
-        self._arrive()
+        self.failing_step: int | None = None  # a step whose handler raises in the last state
+        self._since: dict[Node, int] = {}  # when each state that may start a cycle was first seen
+        properties = enumerate(graph.model.properties)
+        self._liveness = [(i, p) for i, p in properties if i in wanted and p.scope in LIVENESS]
+        self._is_admitted = graph.is_within(self.node)
+        if self._is_admitted:
+            self._arrive()
 
     @property
     def node(self) -> Node:
@@ -51,19 +58,26 @@ class Run:
         return self.nodes[-1]
 
     def choices(self) -> Choices:
-        """How it can go on; it is over at a breach.  Raises Raised."""
-        return [] if self.breaches else self.graph.out(self.node)
+        """Return the possible next steps; there are none after a violation or an exception."""
+        try:
+            return self.graph.choices(self.node) if self._is_admitted and not self.breaches else []
+        except Raised as raised:
+            if EXCEPTION in self.wanted:
+                self.failing_step = raised.step
+                self.breaches[EXCEPTION] = Breach(summarize(raised.cause)), None
+            return []
 
     def take(self, step: int, target: Node) -> None:
-        """Go on."""
-        if self.graph.model.steps[step].kind is not Kind.PROTOCOL:
+        """Append a step, and evaluate the properties in the new state."""
+        model = self.graph.model
+        if model.says_idle and model.steps[step].kind is not Kind.PROTOCOL:
             self._since.clear()
         self.steps.append(step)
         self.nodes.append(target)
         self._arrive()
 
     def follow(self, step: int) -> bool:
-        """Go on with this step if it is enabled.  Raises Raised."""
+        """Go on with this step if it is enabled."""
         for index, target in self.choices():
             if index == step:
                 self.take(index, target)
@@ -73,36 +87,30 @@ class Run:
     def counterexample(self, of: int) -> Counterexample:
         """To a property that fails at its end."""
         breach, loop = self.breaches[of]
-        return Counterexample(self.initial, tuple(self.steps), loop, breach)
+        last = () if self.failing_step is None else (self.failing_step,)
+        return Counterexample(self.initial, (*self.steps, *last), loop, breach)
 
     def _arrive(self) -> None:
         node = self.nodes[-1]
         for of, breach in self.graph.breaches(node, self.nodes[-2] if self.steps else None).items():
             if of in self.wanted:
                 self.breaches[of] = breach, None
-        if node.spent and not self.breaches:
-            loop = self._since.setdefault(node, len(self.steps))
-            if loop < len(self.steps) and self._is_fair(loop):
-                self._goes_on(loop)
+        if not self._liveness or not node.spent or self.breaches:
+            return
+        first_visit = self._since.setdefault(node, len(self.steps))
+        loop = first_visit if first_visit < len(self.steps) else None
+        for index, prop in self._liveness:
+            if loop is not None or prop.scope is Scope.LEADS_TO:
+                for start in dict.fromkeys((loop, self._previous_visit(loop))):
+                    violations = find_violations(self.graph, prop, self.steps, self.nodes, start)
+                    if not isinstance(violations, str):
+                        self.breaches.setdefault(index, (violations[0], start))
 
-    def _is_fair(self, loop: int) -> bool:
-        """Whoever goes round from there for ever serves every slot that is never
-        idle, but those that may wait for ever.
-        """
-        served = {self.graph.model.steps[step].serves for step in self.steps[loop:]}
-        return (
-            frozenset.intersection(*(self.graph.busy(node) for node in self.nodes[loop:]))
-            <= served | self.graph.model.patient
-        )
-
-    def _goes_on(self, loop: int) -> None:
-        steps = self.graph.model.steps
-        for of, asked in enumerate(self.graph.model.properties):
-            if of in self.wanted and asked.scope is Scope.RUN:
-                self.breaches[of] = (
-                    goes_on_for_ever(steps[step] for step in self.steps[loop:]),
-                    loop,
-                )
+    def _previous_visit(self, first: int | None) -> int | None:
+        """Return where the shortest cycle through the last state starts."""
+        if first is None:
+            return None
+        return max(i for i in range(first, len(self.steps)) if self.nodes[i] is self.node)
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,11 +167,14 @@ class Sampler:
             seconds,
             observe,
         )
-        self.open = set(range(len(model.properties)))
+        self.names = {**dict(enumerate(p.name for p in model.properties)), EXCEPTION: NO_EXCEPTION}
+        self.open = set(self.names)  # the properties without a trace so far
+        # With reachability goals alone, the whole budget goes into looking for exceptions.
+        self.can_finish = any(p.scope is not Scope.SOMETIMES for p in model.properties)
         self.found: dict[str, Found] = {}
         # runs, steps of all of them, steps of the longest
         self.done = self.steps = self.reached = 0
-        self.failed: StepFailed | None = None
+        self.error: BaseException | None = None  # what stopped the search; the caller raises it
         self.began = monotonic()
         self._due = self.began + OFTEN
 
@@ -174,7 +185,8 @@ class Sampler:
 
     def sample(self, choose: Callable[[Choices], int], initial: int = 0) -> Run:
         """A run, by a strategy that sees nothing but the choices.  Raises Enough."""
-        if self.done >= self.examples or not self.open:
+        remaining = self.open - {EXCEPTION} if self.can_finish else self.open
+        if self.done >= self.examples or not remaining:
             raise Enough
         run = self.again(choose, self.open, initial)
         self.done += 1
@@ -206,34 +218,23 @@ class Sampler:
                 )
             )
             self._due = monotonic() + OFTEN
-        run = Run(self.graph, wanted, initial)
-        while choices := self._choices(run):
-            run.take(*choices[choose(choices)])
+        run = self._guarded(Run, self.graph, wanted, initial)
+        while choices := self._guarded(run.choices) if len(run.steps) < self.longest else []:
+            self._guarded(run.take, *choices[choose(choices)])
         return run
 
-    def _choices(self, run: Run) -> Choices:
-        """How the run may go on; nothing when it is over.
-
-        Raises Enough when the model itself failed.
-        """
-        if len(run.steps) >= self.longest:
-            return []
+    def _guarded(self, function: Callable[..., T], *arguments: object) -> T:
+        """Call into the model; an error must not reach Hypothesis, which would shrink it."""
         try:
-            return run.choices()
-        except Raised as raised:
-            self.failed = StepFailed(
-                self.model.steps[raised.step],
-                raised.step,
-                run.initial,
-                tuple(run.steps),
-                raised.cause,
-            )
-            raise Enough from raised
+            return function(*arguments)
+        except (Exception, SystemExit) as error:
+            self.error = error
+            raise Enough from error
 
     def keep(self, run: Run) -> None:
         """Keep what the run found, where it is new or shorter than what was found before."""
         for of in run.breaches:
-            name, mine = self.model.properties[of].name, run.counterexample(of)
+            name, mine = self.names[of], run.counterexample(of)
             before = self.found.get(name)
             if before is None or mine.length < before.counterexample.length:
                 self.found[name] = Found(mine, self.done if before is None else before.example)
@@ -244,12 +245,12 @@ class Sampler:
         asked = self.model.properties[of]
         if asked.name in self.found:
             return Violated(self.found[asked.name].counterexample)
-        if self.failed is not None:
-            return Unknown(str(self.failed))
         bound = (
             f"{self.done:,} {'run' if self.done == 1 else 'runs'} of at most {self.reached} steps,"
             f" {about}"
         )
+        if asked.scope is Scope.SOMETIMES:
+            return Unknown(f"not reached in {bound}")
         if asked.scope in EVERY_RUN:
             return Unknown(f"not violated in {bound}; liveness is never claimed from single runs")
         return HoldsWithin(bound)

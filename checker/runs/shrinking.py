@@ -12,9 +12,12 @@ from itertools import combinations
 
 from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import Kind
+from roamcheck.spec.errors import (
+    RebuildModel,
+)
 
 from .lookup import Graph, Node, Raised
-from .sampler import Run
+from .sampler import EXCEPTION, Run
 
 EFFORT = 200_000  # steps of runs that are tried for one counterexample
 AROUND = 4_000  # states that are looked at for ways round, for one counterexample
@@ -26,7 +29,10 @@ def shrink(graph: Graph, of: int, found: Counterexample, around: int = AROUND) -
     Of each pass the first run that is shorter is taken.  `around` states are looked at for ways
     round; where a model has no more, the result is the shortest of all.
     """
-    shrinker = _Shrinker(graph, of, found, around)
+    try:
+        shrinker = _Shrinker(graph, of, found, around)
+    except _Weary:
+        return found
     try:
         while (
             shrinker.leave_out()
@@ -51,7 +57,8 @@ class _Shrinker:
         self.graph, self.of = graph, of
         self.effort, self.around = EFFORT, around
         best = self.play(found.initial, found.steps, len(found.steps), settle=False)
-        assert best is not None, "what was found is a run that ends in the breach"
+        if best is None:  # a simulated execution may leave the state constraint
+            raise _Weary
         self.best = best
 
     def play(self, initial: int, steps: Iterable[int], longest: int, settle: bool) -> Run | None:
@@ -68,7 +75,9 @@ class _Shrinker:
             while settle and len(run.steps) < longest and (onward := self.owed(run)) is not None:
                 run.take(*onward)
                 self.effort -= 1
-        except Raised:
+            if self.of == EXCEPTION:
+                run.choices()  # records an exception in the last state
+        except RebuildModel:  # not worth repeating the search for
             return None
         if self.effort < 0:
             raise _Weary
@@ -117,14 +126,7 @@ class _Shrinker:
         """
         best = self.best
         for place in range(len(best.steps) - 1, -1, -1):
-            try:
-                others = [
-                    step
-                    for step, _ in self.graph.out(best.nodes[place])
-                    if step != best.steps[place]
-                ]
-            except Raised:
-                continue
+            others = [s for s, _ in self._out(best.nodes[place]) if s != best.steps[place]]
             for other in others:
                 if any(
                     self.better([*best.steps[:place], other, *best.steps[rest:]])
@@ -153,15 +155,23 @@ class _Shrinker:
                     if target not in before:
                         before[target] = node, step
                         following.append(target)
-                        if self.of in self.graph.breaches(target, node):
+                        if self._violates(target, node):
                             return self.better([*self.best.steps[:place], *_way(before, target)])
             layer = following
         return False
 
+    def _violates(self, node: Node, before: Node) -> bool:
+        try:
+            if self.of == EXCEPTION:
+                self.graph.out(node)
+            return self.of in self.graph.breaches(node, before)
+        except (Raised, RebuildModel) as error:
+            return isinstance(error, Raised)
+
     def _out(self, node: Node) -> list[tuple[int, Node]]:
         try:
-            return self.graph.out(node)
-        except Raised:
+            return self.graph.choices(node)
+        except (Raised, RebuildModel):
             return []
 
 

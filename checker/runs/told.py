@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from roamcheck.checker.verdict import RESTLESS
 from roamcheck.model.interface import Property, Scope
 from roamcheck.spec.breach import Breach
 
 from .lookup import Graph, Node
 
-RESTLESS = Breach("it has not come to rest")
 ANYWHERE = (Scope.EVERY_STATE, Scope.SOMETIMES)
 
 
@@ -41,13 +41,13 @@ def of_scenario(
 
 def of_network(graph: Graph, of: Property, run: Sequence[Node]) -> tuple[int, Breach] | None:
     """The same of a network of one's own."""
-    last, over = len(run) - 1, is_over(graph, run[-1])
+    last, over = len(run) - 1, graph.is_terminal(run[-1])
     if of.scope is Scope.RESTS:
         return None if over else (last, RESTLESS)
     if of.scope is Scope.LEADS_TO:
         return leads_nowhere(graph, of, run) if over else None
     for place, node in enumerate(run) if of.scope is not Scope.LAST else [(last, run[-1])] * over:
-        if of.scope in ANYWHERE or of.scope is Scope.LAST or rests(graph, node):
+        if of.scope in ANYWHERE or of.scope is Scope.LAST or graph.is_quiescent(node):
             breach = graph.breach(of.predicates, node.row)
             if breach is not None:
                 return place, breach
@@ -64,13 +64,3 @@ def leads_nowhere(graph: Graph, of: Property, run: Sequence[Node]) -> tuple[int,
             if graph.breach((first,), node.row) is None:
                 return len(run) - 1, missing
     return None
-
-
-def rests(graph: Graph, node: Node) -> bool:
-    """Nodes have nothing left to do."""
-    return not any(graph.model.steps[step].kind.of_nodes for step, _ in graph.out(node))
-
-
-def is_over(graph: Graph, node: Node) -> bool:
-    """Nor has anybody else, of what is to happen."""
-    return not any(graph.model.steps[step].kind.owed for step, _ in graph.out(node))

@@ -16,15 +16,13 @@ from itertools import islice
 from multiprocessing.connection import wait
 from typing import Any
 
-from roamcheck.checker.check import WORDS, never_fired, verdicts_asked
-from roamcheck.checker.engines import default
+from roamcheck.checker.check import check_system
 from roamcheck.checker.interrupts import heed
 from roamcheck.checker.lines.causes import Cause, CauseFinder
-from roamcheck.checker.lines.mutants import apply
+from roamcheck.checker.loader import scenario_system
+from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.question import Question
-from roamcheck.checker.tested import explored
-from roamcheck.checker.verdict import ExitCode, Exploration, Violated
-from roamcheck.model.interface import Model
+from roamcheck.checker.verdict import ExitCode, Violated
 from roamcheck.model.scenario import Scenario
 from roamcheck.spec.properties import PROPERTIES
 
@@ -40,6 +38,7 @@ class Task:
     max_states: int | None = None
     max_depth: int | None = None
     reduce: bool = True  # where there are many states
+    fingerprint_bits: int = 64
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,55 +65,27 @@ def explore(scenario: Scenario, task: Task, finder: CauseFinder) -> Finding:
     Raises MutantError, KeyboardInterrupt.
     """
     question = task.ask(scenario)
-    why = question.why_not_applicable()
-    if why is not None:
-        return Finding(
-            scenario,
-            0,
-            tuple((name, "not-applicable", None) for name in question.properties),
-            (),
-            (why,),
-        )
-    model = question.model(None if task.mutant is None else apply(task.mutant))
-    found = to_the_end(model, task.max_states, task.max_depth, task.reduce)
-    verdicts, causes = [], []
-    for name, verdict in verdicts_asked(question, found.verdicts).items():
-        length = None
-        if isinstance(verdict, Violated):
-            length = verdict.counterexample.length
-            causes.append(
-                (
-                    finder.cause(
-                        question, model, name, verdict.counterexample, task.mutant is None
-                    ),
-                    length,
-                )
-            )
-        verdicts.append((name, WORDS[type(verdict)], length))
-    failed = None if found.failed is None else str(found.failed)
-    return Finding(
-        scenario,
-        found.counts.states,
-        tuple(verdicts),
-        tuple(causes),
-        never_fired(model, found),
-        failed,
+    options = EngineOptions(
+        task.max_states, task.max_depth, reduce=task.reduce, fingerprint_bits=task.fingerprint_bits
     )
-
-
-def to_the_end(
-    model: Model, max_states: int | None, max_depth: int | None = None, reduce: bool = True
-) -> Exploration:
-    """Explore all states; if they are many, with reductions.
-
-    Raises KeyboardInterrupt: what is half explored is no finding.
-    """
-    found = explored(
-        default.explore, model, max_states=max_states, max_depth=max_depth, reduce=reduce
-    )
-    if found.interrupted:
+    result = check_system(scenario_system(question, mutant=task.mutant), options=options)
+    if result.stats.interrupted:
         raise KeyboardInterrupt
-    return found
+    verdicts, causes = [], []
+    for name in question.properties:
+        verdict, trace = result[name].verdict, result[name].trace
+        verdicts.append((name, result[name].status, trace.length if trace else None))
+        if isinstance(verdict, Violated) and trace:
+            path = verdict.counterexample
+            causes.append(
+                (finder.cause(question, trace.model, name, path, task.mutant is None), path.length)
+            )
+    why = question.why_not_applicable()
+    warnings = result.warnings if why is None else (why,)
+    failed = "; ".join(result.disagreements) if result.failure is None else str(result.failure)
+    return Finding(
+        scenario, result.stats.states, tuple(verdicts), tuple(causes), warnings, failed or None
+    )
 
 
 @dataclass(slots=True)

@@ -14,6 +14,9 @@ from itertools import combinations, permutations, product
 from typing import TYPE_CHECKING
 
 from roamcheck.model.scenario import Event, Heartbeats, Move, Publisher, Scenario, Subscriber
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.filters import parse_filter
 
 from .feasible import all_moves_fire
@@ -56,7 +59,7 @@ Parents = tuple[int, ...]
 Radio = tuple[tuple[int, int], ...]  # who hears whom
 
 
-class BoundsError(ValueError):
+class BoundsError(UsageError):
     """Bounds that make no sense; one line."""
 
 

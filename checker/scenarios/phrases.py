@@ -14,6 +14,10 @@ from typing import TYPE_CHECKING
 
 import z3
 
+from roamcheck.spec.errors import (
+    UsageError,
+)
+
 from .enumeration import (
     CLIENT_MOVE,
     DURABLE,
@@ -35,7 +39,7 @@ Constraint = Callable[["Problem"], z3.BoolRef]
 Units = list[tuple[int, z3.BoolRef]]
 
 
-class PhraseError(ValueError):
+class PhraseError(UsageError):
     """Words that are not understood; one line says where and what would be."""
 
 

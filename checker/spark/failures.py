@@ -9,7 +9,9 @@ from functools import cache
 from importlib import metadata
 
 from roamcheck import __version__
-from roamcheck.checker.verdict import CannotBegin
+from roamcheck.spec.errors import (
+    EngineSetupError,
+)
 
 # whose versions are to be the same everywhere, beside Python's and roamcheck's
 PACKAGES = ("numpy", "numba", "pyarrow")
@@ -52,12 +54,12 @@ class SparkFailed(RuntimeError):
 
 
 def failure(error: BaseException) -> Exception:
-    """What to raise in its place: CannotBegin where executors are not
+    """What to raise in its place: EngineSetupError where executors are not
     as they should be, SparkFailed else.
     """
     said = reason(error)
     unfit = any(word in said for word in (VersionsDiffer.__name__, "executors have"))
-    return CannotBegin(said) if unfit else SparkFailed(said)
+    return EngineSetupError(said) if unfit else SparkFailed(said)
 
 
 @cache

@@ -18,7 +18,9 @@ from urllib.parse import urlsplit
 
 from roamcheck.checker.interrupts import held_back
 from roamcheck.checker.scratch import scratch
-from roamcheck.checker.verdict import CannotBegin
+from roamcheck.spec.errors import (
+    EngineSetupError,
+)
 
 from .failures import reason
 from .gateway import Gateway, spark_home
@@ -56,7 +58,7 @@ def spark_session(
     In local mode a task that fails is tried again, and nothing listens beyond loopback.  What
     Spark writes on this machine goes to a folder that is removed at the end.  A `quick` one starts
     sooner, and its Java code is slower where it runs for minutes.  Ctrl-C is left to whoever
-    handles it outside.  Raises CannotBegin; what Spark raises inside is for `reason`.
+    handles it outside.  Raises EngineSetupError; what Spark raises inside is for `reason`.
     """
     given = dict(properties or {})
     submitted = GATEWAY[0] in os.environ  # by spark-submit, which has started the Java side
@@ -101,7 +103,7 @@ def spark_session(
 def begin(
     master: str | None, settings: Mapping[str, str], name: str, gateway: Gateway | None
 ) -> SparkSession:
-    """Raises CannotBegin."""
+    """Raises EngineSetupError."""
     from pyspark.sql import SparkSession
 
     builder = SparkSession.builder.appName(name)
@@ -116,7 +118,7 @@ def begin(
     except Exception as error:  # whatever Java says
         why, said = reason(error), gateway.complaint() if gateway is not None else ""
         forget()
-        raise CannotBegin(
+        raise EngineSetupError(
             f"no Spark session on {master or 'the master of spark-submit'}:"
             f" {why}{f' ({said})' if said else ''}"
         ) from None
@@ -144,7 +146,7 @@ def handler_kept() -> Iterator[None]:
 
 def ship_wheels(session: SparkSession, scratch: Path) -> None:
     """Wheels among the files to be sent along are sent as zip archives: Spark's
-    Python imports from no others.  Raises CannotBegin.
+    Python imports from no others.  Raises EngineSetupError.
     """
     context = session.sparkContext
     for place in context.getConf().get("spark.submit.pyFiles", "").split(","):
@@ -153,7 +155,7 @@ def ship_wheels(session: SparkSession, scratch: Path) -> None:
             try:
                 context.addPyFile(shutil.copyfile(path, scratch / f"{path.name}.zip").as_posix())
             except OSError as error:
-                raise CannotBegin(
+                raise EngineSetupError(
                     f"spark.submit.pyFiles: {path}: {error.strerror or error}"
                 ) from None
 
@@ -218,10 +220,10 @@ def with_retries(master: str) -> str:
 
 def reach(master: str) -> None:
     """See that the master is one, and that one with an address answers; Spark would
-    try for a minute or more.  Raises CannotBegin.
+    try for a minute or more.  Raises EngineSetupError.
     """
     if not re.match(r"(local($|\[|-cluster\[)|spark://|yarn$|k8s://)", master):
-        raise CannotBegin(
+        raise EngineSetupError(
             f"--master {master}: no Spark master; write local[*], local[N], spark://HOST:PORT, yarn"
             " or k8s://HOST:PORT"
         )
@@ -236,7 +238,7 @@ def reach(master: str) -> None:
                 return
         except (OSError, ValueError) as error:
             why = f"{place}: {getattr(error, 'strerror', None) or error}"
-    raise CannotBegin(
+    raise EngineSetupError(
         f"--master {master}: nothing answers there ({why}): is the master running, and the address"
         " right?"
     )

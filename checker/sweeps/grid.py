@@ -5,20 +5,19 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping
-from hashlib import sha256
 from itertools import product
 from pathlib import Path
 from typing import Any
 
-from roamcheck.checker import networks
 from roamcheck.checker.files import FileError, read_text
 from roamcheck.checker.manifests import read_manifest, write_manifest
 from roamcheck.checker.resume import reuse_or_archive
 from roamcheck.checker.sources import version
 from roamcheck.checker.spark.failures import reason
 from roamcheck.checker.spark.session import spark_session
-from roamcheck.checker.verdict import CannotBegin
-from roamcheck.spec.node import Mistake
+from roamcheck.spec.errors import (
+    EngineSetupError,
+)
 
 RESULTS = "grid.jsonl"
 MANIFEST = "grid.json"
@@ -43,26 +42,17 @@ def several(text: str) -> list[str]:
     return text.split(",") if "(" not in text else [text]
 
 
-def explored(name: str, max_states: int, point: Point) -> dict[str, Any]:
-    """One combination, explored.  What is wrong with it is part of the answer."""
-    try:
-        called, net = networks.load(name, point)
-        model, found = networks.explore(net, called, max_states=max_states)
-    except (Mistake, FileError) as error:
-        return {"set": point, "error": str(error)}
-    except Exception as error:  # the file's own
-        return {"set": point, "error": f"{type(error).__name__}: {error}"}
-    if found.failed is not None:
-        return {"set": point, "error": str(found.failed)}
-    return networks.as_record(name, model.name, point, found, {})
-
-
 def answers(
-    answer: Answer, points: list[Point], out: Path, master: str | None, spark: bool
+    answer: Answer,
+    points: list[Point],
+    out: Path,
+    master: str | None,
+    spark: bool,
+    conf: Mapping[str, str] | None = None,
 ) -> Iterator[dict[str, Any]]:
     """The answer to each point, written to the folder as it comes.
 
-    Raises CannotBegin and FileError.
+    Raises EngineSetupError and FileError.
     """
     file = out / RESULTS
     try:
@@ -70,7 +60,9 @@ def answers(
         torn = file.is_file() and not read_text(str(file)).endswith("\n")  # by a kill
         with file.open("a", encoding="utf-8") as lines:
             lines.write("\n" * torn)
-            for record in by_spark(answer, points, master) if spark else map(answer, points):
+            for record in (
+                by_spark(answer, points, master, conf or {}) if spark else map(answer, points)
+            ):
                 lines.write(json.dumps(record, ensure_ascii=False) + "\n")
                 lines.flush()
                 yield record
@@ -78,30 +70,16 @@ def answers(
         raise FileError(f"{file}: {error.strerror}") from None
 
 
-def by_spark(answer: Answer, points: list[Point], master: str | None) -> Iterator[dict[str, Any]]:
-    """A task for each point.  Raises CannotBegin."""
-    with spark_session(master, quick=True) as session:
+def by_spark(
+    answer: Answer, points: list[Point], master: str | None, conf: Mapping[str, str]
+) -> Iterator[dict[str, Any]]:
+    """A task for each point.  Raises EngineSetupError."""
+    with spark_session(master, conf, quick=True) as session:
         tasks = session.sparkContext.parallelize(points, len(points))
         try:
             yield from tasks.map(answer).toLocalIterator(True)
         except Exception as error:
-            raise CannotBegin(reason(error)) from None
-
-
-def anywhere(name: str) -> str:
-    """FILE.py:NETWORK as executors find it."""
-    file, colon, network = name.partition(":")
-    return f"{Path(file).resolve()}{colon}{network}"
-
-
-def network_inputs(name: str, network: str, max_states: int) -> dict[str, object]:
-    """Return what a grid's rows depend on besides their own parameters."""
-    source = Path(name.partition(":")[0]).read_bytes()
-    return {
-        "network": network,
-        "file SHA-256": sha256(source).hexdigest(),
-        "--max-states": max_states,
-    }
+            raise EngineSetupError(reason(error)) from None
 
 
 def open_folder(

@@ -13,9 +13,12 @@ from itertools import product
 from typing import Any
 
 from roamcheck import __version__
-from roamcheck.checker.question import Question, QuestionError, question
-from roamcheck.checker.traces.trace import header_assumptions
+from roamcheck.checker.question import Question, question
+from roamcheck.checker.traces.scenario_format import header_assumptions
 from roamcheck.model.scenario import ASSUMPTIONS, Assumptions, Scenario, as_data, from_data
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.readings import PRINTED, Readings
 
@@ -43,11 +46,11 @@ class Radio:
 
 
 def to_radio(text: str) -> Radio:
-    """From "reliable", "detected:1", "silent:2".  Raises QuestionError."""
+    """From "reliable", "detected:1", "silent:2".  Raises UsageError."""
     kind, colon, number = text.partition(":")
     fits = number.isdecimal() and 0 < int(number) <= 1000 if colon else kind == "reliable"
     if kind not in ASSUMPTIONS["radio"] or not fits or (kind == "reliable" and colon):
-        raise QuestionError(
+        raise UsageError(
             f"--radio {text!r}: write reliable, detected:N or silent:N, N messages lost at most (1"
             " to 1000)"
         )
@@ -139,7 +142,7 @@ def questions(sources: Iterable[Source], axes: Axes) -> Iterator[Job]:
 
 
 def jobs_of(source: Source, axes: Axes) -> Iterator[Job]:
-    """Those of one scenario, numbered later.  Raises QuestionError."""
+    """Those of one scenario, numbered later.  Raises UsageError."""
     scenario = source.scenario
     if scenario is None:
         yield Job(0, source.place, None, error=source.error)

@@ -60,7 +60,7 @@ def prepare(session: SparkSession) -> None:
 
 
 def on_spark(session: SparkSession) -> Runner:
-    """Runs chunks there.  Raises CannotBegin, SparkFailed, KeyboardInterrupt."""
+    """Runs chunks there.  Raises EngineSetupError, SparkFailed, KeyboardInterrupt."""
     prepare(session)
 
     def run(work: Work, names: Sequence[str], tell: Tell) -> None:
@@ -85,7 +85,7 @@ def on_spark(session: SparkSession) -> Runner:
 def wait(session: SparkSession, group: str, action: Any, tell: Tell) -> None:
     """Have Spark do it, and tell how far it has come; at Ctrl-C it is told to stop.
 
-    Raises CannotBegin, SparkFailed, KeyboardInterrupt.
+    Raises EngineSetupError, SparkFailed, KeyboardInterrupt.
     """
     from pyspark import InheritableThread
 

@@ -6,29 +6,25 @@ A row is the same wherever and however often its job is done, but for `seconds`.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cache
 from time import monotonic
 from typing import Any
 
 from roamcheck import __version__
-from roamcheck.checker.check import WORDS, never_fired, verdicts_asked
+from roamcheck.checker.check import check_system
 from roamcheck.checker.lines.causes import CauseFinder
 from roamcheck.checker.lines.passing import LineCoverage
+from roamcheck.checker.loader import scenario_system
+from roamcheck.checker.options import EngineOptions, SamplingOptions
 from roamcheck.checker.question import Question
-from roamcheck.checker.runs.searching import Effort, search
-from roamcheck.checker.scenarios.batch import to_the_end
-from roamcheck.checker.traces.trace import Trace, dumps, record
-from roamcheck.checker.verdict import (
-    CannotBegin,
-    HoldsWithin,
-    NotApplicable,
-    Unknown,
-    Verdict,
-    Violated,
+from roamcheck.checker.result import PropertyResult
+from roamcheck.checker.runs.searching import search_system
+from roamcheck.checker.verdict import HoldsWithin, NotApplicable, Unknown, Verdict, Violated
+from roamcheck.spec.errors import (
+    EngineSetupError,
 )
-from roamcheck.model.interface import Model
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
@@ -64,12 +60,12 @@ def do(job: Job, budget: Budget) -> Done:
     """Answer one question.  What fails in the model, or in roamcheck itself, is an error of the
     job; what the machine lacks is raised.
 
-    Raises OSError, MemoryError, CannotBegin, KeyboardInterrupt.
+    Raises OSError, MemoryError, EngineSetupError, KeyboardInterrupt.
     """
     began = monotonic()
     try:
-        done = searched(job, budget) if job.seed is not None else explored(job, budget)
-    except (OSError, MemoryError, CannotBegin):
+        done = run_job(job, budget)
+    except (OSError, MemoryError, EngineSetupError):
         raise
     except Exception as error:  # a defect: it would come again wherever the job is tried
         done = Done(
@@ -83,73 +79,61 @@ def do(job: Job, budget: Budget) -> Done:
     return done
 
 
-def explored(job: Job, budget: Budget) -> Done:
-    """All states, or as many as the budget allows."""
-    asked, row = job.question, about(job, budget)
-    if asked is None:
+def run_job(job: Job, budget: Budget) -> Done:
+    """Check the job's scenario within the budget or, if the job has a seed, search it."""
+    config, row = job.question, about(job, budget)
+    if config is None:
         return Done({**row, "outcome": "error", "error": job.error})
-    why = asked.why_not_applicable()
-    if why is not None:
-        verdicts: dict[str, Verdict] = {name: NotApplicable(why) for name in asked.properties}
+    lines = known().lines
+    lines.clear()
+    system = scenario_system(config, algorithms=lines.algorithms)
+    if job.seed is None:
+        result = check_system(system, options=EngineOptions(budget.max_states))
+    else:
+        options = SamplingOptions(
+            budget.strategy,
+            examples=budget.examples,
+            longest=budget.longest,
+            seed=job.seed,
+            compare=0,
+        )
+        result = search_system(system, options)
+    stats = result.stats
+    if stats.interrupted:
+        raise KeyboardInterrupt
+    properties = {name: result[name] for name in config.properties}
+    verdicts = [verdict_row(name, prop) for name, prop in properties.items()]
+    if (why := system.why_not_applicable()) is not None:
         return Done(
-            {
-                **row,
+            row
+            | {
                 "complete": True,
                 "outcome": "not-applicable",
-                "verdicts": verdict_rows(verdicts),
+                "verdicts": verdicts,
                 "warnings": [why],
             }
         )
-    lines = known().lines
-    lines.clear()
-    model = asked.model(lines.algorithms)
-    found = to_the_end(model, budget.max_states)
-    counts, verdicts = found.counts, verdicts_asked(asked, found.verdicts)
-    violations = violation_rows(job, budget, model, verdicts, found.longer, {})
-    failed = None if found.failed is None else f"the model failed: {found.failed}"
+    common = {key: value for key, value in row.items() if key != "reading_values"}
+    violations = [common | violation_row(config, n, p) for n, p in properties.items() if p.failed]
+    error = (
+        f"the model failed: {result.failure}" if result.failure else "; ".join(result.disagreements)
+    )
+    if job.seed is None:
+        row |= {
+            key: stats.to_json()[key]
+            for key in ("complete", "transitions", "quiescent", "reductions")
+        }
+    else:
+        row |= {"runs": stats.examples, "steps": stats.transitions}
     row |= {
-        "complete": found.complete,
-        "states": counts.states,
-        "transitions": counts.transitions,
-        "depth": counts.depth,
-        "quiescent": counts.quiescent,
-        "reductions": list(found.reductions),
-        "error": failed,
-        **told(job, verdicts, found.longer, failed, never_fired(model, found)),
-    }
-    return Done(row, tuple(violations))
-
-
-def searched(job: Job, budget: Budget) -> Done:
-    """The runs of one seed."""
-    asked = job.question
-    assert asked is not None
-    assert job.seed is not None
-    lines = known().lines
-    lines.clear()
-    effort = Effort(
-        budget.strategy, examples=budget.examples, longest=budget.longest, seed=job.seed, compare=0
-    )
-    found = search(asked, effort, algorithms=lines.algorithms)
-    if found.interrupted:
-        raise KeyboardInterrupt
-    model, verdicts = found.answer.model, found.answer.verdicts
-    assert model is not None, "a question without a model is not searched"
-    longer = frozenset(asked.properties)
-    violations = violation_rows(job, budget, model, verdicts, longer, found.answer.traces)
-    failed = (
-        f"the model failed: {found.failed}"
-        if found.failed is not None
-        else "; ".join(found.disagreements) or None
-    )
-    row = {
-        **about(job, budget),
-        "states": found.states,
-        "depth": found.reached,
-        "runs": found.examples,
-        "steps": found.steps,
-        "error": failed,
-        **told(job, verdicts, longer, failed, ()),
+        "states": stats.states,
+        "depth": stats.depth,
+        "error": error or None,
+        "outcome": "error" if error else outcome(result.verdicts),
+        "verdicts": verdicts,
+        "violations": len(violations),
+        "warnings": list(result.warnings),
+        "lines": list(lines.printed(KNOWN_PROTOCOLS[config.protocol])),
     }
     return Done(row, tuple(violations))
 
@@ -185,24 +169,6 @@ def about(job: Job, budget: Budget) -> Row:
     }
 
 
-def told(
-    job: Job,
-    verdicts: Mapping[str, Verdict],
-    longer: frozenset[str],
-    failed: str | None,
-    warnings: Iterable[str],
-) -> Row:
-    """The verdicts, and what they come to."""
-    assert job.question is not None
-    return {
-        "outcome": "error" if failed is not None else outcome(verdicts),
-        "verdicts": verdict_rows(verdicts, longer),
-        "violations": sum(isinstance(verdict, Violated) for verdict in verdicts.values()),
-        "warnings": list(warnings),
-        "lines": list(known().lines.printed(KNOWN_PROTOCOLS[job.question.protocol])),
-    }
-
-
 def outcome(verdicts: Mapping[str, Verdict]) -> str:
     """What the verdicts on the properties that the papers promise come to."""
     counted = [verdict for name, verdict in verdicts.items() if PROPERTIES[name].decisive] or list(
@@ -219,67 +185,17 @@ def outcome(verdicts: Mapping[str, Verdict]) -> str:
     )
 
 
-def verdict_rows(
-    verdicts: Mapping[str, Verdict], longer: frozenset[str] = frozenset()
-) -> list[Row]:
-    """One for each property."""
-    rows = []
-    for name, verdict in verdicts.items():
-        violated = isinstance(verdict, Violated)
-        why = (
-            verdict.why
-            if isinstance(verdict, Unknown | NotApplicable)
-            else verdict.bound
-            if isinstance(verdict, HoldsWithin)
-            else None
-        )
-        length, shortest = (
-            (verdict.counterexample.length, name not in longer)
-            if isinstance(verdict, Violated)
-            else (None, None)
-        )
-        rows.append(
-            {
-                "property": name,
-                "verdict": WORDS[type(verdict)],
-                "length": length,
-                "shortest": shortest if violated else None,
-                "why": why,
-            }
-        )
-    return rows
+def verdict_row(name: str, prop: PropertyResult) -> Row:
+    record = {key: prop.to_json()[key] for key in ("verdict", "length", "shortest")}
+    return {"property": name, **record, "why": None if prop.ok or prop.failed else prop.reason}
 
 
-def violation_rows(
-    job: Job,
-    budget: Budget,
-    model: Model,
-    verdicts: Mapping[str, Verdict],
-    longer: frozenset[str],
-    traces: Mapping[str, Trace],
-) -> list[Row]:
-    """One for each violated property, with the trace: one of `traces`, or else recorded now."""
-    assert job.question is not None
-    common = about(job, budget)
-    del common["reading_values"]
-    return [
-        {
-            **common,
-            **violation(job.question, common["engine"], model, name, verdict, traces.get(name)),
-            "shortest": name not in longer,
-        }
-        for name, verdict in verdicts.items()
-        if isinstance(verdict, Violated)
-    ]
-
-
-def violation(
-    asked: Question, engine: str, model: Model, name: str, verdict: Violated, trace: Trace | None
-) -> Row:
-    """What fails, by which lines, and on which run."""
-    found = verdict.counterexample
-    cause = known().causes.cause(asked, model, name, found)
-    trace = trace or record(asked, model, found, property=name, engine=engine)
+def violation_row(config: Question, name: str, prop: PropertyResult) -> Row:
+    """Return the violation, the printed lines that cause it, and its trace."""
+    assert isinstance(prop.verdict, Violated)
+    assert prop.trace is not None
+    found = prop.verdict.counterexample
+    cause = known().causes.cause(config, prop.trace.model, name, found)
     return {
         "property": name,
         "promised": PROPERTIES[name].decisive,
@@ -290,5 +206,6 @@ def violation(
             cause.protocol, cause.property, cause.conjunct, [str(lines) for lines in cause.lines]
         ),
         "cause_lines": [str(lines) for lines in cause.lines],
-        "trace": dumps(trace),
+        "trace": prop.trace.dumps(),
+        "shortest": prop.shortest,
     }

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from roamcheck.checker.files import FileError, bundled, load_scenario
 from roamcheck.checker.runs.generating import Bounds, draw
-from roamcheck.checker.runs.searching import imported
+from roamcheck.checker.runs.searching import import_hypothesis_guide
 from roamcheck.model.scenario import Scenario, ScenarioError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
@@ -53,10 +53,10 @@ def loaded(place: str) -> Source:
 def generated(bounds: Bounds, seed: int, protocols: Sequence[str]) -> Iterator[Source]:
     """Scenarios drawn by Hypothesis, whose moves each of the protocols knows.
 
-    Raises CannotBegin.
+    Raises EngineSetupError.
     """
     fewest = min(protocols, key=lambda name: len(KNOWN_PROTOCOLS[name].moves))
-    found: list[Scenario] = imported().drawn(
+    found: list[Scenario] = import_hypothesis_guide().drawn(
         lambda choose: draw(choose, bounds, fewest), bounds.scenarios, seed
     )
     for number, scenario in enumerate(found, 1):

@@ -62,7 +62,7 @@ class OnSpark:
         return frame.where(~col("_metadata.file_name").isin(strays)) if strays else frame
 
     def rows(self, query: str) -> list[Row]:
-        """The answer.  Raises FileError, CannotBegin, SparkFailed, KeyboardInterrupt."""
+        """The answer.  Raises FileError, EngineSetupError, SparkFailed, KeyboardInterrupt."""
         try:
             found = [row.asDict(recursive=True) for row in self.session.sql(query).collect()]
         except Exception as error:  # whatever Spark says

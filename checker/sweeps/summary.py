@@ -82,7 +82,7 @@ class Summary:
     def all(self) -> dict[str, Any]:
         """Everything but the causes.
 
-        Raises FileError, CannotBegin, SparkFailed, KeyboardInterrupt.
+        Raises FileError, EngineSetupError, SparkFailed, KeyboardInterrupt.
         """
         ask = self.tables.rows
         totals = ask(TOTALS)
@@ -102,7 +102,7 @@ class Summary:
         """One after the other, those of the properties that the papers promise first, and of these
         the commonest; each with its smallest trace.
 
-        Raises FileError, CannotBegin, SparkFailed, KeyboardInterrupt.
+        Raises FileError, EngineSetupError, SparkFailed, KeyboardInterrupt.
         """
         return self.tables.each(CAUSES)
 

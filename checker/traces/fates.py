@@ -8,19 +8,13 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Protocol
 
 from roamcheck.model.encoding import to_data
-from roamcheck.model.interface import Model, State
-from roamcheck.model.pubsub.heartbeats import Heartbeats
-from roamcheck.spec.heartbeats import Heartbeat
-from roamcheck.spec.messages import EVENTFUL, KINDS
+from roamcheck.model.interface import Model, State, Step
+from roamcheck.spec.messages import KINDS
 from roamcheck.spec.node import Place, method_of
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.state import Broker, Publisher, Subscriber
-
-from .replay import Replay, Replayed
-from .retelling import is_in_vain
 
 Way = tuple[str, str]
 NODES = (Place, Broker, Subscriber, Publisher)
@@ -53,44 +47,23 @@ class Message:
         return getattr(self.word, "message", self.word)
 
 
-def of_replay(found: Replay) -> list[Message]:
-    """Every message of a run of the papers' protocols, in the order of sending."""
-    header = found.header
-    returns = KNOWN_PROTOCOLS[header.protocol].queues and header.assume.in_flight != "lost"
-    messages = follow(
-        found.model,
-        found.initial,
-        found.steps,
-        lambda message: returns and isinstance(message.content, EVENTFUL),
-    )
-    return sorted([*messages, *heartbeats(found)], key=lambda message: message.sent)
+class ExecutedStep(Protocol):
+    """The part of a `TraceStep` that is needed to follow messages."""
 
+    @property
+    def number(self) -> int: ...
 
-def heartbeats(found: Replay) -> Iterator[Message]:
-    """Those of an overlay by messages."""
-    flying: dict[Way, list[Message]] = defaultdict(list)
-    late: dict[Way, list[Message]] = defaultdict(list)
-    for done in found.steps:
-        overlay, given = done.after[0], dict(done.step.arguments)
-        if not isinstance(overlay, Heartbeats):
-            return
-        if done.step.action in ("hear", "miss", "delay"):
-            way = given["from"], given["to"]
-            message = late[way].pop(0) if "late" in given else flying[way].pop(0)
-            if done.step.action == "delay":
-                late[way].append(message)
-            else:
-                message.ended, message.fate = done.number, LOST
-            if done.step.action == "hear":
-                message.fate = TAKEN
-        air: dict[Way, tuple[Heartbeat, ...]] = {**dict(overlay.air)}
-        for way in sorted({*air, *flying}):
-            if len(air.get(way, ())) < len(flying[way]):
-                for message in flying.pop(way):
-                    message.ended, message.fate = done.number, GONE
-            for word in air.get(way, ())[len(flying[way]) :]:
-                flying[way].append(Message(*way, word, done.number))
-                yield flying[way][-1]
+    @property
+    def step(self) -> Step: ...
+
+    @property
+    def message(self) -> Any: ...
+
+    @property
+    def before(self) -> State: ...
+
+    @property
+    def after(self) -> State: ...
 
 
 def as_data(messages: Sequence[Message], step: int) -> list[dict[str, Any]]:
@@ -112,7 +85,7 @@ def as_data(messages: Sequence[Message], step: int) -> list[dict[str, Any]]:
 def follow(
     model: Model,
     initial: State,
-    steps: Sequence[Replayed],
+    steps: Sequence[ExecutedStep],
     comes_back: Callable[[Message], bool],
 ) -> list[Message]:
     """Every message of a run.
@@ -191,7 +164,7 @@ def missing(one: Sequence[Any], other: Sequence[Any]) -> Iterator[Any]:
             yield word
 
 
-def end_of(done: Replayed, flying: dict[Way, list[Message]]) -> Message | None:
+def end_of(done: ExecutedStep, flying: dict[Way, list[Message]]) -> Message | None:
     """The message that the step takes from a link, or loses."""
     given = dict(done.step.arguments)
     if done.message is None or done.step.action not in (*DELIVERIES, "lose"):
@@ -218,3 +191,11 @@ def ended_there(found: list[Message], way: Way, word: Any, fate: str) -> Iterato
 def has_returned(nodes: dict[str, Any]) -> Callable[[Message], bool]:
     """Of a user's own network: whoever has the method gets back what does not arrive."""
     return lambda message: method_of(nodes[message.sender], "returned") is not None
+
+
+def is_in_vain(step: Step, before: State) -> bool:
+    """A message arrives at a node that has crashed."""
+    if not step.action.startswith("deliver"):
+        return False
+    receiver = before[step.touches.reads[0]]  # the first that is read
+    return isinstance(receiver, Place) and not receiver.up

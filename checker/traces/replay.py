@@ -1,226 +1,208 @@
-"""Re-executes a trace through the pure steps.
-
-Whatever does not reproduce, to the letter, is refused with the step that differs.
-"""
+"""Build a `Trace` by executing steps with `fire`, from an engine's result or from a file."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Any
+from dataclasses import dataclass, replace
+from functools import partial
 
-from roamcheck.checker.lines.margins import Lines, printed_lines
-from roamcheck.model.encoding import digest, to_data
+from roamcheck.checker.failures import NO_EXCEPTION, is_handler_failure, summarize
+from roamcheck.checker.system import System
+from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
-from roamcheck.spec.messages import Message
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+from roamcheck.spec.breach import Breach
+from roamcheck.spec.errors import ReplayMismatch
 
-from .breaches import why_not
-from .changes import Change, changes
-from .migration import find_correction, legacy_value, with_legacy_keys
-from .trace import Header, Trace, TraceStep, taken
+from .recording import Recording
+from .trace import Presenter, Trace, TraceSource, TraceStep
+from .violations import ReferenceSpace, find_violations, is_recurrent
 
-
-class ReplayMismatch(Exception):
-    """A trace that does not replay: one line with the step, what differs, how
-    far it does replay, and what was enabled there.
-    """
-
-    def __init__(self, message: str, executed: int = 0) -> None:
-        super().__init__(message)
-        self.executed = executed  # the number of steps that did replay
+MAX_STEPS_LISTED = 8
 
 
 @dataclass(frozen=True, slots=True)
-class Replayed:
-    """One step, re-executed."""
+class Execution:
+    """A path through a model, as indices into its steps and initial states."""
 
-    number: int  # from 1
-    step: Step
-    message: Message | None
-    before: State
-    after: State
-    changes: tuple[Change, ...]
-    lines: tuple[Lines, ...]  # the printed lines that ran
+    steps: tuple[int, ...] = ()
+    initial: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Replay:
-    """A trace that reproduces."""
-
-    header: Header
-    model: Model
-    steps: tuple[Replayed, ...]
-    divergence: str | None = None  # where and why a legacy trace left its recorded states
-
-    @property
-    def initial(self) -> State:
-        """The state in which the run starts."""
-        return self.model.initial_states[self.header.initial]
-
-    def state(self, number: int) -> State:
-        """The state after `number` steps."""
-        return self.steps[number - 1].after if number else self.initial
-
-
-def replay(trace: Trace) -> Replay:
-    """Execute the trace and verify its messages, state digests and violation.
-
-    If a known correction changes a state of a legacy trace, the digests no longer apply from that
-    step on; the steps, messages and violation are still verified. Raises ReplayMismatch.
-    """
-    header = trace.header
-    model = header.question().model()
-    if (
-        header.initial >= len(model.initial_states)
-        or digest(as_recorded(header, model.initial_states[header.initial])) != header.digest
-    ):
-        raise ReplayMismatch(
-            "no step replays: the initial state differs from the recorded one; the header was"
-            " edited, or roamcheck has changed"
-        )
-    margin = KNOWN_PROTOCOLS[header.protocol].margin
-    by_name = {(step.action, step.arguments): step for step in model.steps}
-    state, done, divergence = model.initial_states[header.initial], [], None
-    try:
-        for recorded in trace.steps:
-            step = by_name.get((recorded.kind, recorded.arguments))
-            if step is None:
-                raise mismatch(model, state, recorded, f"the scenario has no step {recorded}")
-            message, after = taken(step, state), execute(model, step, state, recorded)
-            if as_recorded(header, message) != as_recorded(header, recorded.message):
-                why = f"{recorded} takes another message than the recorded one"
-                raise mismatch(model, state, recorded, why)
-            if divergence is None and digest(as_recorded(header, after)) != recorded.digest:
-                correction = header.is_legacy and find_correction(header.assume, step, message)
-                if not correction:
-                    why = f"the state after {recorded} differs from the recorded one"
-                    raise mismatch(model, state, recorded, why)
-                divergence = (
-                    f"the trace predates a correction that changes the effect of step"
-                    f" {recorded.number}, {recorded}: {correction}"
-                )
-            done.append(told(model, margin, recorded.number, step, state, after))
-            state = after
-        result = Replay(header, model, tuple(done), divergence)
-        if header.property is not None:
-            hold_to_breach(result)
-    except ReplayMismatch as error:
-        if divergence is None:
-            raise
-        raise ReplayMismatch(f"{error}; {divergence}", error.executed) from error
-    return result
-
-
-def as_recorded(header: Header, value: Any) -> Any:
-    """Return a state or message as the release that wrote the trace represented it."""
-    return legacy_value(value) if header.is_legacy else value
-
-
-def execute(model: Model, step: Step, state: State, recorded: TraceStep) -> State:
-    """Return the state after `step`. Raises ReplayMismatch if the step is disabled or raises."""
+def execute_step(
+    presenter: Presenter, model: Model, number: int, index: int, state: State
+) -> TraceStep | Disabled:
+    """Fire `model.steps[index]`. An exception in a handler is recorded in the result."""
+    step = model.steps[index]
     try:
         after = fire(model, step, state)
-    except Exception as error:  # a defect of the model, not of the trace
-        why = f"{recorded} raises {type(error).__name__}: {' '.join(str(error).split())}"
-        raise mismatch(model, state, recorded, why) from error
+    except Exception as error:
+        if not is_handler_failure(model, error):
+            raise
+        return TraceStep(presenter, model, number, index, None, state, state, error)
     if isinstance(after, Disabled):
-        why = f"{recorded} cannot fire, since this does not hold: {after.guard}"
-        raise mismatch(model, state, recorded, why)
-    return after
+        return after
+    return TraceStep(presenter, model, number, index, presenter.message(step, state), state, after)
 
 
-def told(
-    model: Model, margin: str, number: int, step: Step, before: State, after: State
-) -> Replayed:
-    """A step that has fired, with what there is to say of it."""
-    lines = printed_lines(step, before, margin)
-    changed = changes(model, before, after)
-    return Replayed(number, step, taken(step, before), before, after, changed, lines)
+def build_trace(
+    system: TraceSource,
+    model: Model,
+    path: Execution | Counterexample,
+    property: str | None = None,
+    *,
+    engine: str,
+    seed: int | None = None,
+) -> Trace:
+    """Execute `path` and, given a `property`, confirm the violation. Raises ReplayMismatch."""
+    state, steps = model.initial_states[path.initial], []
+    for number, index in enumerate(path.steps, 1):
+        step = execute_step(system.presenter, model, number, index, state)
+        if isinstance(step, Disabled):
+            why = f"step {number}, {model.steps[index]}, cannot fire: {step.guard}"
+            raise ReplayMismatch(why, number - 1)
+        steps.append(step)
+        state = step.after
+    trace = Trace(system, model, path.initial, tuple(steps), engine=engine, seed=seed)
+    if property is None:
+        return trace
+    loop, expected = (path.loop, path.breach) if isinstance(path, Counterexample) else (None, None)
+    return with_violation(trace, property, loop, expected)
 
 
-def walk(trace: Trace, model: Model, steps: Sequence[int]) -> Replay:
-    """A run that was recorded of this very model just now, by the numbers of its steps."""
-    margin, state = (
-        KNOWN_PROTOCOLS[trace.header.protocol].margin,
-        model.initial_states[trace.header.initial],
+def with_violation(trace: Trace, name: str, loop: int | None, expected: Breach | None) -> Trace:
+    """Evaluate property `name` on the trace. Of several violations, `expected` is preferred."""
+    prop = next((prop for prop in trace.model.properties if prop.name == name), None)
+    error = trace.steps[-1].error if trace.steps else None
+    violations: list[Breach] | str
+    if name == NO_EXCEPTION and error is not None:
+        violations = [Breach(summarize(error))]
+    elif prop is not None:
+        steps = [step.index for step in trace.steps]
+        violations = find_violations(ReferenceSpace(trace.model), prop, steps, trace.vectors, loop)
+    else:
+        violations = (
+            "none raises" if name == NO_EXCEPTION else f"the model has no property {name!r}"
+        )
+    if isinstance(violations, str):
+        raise no_violation(trace, violations)
+    violation = expected if expected in violations else violations[0]
+    return replace(trace, property=name, violation=violation, loop_start=loop)
+
+
+def no_violation(trace: Trace, why: str) -> ReplayMismatch:
+    return ReplayMismatch(f"all {trace.length} steps replay, but {why}", trace.length)
+
+
+def replay_recording(system: System, recording: Recording) -> Trace:
+    """Execute a trace file, compare every state digest, and re-evaluate the property.
+
+    Raises ReplayMismatch.
+    """
+    return system.with_model(partial(replay_in, system, recording))
+
+
+def starts_in(recording: Recording, model: Model) -> bool:
+    """Return whether the model has the recorded initial state."""
+    header, states = recording.header, model.initial_states
+    return (
+        header.initial < len(states) and recording.digest(states[header.initial]) == header.digest
     )
-    done = []
-    for number, index in enumerate(steps, 1):
-        after = fire(model, model.steps[index], state)
-        assert not isinstance(after, Disabled)
-        done.append(told(model, margin, number, model.steps[index], state, after))
-        state = after
-    return Replay(trace.header, model, tuple(done))
 
 
-def mismatch(model: Model, state: State, recorded: TraceStep, why: str) -> ReplayMismatch:
-    """The refusal of one step."""
+def replay_in(system: System, recording: Recording, model: Model) -> Trace:
+    header = recording.header
+    if not starts_in(recording, model):
+        raise ReplayMismatch(
+            "no step replays: the initial state differs from the recorded one; the model or the"
+            " header has changed"
+        )
+    corrections: list[str] = []
+    try:
+        steps = replay_steps(system.presenter, model, recording, corrections)
+        trace = Trace(system, model, header.initial, steps, engine=header.engine, seed=header.seed)
+        if header.property is not None:
+            trace = with_violation(trace, header.property, header.loop, header.breach)
+            if not recording.has_violation(trace.violation):
+                raise no_violation(trace, f"they show another violation: {trace.violation}")
+            for prop in model.properties:
+                if prop.name == header.property and not is_recurrent(model, prop, trace.vectors):
+                    raise no_violation(trace, "nothing leads back to the last state")
+    except ReplayMismatch as error:
+        raise ReplayMismatch("; ".join([str(error), *corrections]), error.executed) from None
+    return replace(trace, warnings=tuple(corrections))
+
+
+def replay_steps(
+    presenter: Presenter, model: Model, recording: Recording, corrections: list[str]
+) -> tuple[TraceStep, ...]:
+    """Execute the recorded steps.
+
+    If a known correction changes a state of an old trace, it is added to `corrections` and the
+    digests no longer apply from that step on; steps and messages are still compared.
+    """
+    header = recording.header
+    indices = {(s.action, frozenset(s.arguments)): i for i, s in enumerate(model.steps)}
+    state, steps = model.initial_states[header.initial], []
+    for recorded in recording.steps:
+        mismatch = partial(step_mismatch, model, state, recorded.number)
+        index = indices.get((recorded.kind, frozenset(recorded.arguments)))
+        if index is None:
+            raise mismatch(f"the model has no step {recorded}")
+        step = execute_step(presenter, model, recorded.number, index, state)
+        if isinstance(step, Disabled):
+            raise mismatch(f"{recorded} cannot fire, since this does not hold: {step.guard}")
+        should_raise = header.property == NO_EXCEPTION and recorded.number == header.length
+        if step.error is not None and not should_raise:
+            raise mismatch(f"{recorded} raises {summarize(step.error)}")
+        if not recording.has_message(step):
+            raise mismatch(f"{recorded} takes another message than the recorded one")
+        if not corrections and recording.digest(step.after) != recorded.digest:
+            if should_raise and step.error is None:
+                raise mismatch(f"{recorded} no longer raises an exception")
+            if (correction := recording.correction(step)) is None:
+                raise mismatch(f"the state after {recorded} differs from the recorded one")
+            corrections.append(
+                "the trace predates a correction that changes the effect of step"
+                f" {recorded.number}, {recorded}: {correction}"
+            )
+        steps.append(step)
+        state = step.after
+    return tuple(steps)
+
+
+def step_mismatch(model: Model, state: State, number: int, why: str) -> ReplayMismatch:
+    """Return the error for step `number`, with the steps that are enabled instead.
+
+    If the step is missing only because the network has too few branches so far, listing the
+    enabled steps raises RebuildModel, and the replay starts again.
+    """
     names = [str(step) for step in enabled(model, state)]
-    shown = ", ".join(names[:8]) + (f" and {len(names) - 8} more" if len(names) > 8 else "")
-    reached = recorded.number - 1
-    prefix = (
-        "no step replays"
-        if reached == 0
-        else f"the first {reached} step{'s replay' if reached > 1 else ' replays'}"
-    )
-    return ReplayMismatch(
-        f"step {recorded.number}: {why}; {prefix}; enabled there: {shown or 'nothing'}", reached
-    )
+    listed = ", ".join(names[:MAX_STEPS_LISTED]) or "nothing"
+    if len(names) > MAX_STEPS_LISTED:
+        listed += f" and {len(names) - MAX_STEPS_LISTED} more"
+    done = number - 1
+    prefix = f"the first {done} step{'s replay' if done > 1 else ' replays'}"
+    prefix = prefix if done else "no step replays"
+    return ReplayMismatch(f"step {number}: {why}; {prefix}; enabled there: {listed}", done)
 
 
 def enabled(model: Model, state: State) -> list[Step]:
-    """The steps that can fire in a state, in the model's order."""
+    """Return the steps that can fire in `state`, in the model's order."""
     return [step for step in model.steps if why_disabled(model, step, state) is None]
 
 
 def why_disabled(model: Model, step: Step, state: State) -> str | None:
-    """The guard that keeps the step from firing; None when it can fire."""
+    """Return the guard that is false, or None if the step can fire."""
     try:
         after = fire(model, step, state)
-    except Exception as error:  # seen from here it only cannot be taken; whoever takes it is told
-        return f"it does not raise {type(error).__name__}"
+    except Exception as error:
+        if not is_handler_failure(model, error):
+            raise
+        return f"it does not raise {summarize(error)}"
     return after.guard if isinstance(after, Disabled) else None
 
 
-# ---- the recorded breach -------------------------------------------------------------------------
-
-
-def hold_to_breach(found: Replay) -> None:
-    """The recorded breach is the one that the run ends in.  Raises ReplayMismatch."""
-    header, steps = found.header, [replayed.step for replayed in found.steps]
-    asked = next(p for p in found.model.properties if p.name == header.property)
-    states = [found.initial, *(replayed.after for replayed in found.steps)]
-    why = why_not(found.model, asked, header.breach, header.loop, steps, states)
-    if why is not None:
-        raise ReplayMismatch(f"all {header.length} steps replay, but {why}", header.length)
-
-
-def described(replayed: Replayed) -> dict[str, object]:
-    """The step as `replay --json` prints it."""
-    step = replayed.step
-    return {
-        **step_record(replayed.number, step.action, dict(step.arguments), replayed.message),
-        "changes": [{"slot": change.slot, "what": change.what} for change in replayed.changes],
-    }
-
-
-def step_record(
-    number: int, kind: str, arguments: dict[str, str], message: Message | None
-) -> dict[str, object]:
-    """Return the JSON keys of a step that are known without executing it."""
-    actor = next(
-        (
-            arguments[key]
-            for key in ("from", "broker", "subscriber", "publisher")
-            if key in arguments
-        ),
-        None,
-    )
-    return {
-        "step": number,
-        "kind": kind,
-        "from": arguments["link"].split("–")[0] if "link" in arguments else actor,
-        "to": arguments["link"].split("–")[1] if "link" in arguments else arguments.get("to"),
-        "message": None if message is None else with_legacy_keys(to_data(message)),
-    }
+def path_in(model: Model, trace: Trace) -> Execution:
+    """Return the trace's path in another build of its model, where indices may differ."""
+    indices = {(s.action, s.arguments): i for i, s in enumerate(model.steps)}
+    steps = tuple(indices[step.action, step.step.arguments] for step in trace.steps)
+    return Execution(steps, trace.initial_index)

@@ -1,631 +1,239 @@
-"""The trace file, `roamcheck-trace/1`: a run that anyone can replay, as data only.
+"""`Trace`: one execution of a model, with the violation that it shows.
 
-JSON lines: a header with all that the run depends on, then one line for each step.  `record`
-makes a trace from the numbers that an engine gives, `dumps` and `loads` write and read the text;
-reading runs no code and refuses what is not a trace in one line.
-
-One file, since it is the one place that knows the format.
+A trace is built only by executing the model (`replay.py`). Text, diagrams, pages and files are
+all derived from it; a `Presenter` supplies the wording.
 """
 
 from __future__ import annotations
 
-import json
-import re
-from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import Final, NoReturn, Protocol
+import builtins
+import os
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Protocol
 
-from roamcheck import __version__
-from roamcheck.checker.question import KNOWN_READINGS, Question
-from roamcheck.checker.verdict import Counterexample
-from roamcheck.model import formats
-from roamcheck.model.encoding import DIGEST, NoMessage, digest, message_from_data, to_data
-from roamcheck.model.interface import Disabled, Model, State, Step, fire, seen
-from roamcheck.model.pubsub.bounds import possible_links, possible_visitors
-from roamcheck.model.scenario import (
-    ASSUMPTIONS,
-    JSON,
-    WORLDS,
-    Assumptions,
-    Scenario,
-    ScenarioError,
-    as_data,
-    assumed_values,
-    from_data,
-)
-from roamcheck.model.scenario.data import BROKERS_APART
-from roamcheck.model.scenario.tables import Problem, Table, dotted
+from roamcheck.checker.failures import INDENT, summarize, user_frames
+from roamcheck.checker.files import write_text
+from roamcheck.checker.html import html_table
+from roamcheck.model.interface import Model, Scope, State, Step, Value
 from roamcheck.spec.breach import Breach
-from roamcheck.spec.filters import NAME, printable, show
-from roamcheck.spec.messages import Message
-from roamcheck.spec.properties import PROPERTIES, RUN
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS
-from roamcheck.spec.readings import ALL_READINGS, PRINTED, Readings
+from roamcheck.spec.errors import HandlerError
 
-from .migration import upgrade_message
-
-FORMAT: Final = formats.TRACE
-MAX_BYTES: Final = 16 << 20
-MAX_WORK: Final = 4_000_000  # what it may take to build the model of a header; see _check_size
-
-# of each kind of step: what it may take
-ARGUMENTS: Final[Mapping[str, tuple[tuple[str, ...], ...]]] = {
-    "deliver": (("from", "to"),),
-    "return": (("from", "to"),),
-    "acknowledge": (("from", "to"),),
-    "doubt": (("from", "to"),),
-    "turn": (("broker",),),
-    "period": ((),),
-    "half": ((),),
-    "beat": (("broker",),),
-    "stand": (("broker",),),
-    "hear": (("from", "to"), ("from", "to", "late")),
-    "miss": (("from", "to"),),
-    "delay": (("from", "to"),),
-    "lose": (("from", "to"),),
-    "timeout": (("from", "to"),),
-    "repeat": (("from", "to"),),
-    "notice": (("broker", "to"), ("subscriber", "to"), ("publisher", "to")),
-    "publish": (("publisher", "event"),),
-    "subscribe": (("subscriber", "filter"),),
-    "unsubscribe": (("subscriber", "filter"),),
-    "attach": (("subscriber", "to"), ("publisher", "to")),
-    "detach": (("subscriber",), ("publisher",)),
-    "link-down": (("link",),),
-    "link-up": (("link",),),
-    "migrate": (("broker", "to"),),
-    "merge": (("broker", "to"),),
-    "crash": (("broker", "state"),),
-}  # and each of the environment the `move` of the scenario that it is
-# what no move of the scenario does
-OWN_ACCORD: Final = (
-    "deliver",
-    "return",
-    "acknowledge",
-    "doubt",
-    "turn",
-    "lose",
-    "timeout",
-    "repeat",
-    "notice",
-    "period",
-    "half",
-    "beat",
-    "stand",
-    "hear",
-    "miss",
-    "delay",
-)
-_HEADER: Final = (
-    "format",
-    "scenario",
-    "protocol",
-    "readings",
-    "assumptions",
-    "property",
-    "breach",
-    "loop",
-    "length",
-    "engine",
-    "seed",
-    "version",
-    "initial",
-    "digest",
-)
-_LINK: Final = re.compile(f"{NAME.pattern}–{NAME.pattern}")
-
-
-class TraceError(ValueError):
-    """A text that is no trace; str() is one line, `FILE:LINE: PROBLEM; HINT`."""
-
-    def __init__(self, where: str, line: int, problem: str, hint: str) -> None:
-        super().__init__(where, line, problem, hint)
-        self.where, self.line, self.problem, self.hint = where, line, problem, hint
-
-    def __str__(self) -> str:
-        return f"{printable(self.where)}:{self.line}: {self.problem}; {self.hint}"
-
-
-class Run(Protocol):
-    """A way through a model, by numbers; a `Counterexample` is one."""
-
-    @property
-    def initial(self) -> int:
-        """Which of model.initial_states."""
-
-    @property
-    def steps(self) -> tuple[int, ...]:
-        """Which of model.steps, in order."""
+from .changes import Change
+from .fates import Message, channels
 
 
 @dataclass(frozen=True, slots=True)
-class Steps:
-    """A run that breaches nothing: one of the papers' figures."""
+class StateView:
+    """A global state."""
 
-    steps: tuple[int, ...]
-    initial: int = 0
-
-
-@dataclass(frozen=True, slots=True)
-class Header:
-    """All that a run depends on, what it shows, and where it comes from."""
-
-    scenario: Scenario
-    protocol: str
-    readings: Readings
-    assume: Assumptions  # in_flight filled in
-    property: str | None  # None: the run is shown for its own sake
-    # of the property, in the last state or, with a loop, by the run that goes on for ever
-    breach: Breach | None
-    loop: int | None  # the steps from this one on (counted from 0) lead back to where they began
-    length: int
-    engine: str
-    seed: int | None
-    version: str  # of roamcheck
-    initial: int  # which initial state of the model
-    digest: str  # of that state
-    is_legacy: bool = False  # recorded before worlds existed; see migration.py
-
-    def question(self) -> Question:
-        """What the run answers."""
-        return Question(
-            self.scenario,
-            self.protocol,
-            self.readings,
-            self.assume,
-            () if self.property is None else (self.property,),
-        )
+    nodes: Mapping[str, Any]  # by name: the model's own node objects
+    in_flight: tuple[tuple[str, str, Any], ...]  # sender, receiver, message
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, repr=False)
 class TraceStep:
-    """One step: its name, the message that it takes, if any, and
-    the digest of the state after it.
-    """
+    """One executed step. If it raised `error`, it is the last step and `after` equals `before`."""
 
+    presenter: Presenter = field(compare=False)
+    model: Model = field(compare=False)
     number: int  # from 1
-    kind: str  # the action
-    arguments: tuple[tuple[str, str], ...]
-    message: Message | None
-    digest: str
+    index: int  # in model.steps
+    message: Any  # the message or timer that the step consumes, or None
+    before: State
+    after: State
+    error: Exception | None = None
+
+    @property
+    def step(self) -> Step:
+        """The model's transition."""
+        return self.model.steps[self.index]
+
+    @property
+    def action(self) -> str:
+        """The kind of step, such as "deliver" or "timeout"."""
+        return self.step.action
+
+    @property
+    def arguments(self) -> dict[str, str]:
+        """The step's arguments, such as {"from": "a", "to": "b"}."""
+        return dict(self.step.arguments)
+
+    @property
+    def changes(self) -> Sequence[Change]:
+        """The differences between the states before and after."""
+        return self.presenter.changes(self) if self.error is None else ()
 
     def __str__(self) -> str:
-        return f"{self.kind}({', '.join(value for _, value in self.arguments)})"
+        if self.error is None:
+            return self.presenter.headline(self)
+        call = self.error.call if isinstance(self.error, HandlerError) else self.step
+        return f"{call} raises {summarize(self.error).partition(':')[0]}"
+
+    def __repr__(self) -> str:
+        return f"<step {self.number}: {self}>"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, repr=False)
 class Trace:
-    """A run, as data."""
+    """An execution. With a `loop_start`, `steps[loop_start:]` repeat forever (a lasso)."""
 
-    header: Header
+    system: TraceSource
+    model: Model
+    initial_index: int  # in model.initial_states
     steps: tuple[TraceStep, ...]
+    loop_start: int | None = None
+    property: str | None = None  # None: a plain execution
+    violation: Breach | None = None  # evaluated on these states, never copied from a file
+    engine: str = ""  # what found it
+    seed: int | None = None
+    warnings: tuple[str, ...] = ()
 
+    @builtins.property
+    def length(self) -> int:
+        """The number of steps."""
+        return len(self.steps)
 
-# ---- recording -----------------------------------------------------------------------------------
+    @builtins.property
+    def vectors(self) -> list[State]:
+        """The raw state vectors; there is one more than there are steps."""
+        return [self.model.initial_states[self.initial_index], *(s.after for s in self.steps)]
 
-
-def record(
-    question: Question,
-    model: Model,
-    run: Run,
-    *,
-    engine: str,
-    property: str | None = None,
-    breach: Breach | None = None,
-    loop: int | None = None,
-    seed: int | None = None,
-) -> Trace:
-    """Fire the steps of `run` and write down what happens.
-
-    A counterexample brings its own breach and loop.  Without a property the run is recorded for
-    its own sake. Raises ValueError if it is no run of the model.
-    """
-    if isinstance(run, Counterexample) and property is not None:
-        breach, loop = breach or run.breach, run.loop if loop is None else loop
-    assert (property is None) == (breach is None), (
-        "a property is recorded with its breach, and a breach with its property"
-    )
-    state, steps = model.initial_states[run.initial], []
-    start = digest(state)
-    for number, index in enumerate(run.steps, 1):
-        step = model.steps[index]
-        message, after = taken(step, state), fire(model, step, state)
-        if isinstance(after, Disabled):
-            raise ValueError(f"step {number}, {step}, cannot fire: {after.guard}")
-        steps.append(TraceStep(number, step.action, step.arguments, message, digest(after)))
-        state = after
-    header = Header(
-        question.scenario,
-        question.protocol,
-        question.readings,
-        question.assume,
-        property,
-        breach,
-        loop,
-        len(steps),
-        engine,
-        seed,
-        __version__,
-        run.initial,
-        start,
-    )
-    return Trace(header, tuple(steps))
-
-
-def taken(step: Step, state: State) -> Message | None:
-    """The message that the step takes in this state."""
-    message: Message | None = seen(step, state).head
-    return message
-
-
-# ---- writing -------------------------------------------------------------------------------------
-
-
-def dumps(trace: Trace) -> str:
-    """The file: the same, byte for byte, for the same trace."""
-    lines = [_header_data(trace.header), *map(_step_data, trace.steps)]
-    return "".join(json.dumps(line, ensure_ascii=False, allow_nan=False) + "\n" for line in lines)
-
-
-def assumptions_data(assume: Assumptions) -> dict[str, JSON]:
-    """Every assumption by its name; lossy = [] stands for every kind of message."""
-    return assumed_values(assume) | {"lossy": [*assume.lossy]}
-
-
-def header_assumptions(assume: Assumptions) -> dict[str, JSON]:
-    """The same, with the world that they are of, or from which they differ."""
-    return assumptions_data(assume) | {"world": assume.world}
-
-
-def _header_data(header: Header) -> dict[str, JSON]:
-    breach = header.breach
-    values: tuple[JSON, ...] = (
-        FORMAT,
-        as_data(header.scenario),
-        header.protocol,
-        _readings_data(header),
-        (assumptions_data if header.is_legacy else header_assumptions)(header.assume),
-        header.property,
-        None if breach is None else {"conjunct": breach.conjunct, "values": dict(breach.values)},
-        header.loop,
-        header.length,
-        header.engine,
-        header.seed,
-        header.version,
-        header.initial,
-        header.digest,
-    )
-    return dict(zip(_HEADER, values, strict=True))
-
-
-def _readings_data(header: Header) -> dict[str, JSON]:
-    """The readings asked for.  One that came late is left out where it is as printed, so that
-    traces written before are written back as they were.
-    """
-    late = {reading.name: reading.printed for reading in ALL_READINGS if reading.late}
-    asked = header.readings.as_dict(header.protocol, header.scenario.overlay is not None)
-    return {name: value for name, value in asked.items() if late.get(name) != value}
-
-
-def _step_data(step: TraceStep) -> dict[str, JSON]:
-    message = None if step.message is None else to_data(step.message)
-    return {
-        "step": step.number,
-        "kind": step.kind,
-        **dict(step.arguments),
-        "message": message,
-        "digest": step.digest,
-    }
-
-
-# ---- reading -------------------------------------------------------------------------------------
-
-
-def loads(text: str, where: str) -> Trace:
-    """From the text of a file that messages call `where`; raises TraceError."""
-    size = len(text.encode("utf-8", "surrogatepass"))
-    if size > MAX_BYTES:
-        raise TraceError(where, 1, f"{size} bytes are too many", f"a trace has at most {MAX_BYTES}")
-    lines, number = text.removeprefix("\ufeff").removesuffix("\n").split("\n"), 1
-    try:
-        header = _read_header(_object(lines[0]))
-        steps = []
-        for number, line in enumerate(lines[1 : header.length + 1], 2):
-            steps.append(_read_step(_object(line), number - 1, header.is_legacy))
-        number = len(steps) + 2
-        if len(steps) < header.length:
-            problem = f"the trace is truncated: it ends after {len(steps)} of {header.length} steps"
-            raise Problem((), None, problem, "restore the rest, or record the run again")
-        if number <= len(lines):
-            raise Problem(
-                (),
-                None,
-                f"the trace goes on after its {header.length} steps",
-                "the header's length counts the lines that follow it",
+    @builtins.property
+    def states(self) -> tuple[StateView, ...]:
+        """The initial state, then the state after each step."""
+        links, _ = channels(self.model, self.vectors[0])
+        vectors: list[Any] = self.vectors
+        return tuple(
+            StateView(
+                self.system.presenter.nodes(self.model, state),
+                tuple((*link, message) for slot, link in links.items() for message in state[slot]),
             )
-    except Problem as found:
-        place = " = ".join(filter(None, (dotted(found.path), found.found)))
-        hint = found.hint or "compare a trace that check has written"
-        raise TraceError(
-            where, number, f"{place}: {found.problem}" if place else found.problem, hint
-        ) from None
-    return Trace(header, tuple(steps))
-
-
-def _object(line: str) -> dict[str, object]:
-    """The JSON object on one line; stricter than json, which knows NaN,
-    huge numbers and the same key twice.
-    """
-
-    def pairs(items: list[tuple[str, object]]) -> dict[str, object]:
-        for key in {key for key, _ in items} if len(items) > len(dict(items)) else ():
-            if sum(key == other for other, _ in items) > 1:
-                raise Problem(
-                    (), None, f"the key {show(key)} is there twice", "keep one of the two"
-                )
-        return dict(items)
-
-    def constant(name: str) -> NoReturn:
-        raise Problem(
-            (), None, f"{name} is no number", "a number is an integer or a finite decimal"
+            for state in vectors
         )
 
-    if not line.strip():
-        raise Problem(
-            (), None, "the line is empty", "each line of a trace is one whole JSON object"
-        )
-    try:
-        data = json.loads(line, object_pairs_hook=pairs, parse_constant=constant)
-    except RecursionError:
-        raise Problem(
-            (), None, "not JSON: nested too deeply", "each line of a trace is one whole JSON object"
-        ) from None
-    except ValueError as error:
-        said = (
-            f"{error.msg} at column {error.colno}"
-            if isinstance(error, json.JSONDecodeError)
-            else "a number has too many digits"
-        )
-        raise Problem(
-            (),
-            None,
-            f"not JSON: {printable(said)}",
-            "each line of a trace is one whole JSON object",
-        ) from None
-    if not isinstance(data, dict):
-        raise Problem(
-            (), show(data), "not an object", 'a line of a trace is an object, {"step": 1, ...}'
-        )
-    return data
+    @builtins.property
+    def is_witness(self) -> bool:
+        """Whether the trace reaches a `sometimes` goal, and so is no counterexample."""
+        properties = self.model.properties
+        return any(p.name == self.property and p.scope is Scope.SOMETIMES for p in properties)
+
+    @builtins.property
+    def outcome(self) -> str:
+        """What the trace shows, such as "once is violated"."""
+        return f"{self.property} is {'reachable' if self.is_witness else 'violated'}"
+
+    def conclusion(self) -> list[str]:
+        """Return the lines that state the violation, with its values or traceback."""
+        if self.violation is None:
+            return []
+        error = self.steps[-1].error if self.steps else None
+        return [
+            f"   {self.outcome}: {self.violation.conjunct}",
+            *(f"{INDENT}{name} = {value}" for name, value in self.violation.values),
+            *(user_frames(error) if error is not None else ()),
+            *([INDENT + remark] if (remark := self.system.presenter.recurrence(self)) else ()),
+        ]
+
+    def dumps(self) -> str:
+        """Return the contents of the trace file (JSON Lines)."""
+        return self.system.encode(self)
+
+    def save(self, path: str | os.PathLike[str]) -> None:
+        """Write the trace file, which `replay` reads."""
+        write_text(Path(path), self.dumps())
+
+    def __repr__(self) -> str:
+        return self.system.presenter.explain(self)
+
+    def _repr_html_(self) -> str:
+        rows = [(str(s.number), str(s), "\n".join(map(str, s.changes))) for s in self.steps]
+        cycle = self.loop_start
+        footer = [] if cycle is None else [f"steps {cycle + 1}–{self.length} repeat forever"]
+        footer += [line.strip() for line in self.conclusion()]
+        return html_table(self.system.heading(), ("step", "action", "changes"), rows, footer)
 
 
-def _read_header(data: dict[str, object]) -> Header:
-    if problem := formats.newer_version_problem(data.get("format"), data.get("version")):
-        raise Problem((), None, problem, formats.UPGRADE_HINT)
-    found = show(data.get("format")) if "format" in data else None
-    if data.get("format") != FORMAT:
-        raise Problem(
-            ("format",),
-            found,
-            "no format that is known here" if found else "missing",
-            f"this version reads format = {show(FORMAT)}",
-        )
-    table = Table((), data, _HEADER)
-    for key in _HEADER:
-        table.need(key, f"a header has {', '.join(_HEADER)}")
-    scenario = _read_scenario(table.get("scenario"))
-    protocol = table.choice("protocol", KNOWN_PROTOCOLS)
-    assumptions = Table(
-        ("assumptions",), table.get("assumptions"), (*ASSUMPTIONS, "lossy", "world")
-    )
-    header = Header(
-        scenario,
-        protocol,
-        _read_readings(table.get("readings"), protocol, scenario.overlay is not None),
-        _read_assumptions(assumptions, scenario),
-        None if data["property"] is None else table.choice("property", PROPERTIES),
-        (
-            None
-            if data["breach"] is None
-            else _read_breach(Table(("breach",), table.get("breach"), ("conjunct", "values")))
-        ),
-        None if data["loop"] is None else _integer(table, "loop"),
-        _integer(table, "length"),
-        _text(table, "engine"),
-        None if data["seed"] is None else _integer(table, "seed"),
-        _text(table, "version"),
-        _integer(table, "initial"),
-        _digest(table),
-        is_legacy="world" not in assumptions.data,
-    )
-    _check_sense(header)
-    _check_size(header)
-    return header
+class TraceSource(Protocol):
+    """The part of a `System` that a trace uses."""
+
+    @property
+    def name(self) -> str: ...
+
+    @property
+    def presenter(self) -> Presenter: ...
+
+    @property
+    def required_target(self) -> str | None: ...
+
+    def imports(self) -> AbstractContextManager[object]: ...
+
+    def heading(self) -> list[str]: ...
+
+    def encode(self, trace: Trace) -> str: ...
 
 
-def _check_sense(header: Header) -> None:
-    """Raise Problem if the fields of the header contradict each other."""
-    name, question = header.property, header.question()
-    if (name is None) != (header.breach is None):
-        problem = "there is one, but no property" if name is None else f"there is none of {name}"
-        raise Problem(
-            ("breach",),
-            None,
-            problem,
-            "a run with a property ends in a breach of it; one that is shown for its own sake has"
-            " neither",
-        )
-    if header.loop is not None and not 0 <= header.loop < header.length:
-        raise Problem(
-            ("loop",),
-            str(header.loop),
-            f"not one of the {header.length} steps",
-            "a loop begins before the last step",
-        )
-    if header.loop is not None and (name is None or PROPERTIES[name].scope != RUN):
-        raise Problem(
-            ("loop",),
-            str(header.loop),
-            f"a run for ever breaches no {name or 'property'}",
-            "only properties of runs have a loop",
-        )
-    why = question.why_not_applicable() or (None if name is None else question.not_applicable(name))
-    if why:
-        raise Problem(
-            ("protocol",),
-            show(header.protocol),
-            why,
-            "a trace is of a scenario and a property that apply to its protocol",
-        )
+class Presenter(ABC):
+    """Describes the states and steps of one family of models."""
 
+    @abstractmethod
+    def nodes(self, model: Model, state: State) -> dict[str, Any]:
+        """Return the node objects in `state` by name."""
 
-def _check_size(header: Header) -> None:
-    """A header of a few bytes may ask for a network that takes for ever to
-    build: refuse it while it is only data.
-    """
-    s = header.scenario
-    brokers, clients, free = len(s.brokers), len(s.subscribers) + len(s.publishers), s.free
-    work = brokers * brokers * (1 + len(s.subscribers))
-    if work <= MAX_WORK and brokers * clients <= MAX_WORK:
-        degree = [len(linked) for linked in possible_links(s).values()]
-        degree = [a + len(b) for a, b in zip(degree, possible_visitors(s).values(), strict=True)]
-        work += sum(d * d for d in degree) + brokers * brokers * (
-            bool(free.broker_moves) + bool(free.merges) + bool(free.link_failures)
-        )
-    if work > MAX_WORK or brokers * clients > MAX_WORK:
-        raise Problem(
-            ("scenario", "network"),
-            None,
-            f"{brokers} brokers and {clients} clients",
-            "too many to replay",
-        )
+    @abstractmethod
+    def message(self, step: Step, before: State) -> Any:
+        """Return the message or timer that an enabled step consumes, or None."""
 
+    @abstractmethod
+    def headline(self, step: TraceStep) -> str:
+        """Return the step as a sentence."""
 
-def _read_scenario(data: object) -> Scenario:
-    try:
-        return from_data(data, "", known_protocols=KNOWN_PROTOCOLS, known_readings=KNOWN_READINGS)
-    except ScenarioError as error:
-        raise Problem(("scenario",), None, error.problem, error.hint) from None
+    @abstractmethod
+    def changes(self, step: TraceStep) -> Sequence[Change]:
+        """Return what the step changed."""
 
+    @abstractmethod
+    def slot_lines(self, value: Value) -> Iterable[str]:
+        """Return the value of one slot in full."""
 
-def _read_readings(data: object, protocol: str, by_messages: bool) -> Readings:
-    asked = PRINTED.as_dict(protocol, by_messages)
-    if isinstance(data, dict):  # the ingredients of mft-pubsub-r were readings once, each "in"
-        data = {name: value for name, value in data.items() if name in asked or value != "in"}
-    table = Table(("readings",), data, asked)
-    # where a reading is missing: the trace was written before it was thought of
-    printed = PRINTED.as_dict(by_messages=True)
-    return PRINTED.with_values(
-        {name: table.choice(name, KNOWN_READINGS[name], printed[name]) for name in asked}
-    )
+    @abstractmethod
+    def messages(self, trace: Trace) -> list[Message]:
+        """Return every message of the trace with its fate, in the order of sending."""
 
+    def participants(self, trace: Trace) -> list[str]:
+        """Return the lifelines of a sequence diagram."""
+        return [*self.nodes(trace.model, trace.vectors[0])]
 
-def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
-    """Read the assumptions. A legacy header has no `world`, and `notice` only if it is `apart`."""
-    values = {
-        name.replace("-", "_"): table.choice(name, choices)
-        for name, choices in ASSUMPTIONS.items()
-        if name != "notice"
-    }
-    notice = table.choice("notice", (*ASSUMPTIONS["notice"], BROKERS_APART), "together")
-    values["notice"] = BROKERS_APART if notice == "apart" and "world" not in table.data else notice
-    world = table.choice("world", tuple(WORLDS), "ideal")
-    lossy = (
-        table.names("lossy")
-        if table.need("lossy", "[] stands for every kind of message") is not None
-        else ()
-    )
-    if lossy != scenario.assume.lossy:
-        raise Problem(
-            ("assumptions", "lossy"),
-            show(lossy),
-            "not what the scenario says",
-            f"the scenario has {show(scenario.assume.lossy)}",
-        )
-    return Assumptions(**values, lossy=lossy, world=world)
+    def transmitted(self, step: TraceStep) -> Any:
+        """Return the message that the step takes off a link, or None."""
+        return step.message if {"from", "to"} <= step.arguments.keys() else None
 
+    def source_lines(self, step: Step, before: State) -> str:
+        """Return the lines of a published algorithm that the step executes, if there is one."""
+        return ""
 
-def _read_breach(table: Table) -> Breach:
-    values = Table(
-        ("breach", "values"),
-        table.need("values", "the values that made the conjunct fail, by name"),
-        None,
-    )
-    if not all(name.isprintable() for name in values.data):
-        raise Problem(
-            ("breach", "values"),
-            None,
-            "a name has odd characters",
-            "the values that made the conjunct fail, by name",
-        )
-    return Breach(
-        _text(table, "conjunct"), tuple((name, _text(values, name)) for name in values.data)
-    )
+    def step_lines(self, step: TraceStep) -> Iterator[str]:
+        """Yield the step's headline and changes."""
+        yield f"{step.number:>4}  {step}"
+        yield from (f"{INDENT}{change}" for change in step.changes)
 
+    def recurrence(self, trace: Trace) -> str | None:
+        """Return a remark if the violation recurs although the trace is finite."""
+        return None
 
-def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> TraceStep:
-    table = Table((), data, None)
-    kind = table.choice("kind", ARGUMENTS)
-    wanted = max(ARGUMENTS[kind], key=lambda names: sum(name in data for name in names))
-    table.only(
-        (
-            "step",
-            "kind",
-            *wanted,
-            *(("move",) if kind not in OWN_ACCORD else ()),
-            "message",
-            "digest",
-        )
-    )
-    found = _integer(table, "step")
-    if found != number:
-        raise Problem(("step",), str(found), "out of order", f"this line is step {number}")
-    arguments = tuple(
-        (name, _argument(table, name))
-        for name in (*wanted, "move")
-        if name in wanted or name in data
-    )
-    table.need("message", "the message that the step takes, or null")
-    stored = upgrade_message(data["message"]) if is_legacy else data["message"]
-    try:
-        message = None if stored is None else message_from_data(stored)
-    except NoMessage as problem:
-        raise Problem(
-            ("message", *problem.path), problem.found, problem.problem, problem.hint
-        ) from None
-    return TraceStep(number, kind, arguments, message, _digest(table))
+    def explain(self, trace: Trace) -> str:
+        """Return the whole trace as text."""
+        return self.join(trace, [self.step_lines(step) for step in trace.steps])
 
-
-def _argument(table: Table, name: str) -> str:
-    if name != "link":
-        return table.name(name)
-    link = table.need(name, "a link is written b1–b2")
-    if not isinstance(link, str) or not _LINK.fullmatch(link):
-        raise Problem((*table.path, name), show(link), "not a link", "a link is written b1–b2")
-    return link
-
-
-def _integer(table: Table, key: str) -> int:
-    given = table.need(key, "an integer")
-    if isinstance(given, bool) or not isinstance(given, int) or not 0 <= given < 2**63:
-        raise Problem((*table.path, key), show(given), "not a count", "an integer from 0")
-    return given
-
-
-def _text(table: Table, key: str) -> str:
-    given = table.need(key, "a text of one line")
-    if not isinstance(given, str) or not given.isprintable():
-        raise Problem(
-            (*table.path, key),
-            show(given),
-            "not a text of one line",
-            "printable characters in quotes",
-        )
-    return given
-
-
-def _digest(table: Table) -> str:
-    given = table.need("digest", "32 hexadecimal digits")
-    if not isinstance(given, str) or not DIGEST.fullmatch(given):
-        raise Problem((*table.path, "digest"), show(given), "not a digest", "32 hexadecimal digits")
-    return given
+    def join(self, trace: Trace, steps: Sequence[Iterable[str]]) -> str:
+        """Join the text of each step, and add the cycle marker and the conclusion."""
+        lines: list[str] = []
+        for position, step_lines in enumerate(steps):
+            if position == trace.loop_start:
+                cycle = f"steps {position + 1}–{trace.length}"
+                lines.append(f"     ---- from here on, {cycle} repeat for ever ----")
+            lines += step_lines
+        return "\n".join([*lines, *trace.conclusion()])

@@ -9,6 +9,9 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from roamcheck.model import formats
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.filters import Attributes, Filter, printable
 from roamcheck.spec.messages import KINDS, Earlier, Frame
 
@@ -47,7 +50,7 @@ WORLDS: Final[Mapping[str, Mapping[str, str]]] = {  # named sets of assumptions,
 }
 
 
-class ScenarioError(ValueError):
+class ScenarioError(UsageError):
     """A scenario that is refused; str() is one line, `FILE:LINE: PROBLEM; HINT`."""
 
     def __init__(self, where: str, line: int | None, problem: str, hint: str) -> None:

@@ -14,10 +14,13 @@ import pytest
 
 from roamcheck.checker.costs import Chain, Cost, cost
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.question import QuestionError, question
+from roamcheck.checker.question import question
 from roamcheck.model.interface import Disabled, Kind, Model, Step, fire
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.scenario import Scenario, from_data
+from roamcheck.spec.errors import (
+    UsageError,
+)
 
 TREES = {  # links, and the ends of a longest way
     "one broker": ("", "b1 b1"),
@@ -200,7 +203,7 @@ def test_a_step_that_fails_is_no_answer(monkeypatch: pytest.MonkeyPatch) -> None
     ],
 )
 def test_what_it_cannot_count_is_refused(scenario: str, says: str) -> None:
-    with pytest.raises(QuestionError, match=says):
+    with pytest.raises(UsageError, match=says):
         cost(question(load_scenario(scenario)))
 
 

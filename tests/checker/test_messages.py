@@ -13,7 +13,10 @@ import pytest
 from roamcheck.checker import networks
 from roamcheck.checker.engines import compiled, default, enabled
 from roamcheck.model.network import ALL, Crash, Network, Restart, Tell, Walk
-from roamcheck.spec.node import LATER, Mistake
+from roamcheck.spec.errors import (
+    ModelError,
+)
+from roamcheck.spec.node import LATER
 
 
 @dataclass(frozen=True)
@@ -101,7 +104,7 @@ class Forgetful:
 def test_timers_that_are_none_are_a_mistake(by_definition: bool) -> None:
     """One engine took them for no timers, and all held."""
     engine = partial(enabled.explore, by_definition=by_definition)
-    with pytest.raises(Mistake, match="answers None"):
+    with pytest.raises(ModelError, match="answers None"):
         networks.explore(Network({"a": Forgetful()}, []), "a", engine)
 
 

@@ -25,14 +25,7 @@ from roamcheck.checker.runs.sampler import Enough, Run, Sampler
 from roamcheck.checker.runs.searching import Effort, as_record, refuted, search
 from roamcheck.checker.runs.shrinking import shrink
 from roamcheck.checker.traces.breaches import breaches_in
-from roamcheck.checker.verdict import (
-    CannotBegin,
-    Counterexample,
-    ExitCode,
-    HoldsWithin,
-    Unknown,
-    Violated,
-)
+from roamcheck.checker.verdict import Counterexample, ExitCode, HoldsWithin, Unknown, Violated
 from roamcheck.model.interface import (
     At,
     Footprint,
@@ -48,6 +41,9 @@ from roamcheck.model.interface import (
 )
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.measures import measures
+from roamcheck.spec.errors import (
+    EngineSetupError,
+)
 from support.asking import question
 from support.commands import roamcheck
 from support.toys import (
@@ -407,7 +403,7 @@ def test_without_hypothesis_it_says_what_to_install(monkeypatch: pytest.MonkeyPa
     monkeypatch.delattr("roamcheck.checker.runs.hypothesis_guide")
     monkeypatch.setitem(sys.modules, "hypothesis", None)
     with pytest.raises(
-        CannotBegin,
+        EngineSetupError,
         match=(
             r"hypothesis is not installed: run pip install '\.\[guides\]' .*, or choose --strategy"
             r" swarm"
@@ -575,7 +571,7 @@ def test_an_interrupt_leaves_what_was_found(tmp_path: Path) -> None:
         called, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=tmp_path
     )
     # where the first thing that is found is kept
-    while ran.poll() is None and not (tmp_path / "kept").exists():
+    while ran.poll() is None and not any(tmp_path.glob("kept/*/round-*")):
         time.sleep(0.1)
     ran.send_signal(signal.SIGINT)
     try:

@@ -27,7 +27,9 @@ from roamcheck.checker.sweeps.summary import Summary, coverage, trace_path
 from roamcheck.checker.sweeps.tables import JOBS, VIOLATIONS
 from roamcheck.checker.traces.replay import replay
 from roamcheck.checker.traces.trace import loads
-from roamcheck.checker.verdict import CannotBegin
+from roamcheck.spec.errors import (
+    EngineSetupError,
+)
 from support.sweeping import rows, small_jobs, swept
 
 pytestmark = pytest.mark.xdist_group("spark")  # what takes long to begin is shared by its tests
@@ -153,7 +155,7 @@ def test_executors_that_differ_are_told(
 ) -> None:
     (tmp_path / "sitecustomize.py").write_text(pretence)
     monkeypatch.setitem(session.sparkContext.environment, "PYTHONPATH", str(tmp_path))
-    with pytest.raises(CannotBegin, match=said):
+    with pytest.raises(EngineSetupError, match=said):
         swept(tmp_path / "out", small_jobs(), on_spark(session))
     assert not Folder(tmp_path / "out").done()
 

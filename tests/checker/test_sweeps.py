@@ -21,7 +21,6 @@ from roamcheck.app.cli import main
 from roamcheck.app.commands.sweep_report import tell_verdicts
 from roamcheck.checker import check
 from roamcheck.checker.files import FileError, load_scenario
-from roamcheck.checker.question import QuestionError
 from roamcheck.checker.runs.generating import Bounds
 from roamcheck.checker.sweeps import jobs as planning
 from roamcheck.checker.sweeps.driving import outcomes
@@ -42,6 +41,9 @@ from roamcheck.checker.sweeps.running import Done, do
 from roamcheck.checker.sweeps.sources import generated, named
 from roamcheck.checker.traces.replay import replay
 from roamcheck.checker.traces.trace import loads
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from support.asking import question
 from support.sweeping import AXES, BUDGET, rows, small_jobs, swept
 
@@ -161,7 +163,7 @@ def test_a_radio_is_read(text: str, radio: Radio) -> None:
     ],
 )
 def test_what_is_no_radio_is_refused(text: str) -> None:
-    with pytest.raises(QuestionError, match=r"write reliable, detected:N or silent:N"):
+    with pytest.raises(UsageError, match=r"write reliable, detected:N or silent:N"):
         to_radio(text)
 
 

@@ -25,7 +25,9 @@ from roamcheck import (
 )
 from roamcheck.checker.networks import explore, say_once
 from roamcheck.checker.verdict import Holds, Never, Shown, Unknown, Violated
-from roamcheck.spec.node import Mistake
+from roamcheck.spec.errors import (
+    ModelError,
+)
 from support.own import (
     Heart,
     Inn,
@@ -337,7 +339,7 @@ def lit(p: Lamp) -> bool:
     ],
 )
 def test_a_mistake_is_one_clear_line(net: Network, message: str) -> None:
-    with pytest.raises(Mistake) as told:
+    with pytest.raises(ModelError) as told:
         explore(net)
     assert message in str(told.value)
     assert "\n" not in str(told.value)

@@ -10,7 +10,9 @@ from typing import Any, NamedTuple
 import pytest
 
 from roamcheck.model.words import Words, kinds_of
-from roamcheck.spec.node import Mistake
+from roamcheck.spec.errors import (
+    ModelError,
+)
 
 
 class Colour(Enum):
@@ -46,7 +48,7 @@ def test_the_types_of_a_module_are_known() -> None:
 
 @pytest.mark.parametrize("value", [object(), inf, Words])
 def test_what_cannot_be_sent_is_told(value: Any) -> None:
-    with pytest.raises(Mistake, match="cannot be sent"):
+    with pytest.raises(ModelError, match="cannot be sent"):
         WORDS.encode(value)
 
 

@@ -13,11 +13,11 @@ from roamcheck import Network, Tell
 from roamcheck.app.commands.simulate import Simulated, play, play_network
 from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.checker.question import question
-from roamcheck.simulator.pace import Pace
+from roamcheck.simulator.pace import Timing
 from support.commands import roamcheck
 
 TABLE = json.loads((Path(__file__).parents[1] / "agreement" / "real.json").read_text())
-ALIKE = Pace(latency=(0.0, 1.0), moves=0.0, most=100.0)
+ALIKE = Timing(latency=(0.0, 1.0), moves=0.0, most=100.0)
 
 
 @dataclass(frozen=True)
@@ -54,7 +54,7 @@ class Waiter:
         return Waiter(self.rang + 1)
 
 
-def simulated(net: Network, runs: int, pace: Pace = ALIKE) -> Simulated:
+def simulated(net: Network, runs: int, pace: Timing = ALIKE) -> Simulated:
     """So many runs of a network."""
     return play_network(net, "network", runs, 0, pace)
 
@@ -127,7 +127,7 @@ def test_nothing_goes_wrong_that_check_does_not_find(protocol: str) -> None:
         row = TABLE.get(f"{name} {protocol} printed")
         if row is not None and row["states"] < 3_000:
             asked = question(load_scenario(name), protocol=protocol, readings="printed")
-            found = play(asked.model(), 5, 0, Pace(moves=0.1, loss=0.3))
+            found = play(asked.model(), 5, 0, Timing(moves=0.1, loss=0.3))
             assert found.times.keys() <= row["violated"].keys(), name
             seen |= found.times.keys()
     assert len(seen) > 3

@@ -10,10 +10,12 @@ import pytest
 
 from roamcheck.checker.check import Answer, Limits, answer
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.question import QuestionError
 from roamcheck.checker.traces.replay import replay
 from roamcheck.checker.traces.trace import dumps, loads
 from roamcheck.checker.verdict import Holds, Violated
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.messages import LOST, Ack, Done, Frame, Pub, PubFor
 from roamcheck.spec.readings import REPAIRED
 from roamcheck.spec.repaired import custody, frames
@@ -148,7 +150,7 @@ def test_what_is_repeated_is_told_by_its_number_alone(monkeypatch: pytest.Monkey
 
 def test_repeats_need_acknowledged_links() -> None:
     with pytest.raises(
-        QuestionError,
+        UsageError,
         match=(
             "nothing is repeated unless links are acknowledged: add --reading acknowledged-links=on"
         ),
@@ -207,7 +209,7 @@ def test_traces_with_a_layer_are_replayed(layer: str) -> None:
 @pytest.mark.parametrize("layer", ["acknowledged-links", "custody"])
 def test_a_layer_asked_of_a_protocol_that_has_none_is_refused_in_one_line(layer: str) -> None:
     with pytest.raises(
-        QuestionError,
+        UsageError,
         match=f"reading {layer} is one of mft-pubsub-r alone, not of modular; leave it off",
     ):
         question(load_scenario("free-star"), protocol="modular", reading={layer: "on"})

@@ -11,7 +11,7 @@ import pytest
 
 from roamcheck.checker.check import Limits, answer
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.question import QuestionError, question
+from roamcheck.checker.question import question
 from roamcheck.checker.traces import narrate
 from roamcheck.checker.traces.replay import replay
 from roamcheck.checker.traces.trace import dumps, loads
@@ -20,6 +20,9 @@ from roamcheck.model.scenario import ScenarioError, parse_scenario, to_toml
 from roamcheck.spec.algorithms import alg1_mobile_clients as alg1
 from roamcheck.spec.algorithms import alg4_timestamped_clients as alg4
 from roamcheck.spec.algorithms import clients
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.messages import Entry, Filters, Mig, Pub, Rep
 from roamcheck.spec.properties import no_replay, same_matching
 from roamcheck.spec.readings import PHOENIX, PRINTED
@@ -154,5 +157,5 @@ def test_a_filter_that_is_under_way_makes_the_difference() -> None:
 
 
 def test_its_property_is_refused_where_every_broker_matches() -> None:
-    with pytest.raises(QuestionError, match="add --reading matching=first-broker, or leave it out"):
+    with pytest.raises(UsageError, match="add --reading matching=first-broker, or leave it out"):
         ask("client-migration", "same-matching")

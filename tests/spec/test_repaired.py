@@ -10,9 +10,11 @@ import pytest
 
 from roamcheck.checker.check import Limits, answer
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.question import QuestionError
 from roamcheck.checker.verdict import Holds
 from roamcheck.model.scenario import Move, Publisher, Scenario
+from roamcheck.spec.errors import (
+    UsageError,
+)
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.readings import REPAIRED
 from support.asking import question
@@ -99,12 +101,12 @@ def test_states_and_transitions_are_those_of_an_independent_exploration(scenario
 def test_its_layers_and_its_invariant_asked_of_another_protocol_are_refused_in_one_line() -> None:
     scenario = load_scenario("free-star")
     with pytest.raises(
-        QuestionError,
+        UsageError,
         match="reading custody is one of mft-pubsub-r alone, not of mft-pubsub; leave it off",
     ):
         question(scenario, protocol="mft-pubsub", reading={"custody": "on"})
     with pytest.raises(
-        QuestionError,
+        UsageError,
         match="property arrow is an invariant of mft-pubsub-r alone, not of modular: leave it out",
     ):
         question(scenario, protocol="modular", properties=("arrow",))

@@ -13,7 +13,9 @@ from typing import TYPE_CHECKING, Any
 from roamcheck.checker.engines.tabled.store import StoreError
 from roamcheck.checker.interrupts import heed
 from roamcheck.checker.spark.failures import failure, versions
-from roamcheck.checker.verdict import CannotBegin
+from roamcheck.spec.errors import (
+    EngineSetupError,
+)
 
 from .tasks import SENT_SQL, TOLD_SQL, Job, Report, Scan, expand, load_all, merge, ready, scan
 from .values import Content, parted
@@ -32,7 +34,7 @@ class Cluster:
     """A session, with as many partitions as the search has."""
 
     def __init__(self, session: SparkSession, parts: int | None) -> None:
-        """Raises CannotBegin."""
+        """Raises EngineSetupError."""
         self.session = session
         self.parts = parts or max(1, session.sparkContext.defaultParallelism)
         self._observe: Callable[[], None] = lambda: None
@@ -144,6 +146,6 @@ class Cluster:
 
 
 def told(error: Exception) -> Exception:
-    """What to raise for what a job ended with: CannotBegin, or StoreError."""
+    """What to raise for what a job ended with: EngineSetupError, or StoreError."""
     said = failure(error)
-    return said if isinstance(said, CannotBegin) else StoreError(f"Spark: {said}")
+    return said if isinstance(said, EngineSetupError) else StoreError(f"Spark: {said}")

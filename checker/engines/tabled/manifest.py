@@ -12,7 +12,9 @@ from typing import Any
 from roamcheck.checker.files import FileError, exists
 from roamcheck.checker.manifests import reject_newer
 from roamcheck.checker.resume import reuse_or_archive
-from roamcheck.checker.verdict import CannotBegin
+from roamcheck.spec.errors import (
+    EngineSetupError,
+)
 
 from .store import StoreError, told
 
@@ -20,7 +22,7 @@ MANIFEST = "checkpoint.json"
 FOLDERS = ("frontier", "visited", "tables")  # of the Spark engine
 
 
-class CheckpointError(CannotBegin):
+class CheckpointError(EngineSetupError):
     """A folder that cannot serve; one line."""
 
 

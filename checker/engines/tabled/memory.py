@@ -12,7 +12,9 @@ from contextlib import suppress
 from functools import partial
 
 from roamcheck.checker.engines.room import available
-from roamcheck.checker.verdict import CannotBegin
+from roamcheck.spec.errors import (
+    EngineSetupError,
+)
 
 from .explored import Explored
 from .store import Chunk, Distant, StoreError, nameless
@@ -31,7 +33,7 @@ NO_MEMORY = "no memory is left: --max-memory SIZE goes on in files"
 MMAP_THRESHOLD, TRIM_THRESHOLD = -3, -1  # of glibc
 
 
-class TooLittleMemory(CannotBegin):
+class TooLittleMemory(EngineSetupError):
     """Less than a search needs to start; one line."""
 
 

@@ -8,11 +8,12 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
+from roamcheck.checker.failures import NO_EXCEPTION
+from roamcheck.checker.pubsub.presenter import config_of
+from roamcheck.checker.traces.fates import GONE, LOST, RETURNED, TAKEN, Message
+from roamcheck.checker.traces.trace import Trace
 from roamcheck.spec.messages import describe
 from roamcheck.spec.state import Broker
-
-from .fates import GONE, LOST, RETURNED, TAKEN, Message
-from .replay import Replay
 
 # where time goes on: what is wrong at the end of a period may be mended in the next
 NEXT_PERIOD = "othing is left to happen", "othing happens before the next period"
@@ -30,31 +31,33 @@ class Run(NamedTuple):
     """What a sentence is made of."""
 
     values: Mapping[str, str]  # of the breach; "?" for what it does not have
-    found: Replay
+    found: Trace
     messages: list[Message]
 
 
-def breach(found: Replay, messages: list[Message]) -> Told:
+def breach(found: Trace, messages: list[Message]) -> Told:
     """What the run shows."""
-    header = found.header
-    if header.breach is None or header.property is None:
+    config = config_of(found)
+    if found.violation is None or found.property is None:
         return Told(
-            header.scenario.title, "A run that is shown for its own sake; nothing is wrong."
+            config.scenario.title, "A run that is shown for its own sake; nothing is wrong."
         )
-    run = Run(defaultdict(lambda: "?", header.breach.values), found, messages)
-    if header.loop is not None:
-        return goes_round(run, header.loop)
-    told = SENTENCES[header.property](run)
-    if header.scenario.overlay is None:
+    if found.property == NO_EXCEPTION:
+        return Told("A handler raises an exception.", found.violation.conjunct)
+    run = Run(defaultdict(lambda: "?", found.violation.values), found, messages)
+    if found.loop_start is not None:
+        return goes_round(run, found.loop_start)
+    told = SENTENCES[found.property](run)
+    if config.scenario.overlay is None:
         return told
     return told._replace(detail=told.detail.replace(*NEXT_PERIOD))
 
 
-def subject(found: Replay) -> str:
+def subject(found: Trace) -> str:
     """The event that the breach is about; the subscriber, if it is about routes."""
-    values = dict(found.header.breach.values) if found.header.breach else {}
-    if found.header.loop is not None:
-        turn = (step.message for step in found.steps[found.header.loop :])
+    values = dict(found.violation.values) if found.violation else {}
+    if found.loop_start is not None:
+        turn = (step.message for step in found.steps[found.loop_start :])
         return next((str(getattr(m, "event", "")) for m in turn if m is not None), "")
     if "published" in values:
         return values["received"].split(", ")[-1]
@@ -67,7 +70,7 @@ def goes_round(run: Run, loop: int) -> Told:
     who = " and ".join(sorted({m.receiver for m in turn}))
     event = subject(run.found)
     what = f"Event {event}" if event else describe(turn[0].word) if turn else "The same"
-    last = run.found.header.length
+    last = run.found.length
     return Told(
         f"{what} goes round between {who or 'the same brokers'} for ever.",
         f"Steps {loop + 1}–{last} repeat, and nobody has to do anything else.",
@@ -82,7 +85,7 @@ def not_delivered(run: Run) -> Told:
 
 def trail(run: Run, event: str) -> str:
     """Where an event was last seen: facts of the run alone."""
-    last_state = run.found.state(len(run.found.steps))
+    last_state = run.found.vectors[-1]
     for value in last_state:
         for subscriber, events in value.queues if isinstance(value, Broker) else ():
             if event in events:
@@ -299,7 +302,7 @@ def no_tree(run: Run) -> Told:
 
 def listed(run: Run) -> str:
     """The values of the breach."""
-    said = run.found.header.breach
+    said = run.found.violation
     assert said is not None
     return "; ".join([said.conjunct, *(f"{name} = {value}" for name, value in said.values)]) + "."
 

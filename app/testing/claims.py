@@ -1,0 +1,209 @@
+"""`Claim`: assertions about a `Result` that fail a pytest test with the counterexample."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import cached_property, partial
+from hashlib import sha256
+from itertools import count
+from pathlib import Path
+from typing import Any, NoReturn, Self, TypeVar
+
+import pytest
+
+from roamcheck.app import api
+from roamcheck.checker.files import write_text
+from roamcheck.checker.manifests import NewerVersionError
+from roamcheck.checker.result import PropertyName, Result, property_name
+from roamcheck.checker.system import System
+from roamcheck.checker.traces.replay import enabled
+from roamcheck.checker.traces.trace import Trace
+from roamcheck.checker.verdict import Counterexample, Verdict, Violated
+from roamcheck.model.interface import Disabled, Model, Scope, fire
+from roamcheck.spec.errors import ReplayMismatch, RoamcheckError, UsageError
+
+from .engines import EngineChoice, cached_result
+from .names import SAMPLED, TRACE
+
+T = TypeVar("T")
+WRITTEN = pytest.StashKey[dict[Path, str]]()  # the traces that a test has written
+MAX_STEM_LENGTH = 150
+
+
+class Claim:
+    """A model under test. Each assertion returns the claim, so that they can be chained."""
+
+    def __init__(self, item: pytest.Item, load: Callable[[], System], engine: EngineChoice) -> None:
+        self._item, self._load, self._engine = item, load, engine
+        self.is_used = False
+
+    @cached_property
+    def system(self) -> System:
+        self.is_used = True
+        return attempt(self._item, self._load)
+
+    @cached_property
+    def result(self) -> Result:
+        """The result, computed on first use. Bad input fails the test."""
+        return attempt(self._item, cached_result, self._item.config, self.system, self._engine)
+
+    @property
+    def verdicts(self) -> Mapping[str, Verdict]:
+        return self.result.verdicts
+
+    def counterexample(self, name: PropertyName) -> Counterexample | None:
+        """Return the property's counterexample, if there is one."""
+        verdict = attempt(self._item, self.result.__getitem__, name).verdict
+        return verdict.counterexample if isinstance(verdict, Violated) else None
+
+    def story(self, name: PropertyName) -> str:
+        """Return the property's counterexample as text, or "" if there is none."""
+        return str(self.result[name].trace) if self.counterexample(name) is not None else ""
+
+    def holds(self, *names: PropertyName) -> Self:
+        """Assert that the properties hold; by default, all required ones.
+
+        With the engine "search" it is enough that no violation is found.
+        """
+        for name in names:
+            attempt(self._item, self._replay_saved, name)
+        chosen = attempt(self._item, self.result.names_to_assert, *names)
+        return attempt(self._item, self._assert, chosen, self._why_not_holds)
+
+    def violated(self, *names: PropertyName, within: int | None = None) -> Self:
+        """Assert that each property is violated, in at most `within` steps."""
+        if not names:
+            fail(self._item, "violated: name a property")
+        why_not = partial(self._why_not_violated, within)
+        return attempt(self._item, self._assert, map(property_name, names), why_not)
+
+    def counts(self, **expected: int) -> Self:
+        """Assert the numbers of `states`, `transitions` or `quiescent` states, or the `depth`."""
+        if self.result.stats.sampling is not None:
+            fail(self._item, "counts(...) needs an exhaustive engine, not engine='search'")
+        if self.result.failure is not None:
+            self.holds()  # reports the exception
+        stats = attempt(self._item, self._unreduced).stats
+        if (actual := {name: getattr(stats, name, None) for name in expected}) != expected:
+            fail(self._item, f"expected {expected}, and found {actual}")
+        return self
+
+    def runs(self, steps: Sequence[str]) -> Self:
+        """Assert that these steps, such as "deliver(b1, s)", can happen in this order."""
+        if why := attempt(self._item, self.system.with_model, partial(why_not_executable, steps)):
+            fail(self._item, why)
+        return self
+
+    def _unreduced(self) -> Result:
+        if not self.result.stats.reductions:
+            return self.result
+        return cached_result(self._item.config, self.system, replace(self._engine, reduce=False))
+
+    def _why_not_holds(self, name: str) -> str | None:
+        result = self.result
+        properties = result.model.properties if result.model else ()
+        is_goal = any(p.name == name and p.scope is Scope.SOMETIMES for p in properties)
+        if result.stats.sampling is not None and result[name].undecided and not is_goal:
+            self._item.user_properties.append((SAMPLED, name))
+            return None
+        return result.why_not_holds(name)
+
+    def _why_not_violated(self, within: int | None, name: str) -> str | None:
+        prop, problem = self.result[name], self.result.why_not_violated(name, within)
+        if problem and prop.failed and not prop.shortest:
+            return self._unreduced().why_not_violated(name, within)
+        return problem
+
+    def _assert(self, names: Iterable[str], why_not: Callable[[str], str | None]) -> Self:
+        """Save the counterexamples, and fail with every problem that `why_not` reports."""
+        problems = []
+        for name in names:
+            problem, prop = why_not(name), self.result[name]
+            path = self._save(name, prop.trace) if prop.failed and prop.trace else None
+            if problem is not None:
+                problems.append(problem if path is None else f"{problem}\ntrace: {path}")
+        if problems:
+            fail(self._item, "\n\n".join(problems))
+        return self
+
+    def _trace_paths(self, name: str) -> Iterator[Path]:
+        """Yield the possible files for this test's counterexample; none without a trace folder."""
+        folder = self._item.config.option.roamcheck_traces
+        stem = re.sub(r"[^\w.+-]+", "-", self._item.nodeid).strip("-")
+        stem = stem if stem.endswith(name) else f"{stem}.{name.replace('/', '-')}"
+        if len(stem) >= MAX_STEM_LENGTH:
+            stem = f"{stem[:60]}-{sha256(stem.encode()).hexdigest()[:8]}-{stem[-60:]}"
+        if folder is not None and self.system.trace_stem is not None:
+            yield Path(folder) / f"{stem}.jsonl"
+            yield from (Path(folder) / f"{stem}.{number}.jsonl" for number in count(2))
+
+    def _save(self, name: str, trace: Trace) -> Path | None:
+        written = self._item.stash.setdefault(WRITTEN, {})
+        for path in self._trace_paths(name):
+            text = trace.dumps()
+            if path not in written:
+                written[path] = text
+                write_text(path, text)
+                self._item.user_properties.append((TRACE, str(path)))
+            if written[path] == text:
+                return path
+        return None
+
+    def _replay_saved(self, key: PropertyName) -> None:
+        """Fail at once if the counterexample of an earlier test run still replays."""
+        name = property_name(key)
+        path = next(self._trace_paths(name), None)
+        if path is None or not path.is_file():
+            return
+        try:
+            trace = api.replay(path, self.system)
+        except NewerVersionError:
+            raise  # checking would overwrite the file
+        except (ReplayMismatch, UsageError):
+            return
+        if trace.property == name and not trace.is_witness:
+            self._item.user_properties.append((TRACE, str(path)))
+            fail(
+                self._item,
+                f"{name} is still violated, by the run that was kept\n{trace}\ntrace: {path}",
+            )
+
+
+def why_not_executable(steps: Sequence[str], model: Model) -> str | None:
+    """Return why the model has no execution with these steps, or None if it has one."""
+    states = list(model.initial_states)
+    for number, wanted in enumerate(steps, 1):
+        choices = [(state, step) for state in states for step in enabled(model, state)]
+        results = [fire(model, step, state) for state, step in choices if str(step) == wanted]
+        states = [state for state in results if not isinstance(state, Disabled)]
+        if not states:
+            exists = wanted in map(str, model.steps)
+            problem = f"{wanted} cannot happen" if exists else f"there is no {wanted}"
+            possible = ", ".join(sorted({str(step) for _, step in choices}))
+            return f"step {number}: {problem}; these can: {possible}"
+    return None
+
+
+def attempt(item: pytest.Item, function: Callable[..., T], *arguments: object) -> T:
+    """Call `function`; an expected error fails the test with its message alone."""
+    try:
+        return function(*arguments)
+    except RoamcheckError as error:
+        message = str(error)
+    fail(item, message)
+
+
+def fail(item: pytest.Item, message: str) -> NoReturn:
+    """Fail the test with `message` and the test's current line, without a traceback."""
+    __tracebackhide__ = True
+    frame: Any = sys._getframe()
+    while frame is not None and Path(frame.f_code.co_filename) != item.path:
+        frame = frame.f_back
+    if frame is not None:
+        file = os.path.relpath(item.path, item.config.invocation_params.dir)
+        message = f"{file}:{frame.f_lineno}: {message}"
+    pytest.fail(message, pytrace=False)

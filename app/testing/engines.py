@@ -1,0 +1,101 @@
+"""Choose the engine for a test, run it, and cache the results."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Hashable
+from dataclasses import dataclass
+from typing import Any
+from warnings import warn
+
+import pytest
+
+from roamcheck.app import api
+from roamcheck.checker.check import check_system
+from roamcheck.checker.options import EngineOptions, SamplingOptions, require_choice
+from roamcheck.checker.result import Result
+from roamcheck.checker.system import System
+from roamcheck.spec.errors import ReplayMismatch, UsageError
+
+LOG = logging.getLogger("roamcheck")
+ENGINES = ("tabled", "reference", "search")
+MAX_STATES_IF_UNBOUNDED = 1_000_000  # for models whose state space may be infinite
+MAX_CACHED = 64
+RESULTS = pytest.StashKey[dict[Hashable, Result]]()
+
+
+@dataclass(frozen=True, slots=True)
+class EngineChoice:
+    """What a test requests. The `--roamcheck-*` options fill in what is None."""
+
+    engine: str | None = None
+    max_states: int | None = None
+    debug: bool | None = None
+    reduce: bool = True
+
+
+def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -> Result:
+    """Return the result, reusing it across the tests of a process if the sources are known."""
+    if (why := system.why_not_applicable()) is not None:
+        raise UsageError(f"{system.name} is no scenario for this protocol: {why}")
+    results, digest = config.stash.setdefault(RESULTS, {}), system.digest()
+    # Python code can depend on more than its sources, for example on a monkeypatched value.
+    is_cacheable = digest is not None and system.required_target is None
+    key = digest, system.selected, choice
+    if key in results:
+        return results[key]
+    show_log(config)
+    result = run_engine(config.option, system, choice)
+    if result.stats.interrupted:
+        raise KeyboardInterrupt
+    if result.disagreements:
+        raise ReplayMismatch("; ".join(result.disagreements))
+    for warning in result.warnings:
+        LOG.warning("warning: %s: %s", system.name, warning)
+    if is_cacheable:
+        results[key] = result
+        if len(results) > MAX_CACHED:
+            del results[next(iter(results))]
+    return result
+
+
+def run_engine(defaults: Any, system: System, choice: EngineChoice) -> Result:
+    engine = choice.engine or defaults.roamcheck_engine or "tabled"
+    require_choice("engine", engine, ENGINES)
+    if choice.debug and engine != "tabled":
+        warn(f"roamcheck: debug has no effect with engine={engine!r}", stacklevel=2)
+    if engine == "search":
+        if choice.max_states is not None:
+            warn("roamcheck: max_states has no effect with engine='search'", stacklevel=2)
+        examples = defaults.roamcheck_examples or SamplingOptions().examples
+        return api.search(system, examples=examples, seed=defaults.roamcheck_seed or 0)
+    max_states = defaults.roamcheck_max_states if choice.max_states is None else choice.max_states
+    if max_states is None and system.default_max_states is not None:
+        max_states = MAX_STATES_IF_UNBOUNDED
+    debug = engine == "tabled" and (
+        defaults.roamcheck_debug if choice.debug is None else choice.debug
+    )
+    options = EngineOptions(max_states, reduce=choice.reduce, debug=debug, warn_only=True)
+    return check_system(system, engine, options)
+
+
+class TerminalLog(logging.Handler):
+    """Prints each distinct message of roamcheck's logger between pytest's own lines."""
+
+    def __init__(self, terminal: Any) -> None:
+        super().__init__()
+        self.terminal, self.shown = terminal, set[str]()
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if (message := record.getMessage()) not in self.shown:
+            self.shown.add(message)
+            self.terminal.ensure_newline()
+            self.terminal.write_line(f"roamcheck: {message}")
+
+
+def show_log(config: pytest.Config) -> None:
+    terminal = config.pluginmanager.get_plugin("terminalreporter")
+    if terminal is not None and not any(isinstance(h, TerminalLog) for h in LOG.handlers):
+        handler = TerminalLog(terminal)
+        LOG.addHandler(handler)
+        config.add_cleanup(lambda: LOG.removeHandler(handler))

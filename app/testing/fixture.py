@@ -1,0 +1,144 @@
+"""The `roamcheck` fixture and the `@pytest.mark.roamcheck` marker."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from functools import partial
+from pathlib import Path
+from typing import Any
+from warnings import warn
+
+import pytest
+
+from roamcheck.app import api
+from roamcheck.checker.loader import LOAD_OPTIONS, Target
+from roamcheck.checker.system import System
+from roamcheck.model.interface import Model
+from roamcheck.spec.errors import UsageError
+
+from .claims import Claim, fail
+from .engines import EngineChoice
+from .logs import LogClaim
+
+ENGINE_KEYWORDS = ("engine", "max_states", "debug")
+KEYWORDS = ("scenario", *LOAD_OPTIONS, "properties", *ENGINE_KEYWORDS)
+EXPECTATIONS = ("holds", "violated", "within")
+
+
+class Checker:
+    """The `roamcheck` fixture. The test's markers supply defaults for its keywords."""
+
+    def __init__(self, item: pytest.Item) -> None:
+        self._item = item
+        self.claims: list[Claim | LogClaim] = []
+
+    def __call__(self, scenario: Target | None = None, **options: Any) -> Claim:
+        """Return a claim about a network or scenario.
+
+        The keywords are those of `roamcheck.load`, and `properties`, `engine` ("tabled",
+        "reference" or "search"), `max_states` and `debug`.
+        """
+        require_keywords(self._item, "roamcheck(…)", options, KEYWORDS)
+        options = marker_options(self._item) | options
+        if scenario is not None:
+            options["scenario"] = scenario
+        engine = EngineChoice(**{key: options[key] for key in ENGINE_KEYWORDS if key in options})
+        self.claims.append(claim := Claim(self._item, partial(self._load, options), engine))
+        return claim
+
+    network = __call__
+
+    def _load(self, options: Mapping[str, Any]) -> System:
+        target = options.get("scenario")
+        if target is None:
+            raise UsageError("which scenario? give a Network, a file or a bundled scenario's name")
+        if isinstance(target, str | os.PathLike):  # a file beside the test comes first
+            beside = self._item.path.parent / target
+            if beside.suffix and beside.with_name(beside.name.partition(":")[0]).is_file():
+                target = beside
+        system = api.load(target, **{key: options[key] for key in LOAD_OPTIONS if key in options})
+        return api.selected(system, options.get("properties") or ())
+
+    def log(self, folder: str | os.PathLike[str], of: Target | None = None) -> LogClaim:
+        """Return a claim about the logs in `folder`; `of` is their model."""
+        self.claims.append(claim := LogClaim(self._item, Path(folder), of))
+        return claim
+
+    def model(
+        self,
+        model: Model,
+        *,
+        engine: str | None = None,
+        max_states: int | None = None,
+        debug: bool | None = None,
+    ) -> Claim:
+        """Check a hand-written transition system. Deprecated: write a `Network` instead."""
+        from roamcheck.app.deprecated.models import system_of
+
+        warn(
+            "roamcheck.model(...) is deprecated; pass a Network to roamcheck(...)",
+            DeprecationWarning,
+            stacklevel=2,
+        )
+        return Claim(
+            self._item,
+            partial(system_of, model),
+            EngineChoice(engine, max_states, debug, reduce=False),
+        )
+
+
+def require_keywords(
+    item: pytest.Item, caller: str, given: Mapping[str, Any], known: tuple[str, ...]
+) -> None:
+    if unknown := [name for name in given if name not in known]:
+        fail(item, f"{caller} takes no {', '.join(unknown)}; it takes {', '.join(known)}")
+
+
+def marker_options(item: pytest.Item) -> dict[str, Any]:
+    """Return the keywords of the test's markers; the closest marker wins."""
+    options: dict[str, Any] = {}
+    for marker in item.iter_markers("roamcheck"):
+        if len(marker.args) > 1 or (marker.args and "scenario" in marker.kwargs):
+            fail(item, "@pytest.mark.roamcheck takes one scenario; everything else has a name")
+        options = {
+            **marker.kwargs,
+            **({"scenario": marker.args[0]} if marker.args else {}),
+            **options,
+        }
+    require_keywords(item, "@pytest.mark.roamcheck", options, (*KEYWORDS, *EXPECTATIONS))
+    return options
+
+
+def marker_claim(item: pytest.Item) -> Claim:
+    """Return the claim about the model that the test's marker names."""
+    if item.get_closest_marker("roamcheck") is None:
+        fail(item, "roamcheck_answer needs @pytest.mark.roamcheck(…); this test has no such marker")
+    return Checker(item)()
+
+
+def check_marker(item: pytest.Item) -> None:
+    """Assert what the marker expects. A marker alone asserts every required property."""
+    options, claim = marker_options(item), marker_claim(item)
+    holds, violated, within = map(options.get, EXPECTATIONS)
+    if within is not None and not violated:
+        fail(item, "@pytest.mark.roamcheck(within=…) is about violated=…, which is missing")
+    if holds:
+        claim.holds(*as_names(holds))
+    for name in as_names(violated):
+        limit = violated[name] if isinstance(violated, Mapping) else None
+        claim.violated(name, within=within if limit is None else limit)
+    uses_fixture = {"roamcheck", "roamcheck_answer"} & {*getattr(item, "fixturenames", ())}
+    if not holds and not violated and not uses_fixture:
+        claim.holds(*as_names(options.get("properties")))
+
+
+def as_names(value: Any) -> list[Any]:
+    return [value] if isinstance(value, str) or callable(value) else [*(value or ())]
+
+
+def require_assertions(item: pytest.Item) -> None:
+    """Fail a test that created a claim and asserted nothing about it."""
+    checker = getattr(item, "funcargs", {}).get("roamcheck")
+    if checker is not None and not all(claim.is_used for claim in checker.claims):
+        fail(item, f"{item.name} calls roamcheck and claims nothing: add .holds(…) or .violated(…)")

@@ -1,0 +1,93 @@
+"""Collect scenario files as tests: one per property, protocol and set of readings."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from roamcheck.app import api
+from roamcheck.checker.files import load_scenario
+from roamcheck.checker.question import question
+from roamcheck.checker.system import System
+from roamcheck.model.scenario import Expectation, Expected, Scenario
+from roamcheck.spec.errors import RoamcheckError, UsageError
+from roamcheck.spec.properties import PROPERTIES
+
+from .claims import Claim, fail
+from .engines import EngineChoice
+
+
+class ScenarioFile(pytest.File):
+    def collect(self) -> Iterator[pytest.Item]:
+        try:
+            scenario = load_scenario(str(self.path))
+            for expectation in scenario.expect or (Expectation(),):
+                yield from self._items(scenario, expectation)
+        except RoamcheckError as error:
+            raise self.CollectError(str(error)) from None
+
+    def _items(self, scenario: Scenario, expectation: Expectation) -> Iterator[pytest.Item]:
+        protocol, readings = expectation.protocol, expectation.readings
+        config = question(scenario, protocol=protocol, readings=readings)
+        if (why := config.why_not_applicable()) is not None:
+            raise UsageError(f"{os.path.relpath(self.path)}: nothing can be expected: {why}")
+        variant = "-".join(filter(None, (protocol, readings)))
+        listed = {expected.property: expected for expected in expectation.properties}
+        for name, info in PROPERTIES.items():
+            is_required = info.decisive and name in config.properties
+            if name in listed or (is_required and config.not_applicable(name) is None):
+                yield ScenarioItem.from_parent(
+                    self,
+                    name=f"{name}[{variant}]" if variant else name,
+                    title=f"{scenario.name}, {config.protocol}: {name}",
+                    load=partial(api.load, scenario, protocol=protocol, readings=readings),
+                    expected=listed.get(name, Expected(name, violated=False)),
+                )
+
+
+class ScenarioItem(pytest.Item):
+    """The expected verdict for one property of a scenario."""
+
+    def __init__(
+        self, *, title: str, load: Callable[..., System], expected: Expected, **keywords: Any
+    ) -> None:
+        super().__init__(**keywords)
+        self.title, self.load, self.expected = title, load, expected
+        if self.config.pluginmanager.hasplugin("xdist"):  # one worker explores the scenario once
+            self.add_marker(pytest.mark.xdist_group(str(self.path)))
+
+    def runtest(self) -> None:
+        claim, expected = Claim(self, self.load, EngineChoice()), self.expected
+        try:
+            if expected.violated:
+                claim.violated(expected.property, within=expected.within)
+            else:
+                claim.holds(expected.property)
+        except pytest.fail.Exception as failure:
+            if claim.system.world != "real" or not self.is_met_in_ideal_world():
+                raise
+            message = failure.msg
+        else:
+            return
+        fail(
+            self,
+            f"{message}\nthis is as expected on an ideal network alone; to check that, write"
+            ' world = "ideal" in [assume]',
+        )
+
+    def is_met_in_ideal_world(self) -> bool:
+        result = Claim(self, partial(self.load, world="ideal"), EngineChoice()).result
+        name, within = self.expected.property, self.expected.within
+        if name not in result.properties:
+            return False
+        return (
+            not result.why_not_violated(name, within) if self.expected.violated else result[name].ok
+        )
+
+    def reportinfo(self) -> tuple[Path, int | None, str]:
+        return self.path, None, self.title

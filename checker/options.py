@@ -1,0 +1,129 @@
+"""The options of exhaustive and sampling searches, and their validation."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TypedDict
+
+from roamcheck.spec.errors import UsageError
+
+ENGINES = ("tabled", "reference", "spark")
+STRATEGIES = ("hypothesis", "random", "swarm")
+MAX_RUN_LENGTH = 500  # Hypothesis cannot hold longer examples
+
+# The options that only some engines have.
+ENGINES_BY_OPTION = {
+    "checkpoint": ("tabled", "spark"),
+    **dict.fromkeys(("max_memory", "debug", "workers", "fingerprint_bits"), ("tabled",)),
+    **dict.fromkeys(("master", "conf", "partitions"), ("spark",)),
+}
+
+
+class EngineKeywords(TypedDict, total=False):
+    """The fields of `EngineOptions`, as keywords of `roamcheck.check`."""
+
+    max_states: int | None
+    max_depth: int | None
+    first: bool
+    reduce: bool
+    workers: int
+    fingerprint_bits: int
+    max_memory: int | None
+    checkpoint: str | os.PathLike[str] | None
+    resume: bool
+    master: str | None
+    conf: Mapping[str, str]
+    partitions: int | None
+    debug: bool
+
+
+@dataclass(frozen=True, slots=True)
+class EngineOptions:
+    """The limits and resources of an exhaustive search."""
+
+    max_states: int | None = None
+    max_depth: int | None = None
+    first: bool = False  # stop at the first violation
+    reduce: bool = True  # allow partial-order reduction
+    workers: int = 1  # threads
+    fingerprint_bits: int = 64  # or 128
+    max_memory: int | None = None  # bytes; beyond it, states spill to files
+    checkpoint: str | os.PathLike[str] | None = None  # a folder, written after each BFS level
+    resume: bool = False  # continue from the checkpoint
+    master: str | None = None  # Spark's master URL
+    conf: Mapping[str, str] = field(default_factory=dict)  # Spark properties
+    partitions: int | None = None  # of the state space on Spark
+    debug: bool = False  # validate every step against its declared footprint
+    warn_only: bool = False  # log instead of refusing where an option has no effect on this model
+
+    def validate(self, engine: str) -> None:
+        """Raise UsageError for an invalid value, or an option that `engine` does not have."""
+        require_choice("engine", engine, ENGINES)
+        require_choice("fingerprint_bits", self.fingerprint_bits, (64, 128))
+        for name in ("max_states", "workers", "partitions"):
+            require_integer(name, getattr(self, name), 1)
+        for name in ("max_depth", "max_memory"):
+            require_integer(name, getattr(self, name), 0)
+        for name in ("first", "reduce", "resume", "debug"):
+            require_choice(name, getattr(self, name), (True, False))
+        if self.resume and self.checkpoint is None:
+            raise UsageError("--resume needs a folder: name it with --checkpoint DIR")
+        for name, engines in ENGINES_BY_OPTION.items():
+            if engine not in engines and getattr(self, name) != getattr(EngineOptions(), name):
+                listed = " and --engine ".join(engines)
+                raise UsageError(f"--{name.replace('_', '-')} is an option of --engine {listed}")
+
+
+@dataclass(frozen=True, slots=True)
+class SamplingOptions:
+    """How `search` chooses executions, and for how long."""
+
+    strategy: str = "hypothesis"
+    targets: bool = True  # let Hypothesis maximize the system's measures
+    examples: int = 2_000  # executions
+    longest: int = 200  # steps per execution
+    seed: int = 0
+    seconds: float | None = None
+    database: Path | None = None  # Hypothesis's example database
+    compare: int = 20_000  # states searched breadth first for the shortest length; 0: none
+
+    def validate(self) -> None:
+        """Raise UsageError for an invalid value, or an option that the strategy does not have."""
+        require_choice("strategy", self.strategy, STRATEGIES)
+        require_integer("examples", self.examples, 1)
+        require_integer("steps", self.longest, 1)
+        require_integer("compare", self.compare, 0)
+        if not isinstance(self.seed, int):
+            raise UsageError(f"seed must be an integer, got {self.seed!r}")
+        if self.strategy == "hypothesis" and self.longest > MAX_RUN_LENGTH:
+            raise UsageError(f"steps must be at most {MAX_RUN_LENGTH}, got {self.longest}")
+        if self.seconds is not None and not (
+            isinstance(self.seconds, int | float) and self.seconds > 0
+        ):
+            raise UsageError(f"seconds must be a positive number, got {self.seconds!r}")
+        for flag, is_set in (("no-targets", not self.targets), ("database", self.database)):
+            if is_set and self.strategy != "hypothesis":
+                raise UsageError(f"--{flag} is an option of --strategy hypothesis")
+
+    def __str__(self) -> str:
+        targets = f", {'with' if self.targets else 'without'} targets"
+        return f"by {self.strategy}{targets * (self.strategy == 'hypothesis')}, seed {self.seed}"
+
+
+def require_choice(name: str, value: object, choices: tuple[object, ...]) -> None:
+    if value not in choices:
+        raise UsageError(f"{name} must be one of {', '.join(map(str, choices))}, got {value!r}")
+
+
+def require_integer(name: str, value: object, minimum: int) -> None:
+    """Raise UsageError unless `value` is None or an integer of at least `minimum`."""
+    if value is not None and (type(value) is not int or value < minimum):
+        raise UsageError(f"{name} must be an integer of at least {minimum}, got {value!r}")
+
+
+def require_known(function: str, given: Iterable[str], known: Collection[str]) -> None:
+    if unknown := [name for name in given if name not in known]:
+        raise UsageError(f"{function}() takes no {', '.join(unknown)}; it takes {', '.join(known)}")

@@ -1,0 +1,1 @@
+"""The `System` and `Presenter` of the published publish/subscribe protocols."""

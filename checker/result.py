@@ -1,0 +1,299 @@
+"""`Result`: the verdicts, traces and statistics of a check or search, for any kind of input."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Self, TypeAlias
+
+from roamcheck.model.asking import title
+from roamcheck.model.interface import Model
+from roamcheck.spec.errors import UsageError
+
+from .exit_code import ExitCode
+from .failures import NO_EXCEPTION, format_error
+from .html import html_details, html_table
+from .stats import Stats
+from .system import System
+from .text import format_table
+from .traces.trace import Trace
+from .verdict import Holds, HoldsWithin, Never, NotApplicable, Shown, Unknown, Verdict, Violated
+
+PropertyName: TypeAlias = str | Callable[..., Any]  # a name, or the property's function
+
+STATUSES: dict[type, str] = {
+    Holds: "holds",
+    Violated: "violated",
+    HoldsWithin: "holds-within",
+    Unknown: "unknown",
+    NotApplicable: "not-applicable",
+    Shown: "comes-about",
+    Never: "never",
+}
+DISPLAYED = {"comes-about": "reachable", "never": "unreachable"}
+COLUMNS = ("property", "verdict", "length", "details")
+
+
+def property_name(name: PropertyName) -> str:
+    return name if isinstance(name, str) else title(name)
+
+
+@dataclass(frozen=True, slots=True)
+class Discovery:
+    """How a sampling search found a trace."""
+
+    example: int  # the number of the execution, from 1
+    length: int  # before shrinking
+    shortest: int | None = None  # the minimum length, if a breadth-first search established it
+
+
+@dataclass(frozen=True, repr=False)
+class PropertyResult:
+    """The result for one property."""
+
+    verdict: Verdict
+    trace: Trace | None = None  # a counterexample, or the path to a `sometimes` goal
+    shortest: bool = False  # True only if the engine guarantees it
+    required: bool = True  # whether it affects the exit code
+    discovery: Discovery | None = None
+
+    @property
+    def status(self) -> str:
+        """The verdict as JSON names it, such as "holds" or "violated"."""
+        return STATUSES[type(self.verdict)]
+
+    @property
+    def ok(self) -> bool:
+        """Whether the property holds, or a `sometimes` goal is reachable."""
+        return isinstance(self.verdict, Holds | Shown)
+
+    @property
+    def failed(self) -> bool:
+        """Whether the property is violated, or a `sometimes` goal is unreachable."""
+        return isinstance(self.verdict, Violated | Never)
+
+    @property
+    def undecided(self) -> bool:
+        return isinstance(self.verdict, HoldsWithin | Unknown)
+
+    @property
+    def reason(self) -> str | None:
+        """The violation, the bound, or why the verdict is unknown or vacuous."""
+        match self.verdict:
+            case Violated(counterexample):
+                return str(counterexample.breach)
+            case Holds(text) | HoldsWithin(text) | Unknown(text) | NotApplicable(text):
+                return text
+        return None
+
+    def cells(self) -> tuple[str, str, str]:
+        """Return the verdict, the trace's length and the details, as a table shows them."""
+        length = "" if self.trace is None else str(self.trace.length)
+        reason = f"but {self.reason}" if self.ok and self.reason else self.reason
+        return DISPLAYED.get(self.status, self.status), length, reason or ""
+
+    def caption(self) -> str:
+        """Return a title for the trace, such as "a shortest counterexample, 5 steps"."""
+        assert self.trace is not None
+        noun, length = "witness" if self.ok else "counterexample", self.trace.length
+        return f"a {'shortest ' * self.shortest}{noun}, {length} step{'s' * (length != 1)}"
+
+    def to_json(self, path: Path | None = None) -> dict[str, Any]:
+        trace = self.trace
+        violation = trace.violation if trace is not None and self.failed else None
+        record = {
+            "verdict": self.status,
+            "length": None if trace is None else trace.length,
+            "shortest": None if trace is None else self.shortest,
+            "trace": None if path is None else str(path),
+            "breach": violation
+            and {"conjunct": violation.conjunct, "values": dict(violation.values)},
+            "why": self.reason,
+            "required": self.required,
+        }
+        if self.ok and self.reason:
+            record["vacuous"] = True
+        if isinstance(self.verdict, HoldsWithin):
+            record["bound"] = self.reason
+        if self.discovery is not None:
+            record["found_in_example"] = self.discovery.example
+            record["found_length"] = self.discovery.length
+            record["shortest_length"] = self.discovery.shortest
+        return record
+
+    def __bool__(self) -> bool:
+        return self.ok  # so that `assert result["name"]` cannot pass by accident
+
+    def __repr__(self) -> str:
+        verdict, length, details = self.cells()
+        return f"<{verdict}{length and f' in {length} steps'}{details and f': {details}'}>"
+
+
+@dataclass(frozen=True, slots=True)
+class StepFailure:
+    """An exception in a handler, and the execution that leads to it."""
+
+    error: BaseException
+    trace: Trace
+
+    def __str__(self) -> str:
+        return format_error(self.error)
+
+
+@dataclass(frozen=True, repr=False)
+class Result:
+    """What `check` or `search` found. `result[name]` is the result for one property."""
+
+    system: System
+    engine: str
+    properties: Mapping[str, PropertyResult]
+    stats: Stats = field(default_factory=Stats)
+    model: Model | None = None  # None if the scenario does not apply to the protocol
+    failure: StepFailure | None = None
+    warnings: tuple[str, ...] = ()
+    disagreements: tuple[str, ...] = ()  # counterexamples of an engine that failed to replay
+
+    def __getitem__(self, key: PropertyName) -> PropertyResult:
+        name = property_name(key)
+        if name in self.properties:
+            return self.properties[name]
+        if name == NO_EXCEPTION:  # listed only when violated
+            return PropertyResult(
+                Holds() if self.stats.complete else HoldsWithin(self.stats.extent())
+            )
+        choices = ", ".join(self.properties) or "none: the model has none"
+        raise UsageError(f"no property is called {name!r}; choose from {choices}")
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.properties)
+
+    def __bool__(self) -> bool:
+        return self.ok  # so that `assert check(...)` cannot pass by accident
+
+    @property
+    def verdicts(self) -> dict[str, Verdict]:
+        return {name: prop.verdict for name, prop in self.properties.items()}
+
+    @property
+    def traces(self) -> dict[str, Trace]:
+        return {name: prop.trace for name, prop in self.properties.items() if prop.trace}
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """The exit code of the corresponding command."""
+        required = [prop for prop in self.properties.values() if prop.required]
+        if self.stats.interrupted:
+            return ExitCode.INTERRUPTED
+        if self.disagreements:
+            return ExitCode.DISAGREES
+        if any(prop.failed for prop in required):
+            return ExitCode.VIOLATED
+        if any(prop.undecided for prop in required or [self[NO_EXCEPTION]]):
+            return ExitCode.UNDECIDED
+        return ExitCode.HOLDS
+
+    @property
+    def ok(self) -> bool:
+        """Whether the model was checked, and no required property is violated or undecided."""
+        return self.exit_code is ExitCode.HOLDS and self.model is not None
+
+    def to_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
+        """Return the object that `--json` prints. `paths` says where the traces were saved."""
+        return {
+            **self.system.describe(),
+            "digest": self.system.digest(),
+            "engine": self.engine,
+            **self.stats.to_json(),
+            "properties": {
+                name: prop.to_json((paths or {}).get(name))
+                for name, prop in self.properties.items()
+            },
+            "exception": None if self.failure is None else str(self.failure),
+            "warnings": list(self.warnings),
+        }
+
+    # ---- assertions ------------------------------------------------------------------------------
+
+    def assert_holds(self, *names: PropertyName) -> Self:
+        """Raise AssertionError unless these properties hold; by default, all required ones."""
+        __tracebackhide__ = True
+        if problems := [*filter(None, map(self.why_not_holds, self.names_to_assert(*names)))]:
+            raise AssertionError("\n\n".join(problems))
+        return self
+
+    def assert_violated(self, *names: PropertyName, within: int | None = None) -> Self:
+        """Raise AssertionError unless each property is violated, in at most `within` steps."""
+        __tracebackhide__ = True
+        if not names:
+            raise UsageError("assert_violated: name a property")
+        reasons = (self.why_not_violated(property_name(name), within) for name in names)
+        if problems := [*filter(None, reasons)]:
+            raise AssertionError("\n\n".join(problems))
+        return self
+
+    def names_to_assert(self, *names: PropertyName) -> list[str]:
+        """Return the properties that must hold for an assertion about `names` to pass."""
+        if (why := self.system.why_not_applicable()) is not None:
+            raise UsageError(f"{self.system.name}: nothing was checked: {why}")
+        chosen = [*map(property_name, names)] or [
+            name
+            for name, p in self.properties.items()
+            if p.required and p.status != "not-applicable"
+        ]
+        if self.failure is not None:  # the exception is why the others are undecided
+            chosen = [NO_EXCEPTION, *(name for name in chosen if not self[name].undecided)]
+        return list(dict.fromkeys(chosen or self.system.selected or [NO_EXCEPTION]))
+
+    def why_not_holds(self, name: str) -> str | None:
+        return None if self[name].ok else self.explain(name, "and was expected to hold")
+
+    def why_not_violated(self, name: str, within: int | None) -> str | None:
+        prop, bound = self[name], "" if within is None else f" within {within} steps"
+        if not prop.failed:
+            return self.explain(name, f"and was expected to be violated{bound}")
+        if within is None or prop.trace is None or prop.trace.length <= within:
+            return None
+        return self.explain(
+            name, f"but not{bound}" if prop.shortest else f"but no trace{bound} was found"
+        )
+
+    def explain(self, name: str, expectation: str) -> str:
+        """Return the message of a failed assertion, with the counterexample if there is one."""
+        prop = self[name]
+        phrases = {"holds": "holds", "holds-within": "is neither proved nor refuted"}
+        phrase = phrases.get(prop.status, f"is {prop.cells()[0].replace('-', ' ')}")
+        reason = f": {prop.reason}" if prop.reason and prop.trace is None else ""
+        shown = self[NO_EXCEPTION] if prop.undecided and self.failure else prop
+        evidence = (
+            [f"{shown.caption()}:", str(shown.trace)] if shown.trace else self.stats.summary()
+        )
+        return "\n".join(
+            [f"{name} {phrase}, {expectation}{reason}", *self.system.heading(), *evidence]
+        )
+
+    # ---- display ---------------------------------------------------------------------------------
+
+    def rows(self) -> list[tuple[str, ...]]:
+        """Return a table row for each property."""
+        return [
+            (self.system.label(name), *prop.cells())
+            for name, prop in self.properties.items()
+            if self.model is not None
+        ]
+
+    def footer(self) -> list[str]:
+        why = self.system.why_not_applicable()
+        return self.stats.summary() if why is None else [f"not applicable: {why}"]
+
+    def __repr__(self) -> str:
+        table = format_table(COLUMNS, self.rows())
+        warnings = [f"warning: {warning}" for warning in self.warnings]
+        return "\n".join([*self.system.heading(), *table, *self.footer(), *warnings])
+
+    def _repr_html_(self) -> str:
+        footer = [*self.footer(), *self.warnings]
+        return html_table(self.system.heading(), COLUMNS, self.rows(), footer) + "".join(
+            html_details(f"{name}: {self[name].caption()}", trace._repr_html_())
+            for name, trace in self.traces.items()
+        )

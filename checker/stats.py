@@ -1,0 +1,112 @@
+"""`Stats`: how much of the state space a result covers."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from .options import SamplingOptions
+from .verdict import Exploration, Growth
+
+
+@dataclass(frozen=True, slots=True)
+class Stats:
+    """The counts and limits of a search."""
+
+    states: int = 0  # distinct states visited
+    transitions: int = 0  # of a sampling search: the steps of all executions
+    depth: int = 0  # of a sampling search: the longest execution
+    quiescent: int = 0
+    unfair_cycles: int = 0
+    complete: bool = True  # whether the search ran to its end
+    interrupted: bool = False
+    stopped: str | None = None  # why it ended early, if the engine knows
+    seconds: float = 0.0
+    reductions: tuple[str, ...] = ()
+    collision_bound: float = 0.0  # on the probability that two states shared a fingerprint
+    examples: int = 0  # executions of a sampling search
+    sampling: SamplingOptions | None = None  # None for an exhaustive search
+    transitions_by_action: Mapping[str, int] = field(default_factory=dict, repr=False)
+    unfired: tuple[int, ...] = field(default=(), repr=False)  # steps that were never enabled
+    growth: Growth | None = field(default=None, repr=False)
+
+    @classmethod
+    def from_exploration(cls, exploration: Exploration) -> Stats:
+        counts = exploration.counts
+        return cls(
+            states=counts.states,
+            transitions=counts.transitions,
+            depth=counts.depth,
+            quiescent=counts.quiescent,
+            unfair_cycles=counts.unfair_cycles,
+            complete=exploration.complete,
+            interrupted=exploration.interrupted,
+            stopped=exploration.stopped,
+            seconds=exploration.seconds,
+            reductions=exploration.reductions,
+            collision_bound=exploration.collision_bound,
+            transitions_by_action=exploration.steps_by_action,
+            unfired=exploration.unfired,
+            growth=exploration.growth,
+        )
+
+    def extent(self) -> str:
+        """Return the counts as a phrase."""
+        if self.sampling is not None:
+            return (
+                f"{self.examples:,} run{'s' * (self.examples != 1)} {self.sampling}:"
+                f" {self.transitions:,} steps, the longest run {self.depth},"
+                f" {self.states:,} states seen"
+            )
+        scope = "stopped after" if not self.complete else "reduced to" if self.reductions else "all"
+        return (
+            f"{scope} {self.states:,} states, {self.transitions:,} transitions, depth {self.depth},"
+            f" {self.quiescent:,} quiescent"
+        )
+
+    def summary(self) -> list[str]:
+        """Return the counts, the collision odds and the reductions as lines of text."""
+        if self.sampling is not None:
+            return [f"{self.extent()}; {self.seconds:.2f} s"]
+        comparison = "states are compared exactly"
+        if self.collision_bound:
+            comparison = f"fingerprints collide with probability < {self.collision_bound:.0e}"
+        lines = [f"{self.extent()}; {comparison}; {self.seconds:.2f} s"]
+        if self.reductions:
+            lines.append(
+                f"{', '.join(self.reductions)} reduction skipped states that cannot change a"
+                " verdict; shorter traces may exist (--no-reduction explores every state)"
+            )
+        if self.unfair_cycles:
+            lines.append(
+                f"{self.unfair_cycles:,} cycles of protocol steps are unfair (some channel is never"
+                " served) and violate nothing"
+            )
+        return lines
+
+    def to_json(self) -> dict[str, Any]:
+        common = {
+            "complete": self.complete,
+            "states": self.states,
+            "seconds": round(self.seconds, 3),
+        }
+        if self.sampling is not None:
+            return common | {
+                "complete": False,
+                "targets": self.sampling.strategy == "hypothesis" and self.sampling.targets,
+                "seed": self.sampling.seed,
+                "examples": self.examples,
+                "steps": self.transitions,
+                "longest": self.depth,
+            }
+        return common | {
+            "transitions": self.transitions,
+            "depth": self.depth,
+            "quiescent": self.quiescent,
+            "at_rest": self.quiescent,
+            "unfair_cycles": self.unfair_cycles,
+            "reductions": list(self.reductions),
+            "collision_bound": self.collision_bound,
+            "transitions_by_action": dict(self.transitions_by_action),
+        }

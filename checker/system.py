@@ -1,0 +1,203 @@
+"""`System`: a model with all its settings, independent of the kind of input it came from.
+
+`loader.load` returns a `NetworkSystem` or a `ScenarioSystem`. All other code uses this interface.
+"""
+
+from __future__ import annotations
+
+import json
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass, replace
+from hashlib import sha256
+from typing import Any, ClassVar, Self, TypeVar
+
+from roamcheck.model.heard import NodeConfig
+from roamcheck.model.interface import Measure, Model
+from roamcheck.model.places import Places
+
+from .traces.trace import Presenter, Trace
+from .verdict import Exploration, Verdict
+
+T = TypeVar("T")
+
+# Every JSON result has all of these keys; those that do not apply to its input are null.
+DESCRIPTION_KEYS = (
+    "scenario",
+    "network",
+    "file",
+    "set",
+    "protocol",
+    "readings",
+    "world",
+    "assumptions",
+)
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class System(ABC):
+    """A network or scenario that is ready to be checked. Create one with `roamcheck.load`."""
+
+    file: str | None = None  # the target as the user wrote it
+    selected: tuple[str, ...] = ()  # the properties requested by name; empty: all
+
+    default_max_states: ClassVar[int | None] = None
+
+    # ---- identity --------------------------------------------------------------------------------
+
+    @property
+    @abstractmethod
+    def name(self) -> str: ...
+
+    @property
+    @abstractmethod
+    def world(self) -> str:
+        """Either "real" or "ideal"."""
+
+    @abstractmethod
+    def settings(self) -> dict[str, Any]:
+        """Return the parameters and options that the verdicts depend on, as JSON."""
+
+    @abstractmethod
+    def sources(self) -> Mapping[str, str] | None:
+        """Return the SHA-256 of each source of the model, or None if the sources are unknown."""
+
+    @abstractmethod
+    def heading(self) -> list[str]:
+        """Return the lines that name the model and state its assumptions."""
+
+    def describe(self) -> dict[str, Any]:
+        """Return the model's name, file and settings, as JSON."""
+        return {**dict.fromkeys(DESCRIPTION_KEYS), "file": self.file, **self.settings()}
+
+    def digest(self) -> str | None:
+        """Return a hash of the settings and sources, or None if the sources are unknown."""
+        sources = self.sources()
+        return None if sources is None else json_digest([self.settings(), sources])
+
+    def __repr__(self) -> str:
+        return f"<System {'; '.join(self.heading())}>"
+
+    # ---- checking --------------------------------------------------------------------------------
+
+    @abstractmethod
+    def select(self, properties: Sequence[str]) -> Self:
+        """Return the system restricted to `properties`; unchanged if there are none."""
+
+    def with_all_properties(self) -> Self:
+        """Undo `select`."""
+        return replace(self, selected=()) if self.selected else self
+
+    @abstractmethod
+    def with_layout(self, use: Callable[[Model, Places], T]) -> T:
+        """As `with_model`, and also pass the mapping of nodes and links to slots."""
+
+    def with_model(self, use: Callable[[Model], T]) -> T:
+        """Build the transition system and return `use(model)`.
+
+        A network learns how far its steps branch only during a search. It then rebuilds the model
+        and calls `use` again, so `use` must let RebuildModel propagate.
+        """
+        return self.with_layout(lambda model, _: use(model))
+
+    def imports(self) -> AbstractContextManager[object]:
+        """Return the context in which the model's code finds its own modules."""
+        return nullcontext()
+
+    def branching(self, at_least: Mapping[str, int] | None = None) -> dict[str, int]:
+        """Raise the branch limits to `at_least` and return them. Step indices depend on them."""
+        return {}
+
+    def why_not_applicable(self) -> str | None:
+        """Return why there is no model to check, or None."""
+        return None
+
+    def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
+        """Return `verdicts` with the properties that do not apply added."""
+        return dict(verdicts)
+
+    def is_required(self, name: str) -> bool:
+        """Return whether a property affects the exit code even if it was not selected."""
+        return True
+
+    def label(self, name: str) -> str:
+        """Return the property's name as tables show it."""
+        return name if self.is_required(name) else f"{name} (not promised)"
+
+    @abstractmethod
+    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
+        """Yield the reasons why a verdict may mean less than it seems to."""
+
+    def measures(self) -> tuple[Measure, ...]:
+        """Return the state metrics that a guided search maximizes."""
+        return ()
+
+    def with_coverage(self) -> Self:
+        """Return the system with the instrumentation that `guard_coverage` needs."""
+        return self
+
+    def guard_coverage(self) -> dict[str, list[str]] | None:
+        """Return the guards of a published algorithm that were never true, false or reached."""
+        return None
+
+    # ---- traces ----------------------------------------------------------------------------------
+
+    @property
+    @abstractmethod
+    def presenter(self) -> Presenter: ...
+
+    @property
+    def trace_stem(self) -> str | None:
+        """The start of the names of trace files; None if traces cannot be saved."""
+        return self.name
+
+    @property
+    def database_name(self) -> str:
+        """The model's subfolder in a Hypothesis example database."""
+        return self.name
+
+    @property
+    def required_target(self) -> str | None:
+        """The target that `replay` and `validate` need; None if the files are self-contained."""
+        return None
+
+    @abstractmethod
+    def encode(self, trace: Trace) -> str:
+        """Return the contents of the trace's file."""
+
+    # ---- running over sockets, and validating logs -----------------------------------------------
+
+    @abstractmethod
+    def on_sockets(self) -> Self:
+        """Return the system under the assumptions that hold for TCP."""
+
+    @abstractmethod
+    def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
+        """Return what each node's process needs. `mutant` is NAME or NAME@NODE."""
+
+    @property
+    @abstractmethod
+    def tolerates_loss(self) -> bool:
+        """Whether `run` may drop messages."""
+
+    @property
+    def subscribers(self) -> tuple[str, ...]:
+        """The nodes whose received events `run` reports."""
+        return ()
+
+    @abstractmethod
+    def allowing_losses(self, count: int) -> Self:
+        """Return the system with a budget of at least `count` lost messages."""
+
+    @abstractmethod
+    def log_manifest(self) -> tuple[str, str]:
+        """Return the name and text of the file that identifies the model in a log folder."""
+
+    @abstractmethod
+    def alternatives(self) -> Iterator[tuple[str, Self]]:
+        """Yield variants that differ in one assumption, likeliest first, with the difference."""
+
+
+def json_digest(value: object) -> str:
+    return sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()

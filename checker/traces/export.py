@@ -1,0 +1,219 @@
+"""Export a `Trace`: one step in full, JSON records, Mermaid, and ITF."""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import fields, is_dataclass
+from typing import Any
+
+from roamcheck.checker.failures import INDENT
+from roamcheck.model.encoding import MAPS, to_data
+from roamcheck.model.interface import State
+from roamcheck.model.pubsub.claims import Budget
+from roamcheck.model.pubsub.overlay import Overlay
+from roamcheck.spec.messages import KINDS
+from roamcheck.spec.state import Broker, Subscriber
+
+from . import fates
+from .changes import show
+from .fates import FATES, GONE, RETURNED
+from .migration import with_legacy_keys
+from .trace import Trace, TraceStep
+
+ACTORS = (
+    "subscriber",
+    "publisher",
+    "broker",
+    "who",
+    "node",
+    "from",
+)  # arguments that name who acts
+ARROWS = {
+    **dict.fromkeys((*fates.DELIVERIES, "hear"), "->>"),
+    **dict.fromkeys(("lose", "miss"), "-x"),
+    "acknowledge": "-->>",
+}
+# a name that Mermaid takes for one; others get an alias
+PLAIN = re.compile(r"[A-Za-z][A-Za-z0-9]*")
+# its own words, which end or begin a statement wherever they stand
+RESERVED = frozenset(
+    re.findall(
+        r"\w+",
+        "activate actor alt and as autonumber box break create critical deactivate destroy else "
+        "end left link links loop note opt option over par participant rect right title",
+    )
+)
+SETS = {  # fields that the papers treat as sets, kept as sorted tuples
+    (Broker, "neighbours"),
+    (Broker, "subscribers"),
+    (Broker, "publishers"),
+    (Broker, "routing"),
+    (Subscriber, "wants"),
+    (Subscriber, "asked"),
+    (Subscriber, "owed"),
+    (Subscriber, "unwanted"),
+    (Budget, "fired"),
+    (Budget, "roaming"),
+    (Overlay, "tops"),
+}  # and of what is made of these
+
+
+def one_step(trace: Trace, number: int) -> str:
+    """Return one step with each slot that it changed in full. Step 0 is the initial state."""
+    presenter, names = trace.system.presenter, [spec.name for spec in trace.model.layout.slots]
+    if number == 0:
+        lines = ["   0  the start"]
+        values = [item for item in zip(names, trace.vectors[0], strict=True) if item[1] != ()]
+    else:
+        step, values = trace.steps[number - 1], []
+        lines = [*presenter.step_lines(step)]
+        for name, before, after in zip(names, step.before, step.after, strict=True):
+            if before != after:
+                values += [(f"{name} before", before), (f"{name} after", after)]
+    for label, value in values:
+        lines += [INDENT + label, *(f"{INDENT}  {line}" for line in presenter.slot_lines(value))]
+    return "\n".join(lines)
+
+
+def step_records(trace: Trace) -> list[dict[str, Any]]:
+    """Return each step as `replay --json` prints it."""
+    messages = trace.system.presenter.messages(trace)
+    return [
+        {
+            **step_record(step.number, step.action, step.arguments, step.message),
+            "changes": [{"slot": change.slot, "what": change.what} for change in step.changes],
+            "sends": fates.as_data(messages, step.number),
+        }
+        for step in trace.steps
+    ]
+
+
+def step_record(
+    number: int, action: str, arguments: dict[str, str], message: Any
+) -> dict[str, Any]:
+    """Return the JSON keys of a step that are known without executing it."""
+    actor = next((arguments[key] for key in ACTORS if key in arguments), None)
+    ends = arguments["link"].split("–") if "link" in arguments else (actor, arguments.get("to"))
+    if message is not None:
+        message = with_legacy_keys(to_data(message)) if type(message) in KINDS else show(message)
+    record = {"step": number, "kind": action, "from": ends[0], "to": ends[1], "message": message}
+    return {**record, "do": action, **arguments}
+
+
+# ---- Mermaid -------------------------------------------------------------------------------------
+
+
+def mermaid(trace: Trace) -> str:
+    """Return a sequence diagram: an arrow for each message, and a note for every other step."""
+    presenter = trace.system.presenter
+    names, messages = presenter.participants(trace), presenter.messages(trace)
+    ids = {
+        name: name if PLAIN.fullmatch(name) and name.lower() not in RESERVED else f"_{position}"
+        for position, name in enumerate(names)
+    }
+    lines = [f"participant {ids[n]}" + (f" as {escaped(n)}" if ids[n] != n else "") for n in names]
+    everyone = f"{ids[names[0]]},{ids[names[-1]]}"
+    for step in trace.steps:
+        if trace.loop_start == step.number - 1:
+            lines.append("loop for ever")
+        if (payload := presenter.transmitted(step)) is not None:
+            source, target = ids[step.arguments["from"]], ids[step.arguments["to"]]
+            arrow = "-x" if fates.is_in_vain(step.step, step.before) else ARROWS.get(step.action)
+            link = f"{source}{arrow}{target}" if arrow else f"{target}--x{source}"  # a return
+            lines.append(f"{link}: {step.number}. {escaped(show(payload))}")
+        else:
+            over = ",".join(ids[name] for name in actors(step)) or everyone
+            lines.append(f"Note over {over}: {step.number}. {escaped(str(step))}")
+        for message in messages:
+            returns_at_once = message.fate == RETURNED and message.back == message.ended
+            if message.ended == step.number and (message.fate == GONE or returns_at_once):
+                text = escaped(f"{show(message.word)} {FATES[message.fate]}")
+                lines.append(f"{ids[message.sender]}-x{ids[message.receiver]}: {text}")
+    if trace.loop_start is not None:
+        lines.append("end")
+    if trace.violation is not None:
+        parts = (f"{trace.outcome}: {trace.violation}", presenter.recurrence(trace))
+        lines.append(f"Note over {everyone}: {escaped(', '.join(filter(None, parts)))}")
+    return "\n    ".join(["sequenceDiagram", *lines])
+
+
+def escaped(text: str) -> str:
+    """Return text without the characters that Mermaid would read as syntax or markup."""
+    return re.sub(r"[#<>%&\x00-\x1f]", lambda match: f"#{ord(match[0])};", text.replace(";", ","))
+
+
+def actors(step: TraceStep) -> list[str]:
+    """Return the one or two nodes that a step concerns; none if it concerns all."""
+    arguments = step.arguments
+    if "link" in arguments:
+        return arguments["link"].split("–")
+    actor = [arguments[key] for key in ACTORS if key in arguments][:1]
+    return [*actor, arguments["to"]] if "to" in arguments else actor
+
+
+# ---- ITF -----------------------------------------------------------------------------------------
+
+
+def itf(trace: Trace) -> str:
+    """Return the trace in Apalache's Informal Trace Format (ADR 015), with a variable per slot.
+
+    A lasso omits its last state, which equals the state `loop`.
+    """
+    names = [spec.name for spec in trace.model.layout.slots]
+    states = [{"#meta": {"index": i}, **itf_state(names, s)} for i, s in enumerate(trace.vectors)]
+    for step in trace.steps:
+        states[step.number]["#meta"]["action"] = str(step.step)
+    data: dict[str, Any] = {
+        "#meta": {
+            "format": "ITF",
+            "format-description": "https://apalache-mc.org/docs/adr/015adr-trace.html",
+            "description": f"{'; '.join(trace.system.heading())}: {trace.property or 'a run'}",
+        },
+        "vars": names,
+        "states": states,
+    }
+    if trace.loop_start is not None:
+        states[-1]["#meta"]["back"] = states.pop()["#meta"]["action"]
+        data["loop"] = trace.loop_start
+    return json.dumps(data, ensure_ascii=False)
+
+
+def itf_state(names: list[str], state: State) -> dict[str, Any]:
+    """A state as a record of its slots."""
+    return {name: itf_value(value) for name, value in zip(names, state, strict=True)}
+
+
+def itf_value(value: Any) -> Any:
+    """A value in ITF: dataclasses are records, sequences lists, pairs keyed by a name maps."""
+    if isinstance(value, bool | str):
+        return value
+    if value is None:
+        return ""  # where a name may stand
+    if isinstance(value, int):
+        return {"#bigint": str(int(value))}
+    if isinstance(value, frozenset):
+        return {"#set": [itf_value(item) for item in sorted(value, key=repr)]}
+    if type(value) in KINDS:
+        return {
+            "kind": KINDS[type(value)],
+            **{field.name: itf_value(getattr(value, field.name)) for field in fields(value)},
+        }
+    if is_dataclass(value) and not isinstance(value, type):
+        return {field.name: itf_field(value, field.name) for field in fields(value)}
+    if isinstance(value, tuple):
+        items = [itf_value(item) for item in value]
+        return {"#tup": items} if hasattr(value, "_fields") else items
+    return str(value)
+
+
+def itf_field(value: Any, name: str) -> Any:
+    """A field of local state; those that the papers treat as sets and maps are tagged so."""
+    item = getattr(value, name)
+    if isinstance(value, Overlay) and name == "links":
+        return {"#set": [{"#tup": list(pair)} for pair in item]}
+    if any((kind, name) in SETS for kind in type(value).__mro__):
+        return {"#set": [itf_value(member) for member in item]}
+    if any((kind, name) in MAPS for kind in type(value).__mro__):
+        return {"#map": [[itf_value(key), itf_value(part)] for key, part in item]}
+    return itf_value(item)

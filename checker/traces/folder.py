@@ -1,0 +1,72 @@
+"""Name trace files so that traces of different models never overwrite each other."""
+
+from __future__ import annotations
+
+import json
+import re
+from hashlib import sha256
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+from roamcheck.checker.files import FileError, read_text, write_text
+from roamcheck.model.formats import newer_version_problem
+
+from .trace import Trace
+
+MAX_STEM_BYTES = 200
+# The header fields, in either format, that say which model and property a trace belongs to.
+IDENTITY = (
+    *("format", "property", "scenario", "protocol", "readings", "assumptions"),
+    *("network", "origin", "set", "world", "losses"),
+)
+
+
+def read_header(text: str) -> dict[str, Any]:
+    """Return the first line of a trace file as an object, or {} if it is none."""
+    try:
+        header = json.loads(text.removeprefix("\ufeff").lstrip().partition("\n")[0])
+    except (ValueError, RecursionError):
+        return {}
+    return header if isinstance(header, dict) else {}
+
+
+def safe_stem(name: str) -> str:
+    """Return `name` as one path component of limited length."""
+    stem = re.sub(r"[\s/\\\x00-\x1f\x7f]", "-", name).lstrip(".")
+    if len(stem.encode()) <= MAX_STEM_BYTES:
+        return stem
+    return f"{stem[:40]}-{sha256(stem.encode()).hexdigest()[:8]}"
+
+
+class TraceFolder:
+    """Writes STEM.jsonl, or STEM.2.jsonl and so on where that name is taken.
+
+    The only file that it replaces is an earlier command's trace of the same model and property.
+    """
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self.written: dict[Path, Trace] = {}
+
+    def save(self, trace: Trace, stem: str) -> Path:
+        """Write the trace and return its path. Raises FileError."""
+        text, stem = trace.dumps(), safe_stem(stem)
+        names = (f"{stem}.jsonl" if n == 1 else f"{stem}.{n}.jsonl" for n in count(1))
+        path = next(self.path / name for name in names if self.is_free(self.path / name, text))
+        write_text(path, text)
+        self.written[path] = trace
+        return path
+
+    def is_free(self, path: Path, text: str) -> bool:
+        if path in self.written:
+            return False
+        if not path.is_file():
+            return True
+        try:
+            old, new = read_header(read_text(str(path))), read_header(text)
+        except FileError:
+            return False
+        if "format" not in old or newer_version_problem(old["format"], old.get("version")):
+            return False
+        return all(old[key] == new.get(key) for key in IDENTITY if key in old)

@@ -32,6 +32,7 @@ nav:
       - One scenario on Spark: docs/guides/one-scenario-on-spark.md
       - Proofs: docs/guides/proofs.md
   - Reference:
+      - Python API: docs/reference/api.md
       - Commands: docs/reference/commands.md
       - Files: docs/reference/files.md
       - Compatibility: docs/reference/compatibility.md

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import doctest
 import os
 import re
 import shlex
@@ -127,6 +128,21 @@ def folder(tmp_path):
     return tmp_path
 
 
+def test_api_examples_print_what_the_page_shows(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(folder)
+    name = "docs/reference/api.md"
+    # A blank line in place of each fence ends the expected output and keeps the line numbers.
+    text = re.sub(r"^```\w*$", "", PAGES[name], flags=re.MULTILINE)
+    examples = doctest.DocTestParser().get_doctest(text, {"__name__": "__main__"}, name, name, 0)
+    report: list[str] = []
+    runner = doctest.DocTestRunner(verbose=False, optionflags=doctest.ELLIPSIS)
+    failed, attempted = runner.run(examples, out=report.append)
+    assert attempted > 0
+    assert failed == 0, "".join(report)
+
+
 def run_all(lines: list[str], folder: Path) -> None:
     for command in lines:
         ran = roamcheck(command, folder)
@@ -171,7 +187,7 @@ def test_documented_scenarios_are_valid(tmp_path):
     [
         ("README.md", "from phone import call\n\n\n", 0, 1),
         ("docs/tutorial.md", "", 1, 0),
-        ("docs/guides/tests.md", "", 3, 0),
+        ("docs/guides/tests.md", "", 5, 0),
     ],
 )
 @pytest.mark.integration

@@ -35,10 +35,11 @@ from typing import Any
 
 from spin import pan as spin
 
-from roamcheck.checker.check import model_of
 from roamcheck.checker.engines import compiled, reference
+from roamcheck.checker.engines.dispatch import executor_model
 from roamcheck.checker.engines.tabled.loading import load
 from roamcheck.checker.files import FileError, load_scenario
+from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.question import question
 from roamcheck.checker.verdict import Exploration
 
@@ -152,7 +153,7 @@ def run_roamcheck(contender: str, scenario: str) -> Run:
 def searched(explore: Callable[..., Exploration], scenario: str) -> Run:
     """A search in this process, the compiled loops being loaded.  Raises FileError."""
     asked = question(load_scenario(scenario), protocol="mft-pubsub", readings="printed")
-    model = model_of(asked, None)
+    model = executor_model(scenario_system(asked))
     load()
     found = explore(model)
     assert found.complete, f"{scenario}: {found.stopped}"

@@ -30,13 +30,14 @@ from statistics import geometric_mean, median
 from time import monotonic
 from typing import Any
 
+from roamcheck import load
 from roamcheck.checker.engines import reference
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.question import question
 from roamcheck.checker.runs import hypothesis_guide, random_runs
 from roamcheck.checker.runs.sampler import Enough, Sampler
-from roamcheck.checker.runs.searching import refuted
 from roamcheck.checker.runs.shrinking import shrink
+from roamcheck.checker.traces.replay import build_trace
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.measures import measures
@@ -70,15 +71,18 @@ def hunt(name: str, prop: str, strategy: str, seed: int) -> Sampler:
     )
     with suppress(Enough):
         STRATEGIES[strategy](sampler, seed * APART)
+    if sampler.error is not None:
+        raise sampler.error
     return sampler
 
 
-def lengths(sampler: Sampler, prop: str) -> tuple[int, int]:
+def lengths(name: str, sampler: Sampler, prop: str) -> tuple[int, int]:
     """Of the shrunk trace, and of the one shrunk without ways round; both are replayed."""
-    both = []
+    system, both = load(name, world="ideal"), []
     for around in (4_000, 0):
         shrunk = shrink(sampler.graph, 0, sampler.found[prop].counterexample, around)
-        assert refuted(sampler.model, sampler.model.properties[0], shrunk) is None
+        trace = build_trace(system, sampler.model, shrunk, prop, engine="hypothesis")
+        assert trace.violation == shrunk.breach
         both.append(shrunk.length)
     return both[0], both[1]
 
@@ -128,7 +132,7 @@ def measure(name: str, prop: str, seeds: int) -> dict[str, Any]:
         if strategy == "targets" and name in HUNTS:
             ten = searches[:10]
             caught, best = [search for search in ten if prop in search.found], shortest(name, prop)
-            pairs = [lengths(search, prop) for search in caught]
+            pairs = [lengths(name, search, prop) for search in caught]
             found |= {
                 "found_within_2000": f"{len(caught)} of {len(ten)}",
                 "shortest": best,

@@ -22,9 +22,12 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from roamcheck.checker.question import question
+from roamcheck import load
+from roamcheck.checker.failures import NO_EXCEPTION
+from roamcheck.checker.options import SamplingOptions
 from roamcheck.checker.runs.sampler import Enough, Run, Sampler
-from roamcheck.checker.runs.searching import Effort, refuted, run
+from roamcheck.checker.runs.searching import run
+from roamcheck.checker.traces.replay import build_trace
 from roamcheck.model.scenario import FORMAT, Scenario, from_data
 from roamcheck.spec.properties import PROPERTIES
 
@@ -166,22 +169,21 @@ def searched(scenarios: list[Scenario], contender: str, examples: int) -> dict[s
     protocol, _, readings = contender.partition(":")
     total = Counter[str]()
     for scenario in scenarios:
-        asked = question(scenario, protocol=protocol, readings=readings or None)
-        model = asked.model()
+        system = load(scenario, protocol=protocol, readings=readings or None)
+        model = system.with_model(lambda model: model)
         model = replace(
             model, properties=tuple(of for of in model.properties if PROPERTIES[of.name].decisive)
         )
         sampler = UntilBreach(model, examples=examples, longest=LONGEST)
-        run(sampler, Effort("swarm"))
-        for of in model.properties:
-            if of.name in sampler.found:
-                why = refuted(model, of, sampler.found[of.name].counterexample)
-                assert why is None, why
+        run(sampler, SamplingOptions("swarm"))
+        for name, hit in sampler.found.items():
+            trace = build_trace(system, model, hit.counterexample, name, engine="swarm")
+            assert name != NO_EXCEPTION, trace
+            assert trace.violation == hit.counterexample.breach
         total.update({"networks": 1, "failing": bool(sampler.found), "runs": sampler.done})
         total.update({"steps": sampler.steps, "states": len(sampler.graph.nodes)})
         if sampler.found:
             print(f"{scenario.name} {contender}: {', '.join(sorted(sampler.found))}", flush=True)
-        assert sampler.failed is None, sampler.failed
     return dict(total)
 
 

@@ -16,9 +16,7 @@ from pathlib import Path
 from time import process_time
 from typing import Any
 
-from roamcheck.checker.check import Answer, Limits, answer
-from roamcheck.checker.files import load_scenario
-from roamcheck.checker.question import question
+from roamcheck import Result, check, load
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.scenario import WORLDS
 
@@ -26,26 +24,25 @@ ROOT = Path(__file__).parent.parent
 RESULTS = ROOT / "benchmarks" / "results" / "reductions.json"
 
 
-def timed(world: str, key: str, reduce: bool) -> tuple[Answer, float]:
-    """An answer, and how long it took."""
+def timed(world: str, key: str, reduce: bool) -> tuple[Result, float]:
+    """Return the result and the CPU seconds that it took."""
     name, protocol, readings = key.split()
-    asked = question(load_scenario(name), protocol=protocol, readings=readings, world=world)
+    system = load(name, protocol=protocol, readings=readings, world=world)
     begun = process_time()
-    return answer(asked, limits=Limits(reduce=reduce)), process_time() - begun
+    return check(system, reduce=reduce), process_time() - begun
 
 
 def measure(world: str, key: str, row: dict[str, Any], runs: int) -> dict[str, Any]:
     """States and seconds with reductions and without; asserts the verdicts."""
     seconds: dict[bool, list[float]] = {True: [], False: []}
     for reduce in [True, False] * runs:
-        given, took = timed(world, key, reduce)
+        result, took = timed(world, key, reduce)
         seconds[reduce].append(took)
-        assert given.exploration is not None
-        counts = given.exploration.counts
-        found = {prop for prop, of in given.verdicts.items() if isinstance(of, Violated)}
+        counts = result.stats
+        found = {prop for prop, of in result.verdicts.items() if isinstance(of, Violated)}
         assert (found, counts.quiescent) == (set(row["violated"]), row["quiescent"]), key
         if reduce:
-            left, used = counts.states, list(given.exploration.reductions)
+            left, used = counts.states, list(result.stats.reductions)
         else:
             assert counts.states == row["states"], key
     return {

@@ -20,7 +20,7 @@ from threading import Thread
 from time import perf_counter
 from typing import Any
 
-from roamcheck.app.commands.subjects import subject_of
+from roamcheck import load
 from roamcheck.model.heard import NodeConfig
 from roamcheck.server.node import Node
 from roamcheck.server.processes import serve
@@ -36,8 +36,8 @@ def broker(listens: socket.socket) -> None:
     with TemporaryDirectory() as folder:
         scenario = Path(folder) / "relay.toml"
         scenario.write_text(text + "".join(events))
-        subject = subject_of(str(scenario), {})
-    setting: NodeConfig = replace(subject.settings(None)["b1"], keeps_log=False)
+        system = load(scenario).on_sockets()
+    setting: NodeConfig = replace(system.node_configs()["b1"], keeps_log=False)
     asyncio.run(serve(Node("b1", setting), listens))
 
 

@@ -13,9 +13,10 @@ import json
 from pathlib import Path
 from typing import Any
 
-from roamcheck.checker.check import Limits, answer
+from roamcheck import check
 from roamcheck.checker.costs import Chain, cost
 from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.question import Question, question
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.scenario import Scenario
@@ -41,14 +42,13 @@ def asked(key: str) -> Question:
 
 def row_of(key: str) -> dict[str, Any]:
     """How many states there are, and how long the shortest counterexamples."""
-    given = answer(asked(key), limits=Limits(reduce=False))
-    assert given.exploration is not None
-    assert given.exploration.complete
+    result = check(scenario_system(asked(key)), reduce=False)
+    assert result.stats.complete
     return {
-        "states": given.exploration.counts.states,
+        "states": result.stats.states,
         "violated": {
             name: verdict.counterexample.length
-            for name, verdict in given.verdicts.items()
+            for name, verdict in result.verdicts.items()
             if isinstance(verdict, Violated)
         },
     }

@@ -16,15 +16,13 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from time import perf_counter
 
+from roamcheck import load
 from roamcheck.app.commands.run import play
-from roamcheck.app.commands.subjects import OfScenario, subject_of
-from roamcheck.checker.files import FileError
+from roamcheck.checker.files import FileError, load_scenario
 from roamcheck.checker.lines.mutants import MUTANTS
-from roamcheck.checker.logs.judging import Verdict
+from roamcheck.checker.logs.judging import Verdict, validate_logs
 from roamcheck.server.driver import Pace
-from roamcheck.spec.errors import (
-    ModelError,
-)
+from roamcheck.spec.errors import ModelError
 
 RESULTS = Path(__file__).parent / "results" / "runs.json"
 SCENARIOS = (
@@ -48,14 +46,14 @@ def runs(times: int = 20) -> dict[str, dict[str, int]]:
     found: dict[str, Counter[str]] = {protocol: Counter() for protocol in PROTOCOLS}
     for scenario in SCENARIOS:
         for protocol in PROTOCOLS:
-            subject = subject_of(scenario, {}, protocol=protocol)
+            system = load(scenario, protocol=protocol).on_sockets()
             with TemporaryDirectory() as folder:
-                settings = subject.settings(None)
-                for ran, held in play(subject, settings, {}, Pace(), times, 0, Path(folder)):
+                settings = system.node_configs()
+                for ran, held in play(system, settings, {}, Pace(), times, 0, Path(folder)):
                     what = held.verdict.value if ran.silent else "still going"
-                    found[protocol].update((what, *held.breaches))
+                    found[protocol].update((what, *held.violations))
                     if held.verdict is not Verdict.RUN:
-                        print(scenario, protocol, what, held.elsewhere, held.found.why[:1])
+                        print(scenario, protocol, what, held.alternative, held.explanation.why[:1])
         print(scenario, flush=True)
     return {protocol: dict(sorted(some.items())) for protocol, some in found.items()}
 
@@ -67,15 +65,16 @@ def faults() -> dict[str, int]:
         if (kill := mutant.killed_by) is None:
             continue
         readings, *single = kill.readings.split()
-        asked = {"protocol": kill.protocol, "readings": readings}
-        asked["reading"] = dict(pair.split("=") for pair in single)  # type: ignore[assignment]
-        subject = subject_of(kill.scenario, {}, **asked)
-        assert isinstance(subject, OfScenario)
-        for node in subject.question.scenario.brokers:
+        reading = dict(pair.split("=") for pair in single)
+        scenario = load_scenario(kill.scenario)
+        system = load(
+            scenario, protocol=kill.protocol, readings=readings, reading=reading
+        ).on_sockets()
+        for node in scenario.brokers:
             with TemporaryDirectory() as folder:
-                settings = subject.settings(f"{mutant.name}@{node}")
+                settings = system.node_configs(f"{mutant.name}@{node}")
                 try:
-                    played = [*play(subject, settings, {}, Pace(most=5), 1, 0, Path(folder))]
+                    played = [*play(system, settings, {}, Pace(most=5), 1, 0, Path(folder))]
                 except ModelError:
                     found["the node raised something"] += 1
                     continue
@@ -83,10 +82,12 @@ def faults() -> dict[str, int]:
                 if held.verdict is not Verdict.NONE:
                     found[held.verdict.value] += 1
                     continue
-                where = "flagged there" if held.found.why[0][0] == node else "flagged elsewhere"
+                where = (
+                    "flagged there" if held.explanation.why[0][0] == node else "flagged elsewhere"
+                )
                 found[where] += 1
                 if where != "flagged there":
-                    print(mutant.name, node, held.found.why[:2], flush=True)
+                    print(mutant.name, node, held.explanation.why[:2], flush=True)
     return dict(found)
 
 
@@ -95,15 +96,15 @@ def altered(times: int = ALTERED) -> dict[str, int]:
     found, draw = Counter[str](), random.Random(0)
     with TemporaryDirectory() as name:
         folder = Path(name)
-        subject = subject_of("client-there-and-back", {})
-        [*play(subject, subject.settings(None), {}, Pace(), 10, 0, folder)]
+        system = load("client-there-and-back").on_sockets()
+        [*play(system, system.node_configs(), {}, Pace(), 10, 0, folder)]
         for number in range(times):
             run = folder / f"{number % 10:04}"
             log = draw.choice(sorted(run.glob("*.ndjson")))
             text = log.read_text()
             log.write_text(alter(text.splitlines(), draw))
             try:
-                found[subject.hold(run).verdict.value] += 1
+                found[validate_logs(system, run).verdict.value] += 1
             except FileError:
                 found["refused"] += 1
             log.write_text(text)
@@ -144,10 +145,10 @@ def speed() -> dict[str, int]:
                 first = json.dumps(said | {"from": None}) + "\n" if node == "a" else ""
                 again = (json.dumps(said) + "\n") * (lines // 3 - bool(first))
                 (folder / f"{node}.ndjson").write_text(first + again)
-            subject = subject_of(str(Path(__file__).with_name("ring.py")), {})
+            system = load(Path(__file__).with_name("ring.py")).on_sockets()
             began = perf_counter()
-            held = subject.hold(folder)
-            assert held.found.lines == lines
+            held = validate_logs(system, folder)
+            assert held.explanation.lines == lines
             found[f"{lines} lines"] = round(lines / (perf_counter() - began))
     return found
 

@@ -17,9 +17,8 @@ from itertools import product
 from pathlib import Path
 from typing import Any
 
-from roamcheck.checker.check import Limits, answer
+from roamcheck import check, load
 from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.question import question
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.scenario import WORLDS
 from roamcheck.spec.protocols import OVERLAY, PROTOCOLS
@@ -34,16 +33,13 @@ LARGE = ("peers-e", "peers-f")
 
 def row(name: str, protocol: str, readings: str, world: str) -> dict[str, Any] | None:
     """What is found without reductions; None where the scenario does not apply."""
-    given = answer(
-        question(load_scenario(name), protocol=protocol, readings=readings, world=world),
-        limits=Limits(reduce=False),
-    )
-    if given.exploration is None:
+    result = check(load(name, protocol=protocol, readings=readings, world=world), reduce=False)
+    if result.model is None:
         return None
-    counts = given.exploration.counts
+    counts = result.stats
     violated = {
         prop: v.counterexample.length
-        for prop, v in given.verdicts.items()
+        for prop, v in result.verdicts.items()
         if isinstance(v, Violated)
     }
     return {

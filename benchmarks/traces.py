@@ -19,10 +19,8 @@ sys.path.insert(0, str(HERE.parent / "tests"))
 
 from readme import shortest  # noqa: E402
 
-from roamcheck.checker.check import answer  # noqa: E402
-from roamcheck.checker.files import load_scenario, write_text  # noqa: E402
-from roamcheck.checker.question import question  # noqa: E402
-from roamcheck.checker.traces.trace import Steps, dumps, record  # noqa: E402
+from roamcheck import check, load  # noqa: E402
+from roamcheck.checker.traces.replay import Execution, build_trace  # noqa: E402
 from support.figures import FIGURES, OVERLAYS, follow  # noqa: E402
 
 TRACES = HERE.parent / "traces"
@@ -31,25 +29,22 @@ TRACES = HERE.parent / "traces"
 def main() -> None:
     kept = {f"{name}.jsonl" for name in FIGURES}
     for name, (scenario, protocol, _) in FIGURES.items():
-        asked = question(load_scenario(scenario), protocol=protocol, world="ideal")
+        system = load(scenario, protocol=protocol, world="ideal")
         model, steps, _ = follow(name)
-        write_text(
-            TRACES / f"{name}.jsonl",
-            dumps(record(asked, model, Steps(steps), property=None, engine="figure")),
-        )
+        build_trace(system, model, Execution(steps), engine="figure").save(TRACES / f"{name}.jsonl")
     for name, (protocol, prop) in OVERLAYS.items():
-        asked = question(load_scenario(name), protocol=protocol, world="ideal")
+        system = load(name, protocol=protocol, world="ideal")
         kept.add(f"{name}.jsonl")
-        write_text(TRACES / f"{name}.jsonl", dumps(answer(asked).traces[prop]))
+        check(system).traces[prop].save(TRACES / f"{name}.jsonl")
     wanted: dict[tuple[str, str], list[str]] = {}
     for (protocol, prop), (_, scenario) in shortest("printed").items():
         wanted.setdefault((scenario, protocol), []).append(prop)
     for (scenario, protocol), properties in sorted(wanted.items()):
-        given = answer(question(load_scenario(scenario), protocol=protocol))
+        result = check(load(scenario, protocol=protocol))
         for prop in properties:
             kept.add(f"{protocol}.{prop}.jsonl")
-            write_text(TRACES / f"{protocol}.{prop}.jsonl", dumps(given.traces[prop]))
-            print(protocol, prop, given.traces[prop].header.length, scenario, flush=True)
+            result.traces[prop].save(TRACES / f"{protocol}.{prop}.jsonl")
+            print(protocol, prop, result.traces[prop].length, scenario, flush=True)
     for path in TRACES.glob("*.jsonl"):
         if path.name not in kept:
             path.unlink()

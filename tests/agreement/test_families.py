@@ -13,11 +13,10 @@ from dataclasses import replace
 import pytest
 from scenario_families import Family, members
 
-from roamcheck.checker.check import Limits, answer
+from roamcheck import check, load
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.scenario import Move, Scenario
 from roamcheck.spec.properties import PROPERTIES
-from support.asking import question
 
 # brokers, subscribers, free budget, bounce; then scenarios, and how many fail as printed and
 # amended
@@ -29,7 +28,7 @@ FAMILIES = [
 
 
 def fails(scenario, readings):
-    verdicts = answer(question(scenario, readings=readings)).verdicts
+    verdicts = check(load(scenario, readings=readings, world="ideal")).verdicts
     return any(
         isinstance(verdict, Violated) and PROPERTIES[name].decisive
         for name, verdict in verdicts.items()
@@ -93,9 +92,12 @@ def test_the_repaired_protocol_has_the_states_that_others_counted_and_nothing_fa
     """Where clients move freely it bounded their moves in another way, so that its
     counts are smaller; the verdicts are the same.
     """
-    asked = [question(in_order(scenario), protocol="mft-pubsub-r") for scenario in members(family)]
-    found = [answer(one, limits=Limits(reduce=False)) for one in asked]
-    counts = [given.exploration.counts for given in found if given.exploration is not None]
+    systems = [
+        load(in_order(scenario), protocol="mft-pubsub-r", world="ideal")
+        for scenario in members(family)
+    ]
+    found = [check(system, reduce=False) for system in systems]
+    counts = [result.stats for result in found]
     assert (sum(one.states for one in counts), sum(one.transitions for one in counts)) == (
         states,
         transitions,

@@ -14,11 +14,10 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.check import Limits, answer
+from roamcheck import check, load
 from roamcheck.checker.engines import default
 from roamcheck.checker.engines.tabled import memory, paying, workers
-from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.question import question
+from roamcheck.checker.files import bundled
 from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.model.scenario import WORLDS
 from roamcheck.spec.properties import PROPERTIES
@@ -84,27 +83,29 @@ def cases(*engines, least=0):
         yield pytest.param(keys, engine, marks=marks, id=f"{world} {name} {engine}")
 
 
-def asked(key):
-    """The question of a row."""
+def load_row(key):
+    """Return the system that a row of the table describes."""
     world, name, protocol, readings = key.split()
-    return question(load_scenario(name), protocol=protocol, readings=readings, world=world)
+    return load(name, protocol=protocol, readings=readings, world=world)
 
 
 def agree(keys, **options):
     """What is asked in these rows of the table is answered as there."""
-    assert {key: row_of(answer(asked(key), **options)) for key in keys} == {
+    assert {key: row_of(check(load_row(key), **options)) for key in keys} == {
         key: TABLE[key] for key in keys
     }
 
 
-def row_of(given):
+def row_of(result):
     """What the table keeps of an answer."""
-    assert given.exploration.complete
-    counts = given.exploration.counts
+    assert result.stats.complete
+    counts = result.stats
     return {
         **{name: getattr(counts, name) for name in COUNTS},
         "violated": {
-            p: v.counterexample.length for p, v in given.verdicts.items() if isinstance(v, Violated)
+            p: v.counterexample.length
+            for p, v in result.verdicts.items()
+            if isinstance(v, Violated)
         },
     }
 
@@ -141,7 +142,7 @@ def sample():
 
 @pytest.mark.parametrize(("key", "engine"), list(sample()), indirect=["engine"])
 def test_one_row_per_scenario_agrees_with_the_table(key, engine):
-    agree([key], engine=engine, limits=Limits(reduce=False))
+    agree([key], engine=engine, reduce=False)
 
 
 @pytest.mark.parametrize("engine", FAST, indirect=True)
@@ -159,7 +160,7 @@ def test_example_network_agrees_with_the_table(example, engine):
     ("keys", "engine"), list(cases("plain", "compiled", "reference")), indirect=["engine"]
 )
 def test_every_engine_agrees_with_the_table(keys, engine):
-    agree(keys, engine=engine, limits=Limits(reduce=False))
+    agree(keys, engine=engine, reduce=False)
 
 
 @pytest.mark.parametrize(
@@ -168,15 +169,16 @@ def test_every_engine_agrees_with_the_table(keys, engine):
 def test_many_batches_at_once_agree_with_the_table(monkeypatch, keys, engine):
     monkeypatch.setattr(memory, "BATCH", SEVERAL // 8)
     monkeypatch.setattr(workers, "FEW", SEVERAL // 32)  # so that each is cut in pieces
-    agree(keys, engine=engine, limits=Limits(reduce=False, workers=2))
+    agree(keys, engine=engine, reduce=False, workers=2)
 
 
 @pytest.mark.parametrize(("keys", "engine"), list(cases("compiled")), indirect=["engine"])
 def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, keys, engine):
     monkeypatch.setattr(paying, "MOST", 2)  # also where it leaves out little
     for key in keys:
-        given = answer(asked(key), engine=engine)
-        found, row, longer = row_of(given), TABLE[key], given.exploration.longer
+        result = check(load_row(key), engine=engine)
+        found, row = row_of(result), TABLE[key]
+        longer = {name for name in result.traces if not result[name].shortest}
         assert (found["quiescent"], found["states"] <= row["states"]) == (row["quiescent"], True)
         assert found["violated"].keys() == row["violated"].keys(), key
         for prop, length in found["violated"].items():
@@ -188,13 +190,13 @@ def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, key
 
 @pytest.mark.parametrize("key", sorted(EXPECTED))
 def test_the_independent_implementation_agrees_and_finds_nothing_shorter(key):
-    given = answer(asked(f"ideal {key}"))
+    result = check(load_row(f"ideal {key}"))
     for prop, shortest in EXPECTED[key]["violated"].items():
-        verdict = given.verdicts[prop]
+        verdict = result.verdicts[prop]
         assert isinstance(verdict, Violated), prop
         assert shortest is None or verdict.counterexample.length <= shortest, prop
     for prop in EXPECTED[key]["holds"]:
-        assert isinstance(given.verdicts[prop], Holds), prop
+        assert isinstance(result.verdicts[prop], Holds), prop
 
 
 @pytest.mark.parametrize("name", PEERS)

@@ -11,7 +11,7 @@ from typing import Any
 import networkx as nx
 import pytest
 
-from roamcheck.checker.check import answer
+from roamcheck import check, load
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.question import unknown_moves
 from roamcheck.checker.verdict import Violated
@@ -338,10 +338,10 @@ AGREE = [
 
 @cache
 def explored(scenario: str, links: str, readings: str) -> tuple[int, frozenset[str]]:
-    given = answer(
-        question(load_scenario(scenario), readings=readings, assumptions={"client-links": links})
+    given = check(
+        load(scenario, readings=readings, world="ideal", assumptions={"client-links": links})
     )
-    return given.exploration.counts.states, frozenset(
+    return given.stats.states, frozenset(
         name for name, v in given.verdicts.items() if isinstance(v, Violated)
     )
 

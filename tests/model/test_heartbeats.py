@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.check import Answer, answer
+from roamcheck import Result, check, load
 from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.checker.proofs.induction import Induction
 from roamcheck.checker.proofs.next_hops import CASES, HEARS, NO_HOP_CYCLE, ORDER, induct
@@ -63,14 +63,14 @@ def network(radio: str, hops: str, *moves: str, at: str = "", **heartbeats: int)
     )
 
 
-def asked(scenario: Scenario, protocol: str = "none", **readings: str) -> Answer:
+def asked(scenario: Scenario, protocol: str = "none", **readings: str) -> Result:
     """On an ideal network, where a heartbeat does not go back to whom it came from."""
     chosen = {"broadcast": "all-but-source"}
     chosen |= {name.replace("_", "-"): value for name, value in readings.items()}
-    return answer(question(scenario, protocol=protocol, reading=chosen, world="ideal"))
+    return check(load(scenario, protocol=protocol, reading=chosen, world="ideal"))
 
 
-def violated(found: Answer) -> dict[str, int]:
+def violated(found: Result) -> dict[str, int]:
     """The breaches, with their lengths."""
     verdicts = found.verdicts.items()
     return {name: v.counterexample.length for name, v in verdicts if isinstance(v, Violated)}
@@ -100,8 +100,7 @@ def test_what_an_independent_exploration_found(
     """States, transitions and depth; in a ring the tree is never at rest unless brokers wait."""
     for next_hop, counts, breaches in (("first", first, restless), ("patient", patient, {})):
         found = asked(scenario, next_hop=next_hop)
-        assert found.exploration is not None
-        of = found.exploration.counts
+        of = found.stats
         assert (of.states, of.transitions, of.depth) == counts
         assert violated(found) == breaches
 
@@ -356,7 +355,7 @@ def test_nothing_arrives_over_a_link_that_has_fallen_since_neighbours_parted() -
     text = text.replace('["b2", "b3"]]\n\n[over', '["b1", "b3"]]\n\n[over')
     text += 'old-link = "numbered"\n'
     text = text.replace("[readings]", CUT + "[readings]")
-    given = answer(question(parse_scenario(text, where="x"), protocol="modular", world="ideal"))
+    given = check(load(parse_scenario(text, where="x"), protocol="modular", world="ideal"))
     assert violated(given)["delivered"] == 10
 
 
@@ -374,7 +373,7 @@ def test_a_free_crash_finds_what_a_scripted_one_does() -> None:
     moves = tuple(replace(move, after=()) for move in scripted.moves if move.do != "crash")
     free = replace(scripted, moves=moves, free=Free(volatile_crashes=1))
     for scenario in (scripted, free):
-        given = answer(question(scenario, world="ideal"))
+        given = check(load(scenario, world="ideal"))
         assert violated(given) == {"no-hop-cycle": 8}
 
 

@@ -22,12 +22,10 @@ from roamcheck import (
     Restart,
     Tell,
     Walk,
+    check,
 )
-from roamcheck.checker.networks import explore, say_once
 from roamcheck.checker.verdict import Holds, Never, Shown, Unknown, Violated
-from roamcheck.spec.errors import (
-    ModelError,
-)
+from roamcheck.spec.errors import ModelError
 from support.own import (
     Heart,
     Inn,
@@ -45,8 +43,8 @@ from support.own import (
 
 def verdicts(net: Network, **options: Any) -> dict[str, tuple[str, int | None]]:
     """Each verdict, and how long the run is that shows it."""
-    _, found = explore(net, **options)
-    assert found.failed is None, found.failed
+    found = check(net, **options)
+    assert found.failure is None, found.failure
     said = {}
     for name, verdict in found.verdicts.items():
         run = verdict.counterexample if isinstance(verdict, Violated) else None
@@ -77,7 +75,7 @@ def game(highest: int, **links: Any) -> Network:
     ],
 )
 def test_ping_pong_has_the_states_that_stateright_counts(net: Network, states: int) -> None:
-    assert explore(net)[1].counts.states == states
+    assert check(net).stats.states == states
 
 
 # ---- what could have been meant otherwise --------------------------------------------------------
@@ -120,7 +118,7 @@ BACK = [*LETTER.moves, *THERE_AND_BACK]
 SWITCHES = [[Tell(lamp, "on"), Tell(lamp, "off")] for lamp in ("a", "b")]
 
 
-@pytest.mark.parametrize("by_definition", [False, True])
+@pytest.mark.parametrize("engine", ["tabled", "reference"])
 @pytest.mark.parametrize(
     ("net", "verdict"),
     [
@@ -145,12 +143,7 @@ SWITCHES = [[Tell(lamp, "on"), Tell(lamp, "off")] for lamp in ("a", "b")]
         ),
     ],
 )
-def test_what_its_words_mean(net: Network, verdict: tuple[str, Any], by_definition: bool) -> None:
-    from functools import partial
-
-    from roamcheck.checker.engines import enabled
-
-    engine = partial(enabled.explore, by_definition=by_definition)
+def test_what_its_words_mean(net: Network, verdict: tuple[str, Any], engine: str) -> None:
     assert [*verdicts(net, engine=engine).values()] == [verdict]
 
 
@@ -168,8 +161,8 @@ def test_on_a_real_network_each_end_notices_a_fall_by_itself() -> None:
         return ("a", "reader", "letter") in net.under_way and not net.nodes["reader"].got
 
     asked = replace(away, sometimes=[kept, sent_into_the_void])
-    real, ideal = explore(asked)[1], explore(replace(asked, world="ideal"))[1]
-    assert real.counts.states > ideal.counts.states
+    real, ideal = check(asked), check(replace(asked, world="ideal"))
+    assert real.stats.states > ideal.stats.states
     assert all(isinstance(verdict, Shown) for verdict in real.verdicts.values())
 
 
@@ -180,20 +173,20 @@ def test_a_node_that_is_down_hears_nothing_until_it_restarts() -> None:
 
 
 def test_what_never_comes_about_is_said() -> None:
-    found = explore(Network(GREETING, sometimes=[arrives]))[1]
+    found = check(Network(GREETING, sometimes=[arrives]))
     assert isinstance(found.verdicts["arrives"], Never)
 
 
 def test_a_run_that_goes_on_for_ever_does_not_rest() -> None:
-    _, found = explore(replace(BEATS, at_last=[], rests=True))
+    found = check(replace(BEATS, at_last=[], rests=True))
     verdict = found.verdicts["rests"]
     assert isinstance(verdict, Violated)
     assert verdict.counterexample.loop is not None
-    assert isinstance(explore(Network(GREETING, rests=True))[1].verdicts["rests"], Holds)
+    assert isinstance(check(Network(GREETING, rests=True)).verdicts["rests"], Holds)
 
 
 def test_nothing_is_asked_at_rest_where_nothing_rests() -> None:
-    _, found = explore(replace(BEATS, at_last=[], at_rest=[arrives]))
+    found = check(replace(BEATS, at_last=[], at_rest=[arrives]))
     assert isinstance(found.verdicts["arrives"], Unknown)
 
 
@@ -264,8 +257,8 @@ def test_each_message_that_is_sent_for_ever_arrives_some_time() -> None:
 
 
 def test_a_beginning_beyond_the_bound_is_none() -> None:
-    _, found = explore(Network({"worker": Worker(9)}, within=early, at_last=[done]))
-    assert found.counts.states == 0
+    found = check(Network({"worker": Worker(9)}, within=early, at_last=[done]))
+    assert found.stats.states == 0
     assert isinstance(found.verdicts["done"], Unknown)
 
 
@@ -318,7 +311,10 @@ def lit(p: Lamp) -> bool:
         (Network({"a": Reader()}, moves=["a"]), "'a' is no move"),
         (Network({"a": Heart(), "reader": Heart()}), "has no method `receive`"),
         (Network({"a": Reader()}, always=[arrives]), "there is no node 'reader', only a and `net`"),
-        (Network({"a": Reader()}, always=[lambda a: None]), "answers None: True, False, or what"),
+        (
+            Network({"a": Reader()}, always=[lambda a: None]),
+            "returned None; a property must return True, False or",
+        ),
         (Network({"a": Reader()}, always=[True]), "True is no question"),
         (Network({"p": Reader()}, always=[lit]), "lit: p is a node, a Reader and no Lamp"),
         (Network({"a": Loose()}), "Loose can change: write @dataclass(frozen=True)"),
@@ -340,7 +336,7 @@ def lit(p: Lamp) -> bool:
 )
 def test_a_mistake_is_one_clear_line(net: Network, message: str) -> None:
     with pytest.raises(ModelError) as told:
-        explore(net)
+        check(net)
     assert message in str(told.value)
     assert "\n" not in str(told.value)
 
@@ -367,16 +363,16 @@ class Chatty:
     [
         (Network({"p": Lamp(), "q": Lamp()}, always=[lit]), "lit was asked of p alone"),
         (Network({"p": Lamp()}, always=[lit]), None),
-        (Network({"a": Chatty(), "reader": Reader()}, always=[two_at_once]), "wait of a for read"),
+        (
+            Network({"a": Chatty(), "reader": Reader()}, always=[two_at_once]),
+            "timer of a for reader",
+        ),
         (Network({"a": Chatty(), "reader": Reader()}, early=ALL, always=[two_at_once]), None),
     ],
 )
-def test_what_holds_but_may_mean_less_than_it_seems_is_said(
-    net: Network, note: str | None, caplog: pytest.LogCaptureFixture
-) -> None:
-    say_once.cache_clear()
-    explore(net)
-    assert (note in caplog.text) if note else not caplog.text
+def test_what_holds_but_may_mean_less_than_it_seems_is_said(net: Network, note: str | None) -> None:
+    warnings = "\n".join(check(net).warnings)
+    assert (note in warnings) if note else not warnings
 
 
 # ---- less usual words ----------------------------------------------------------------------------
@@ -388,7 +384,7 @@ def got_all(reader: Any) -> bool:
 
 def test_what_passes_at_once_is_handled_in_the_step_that_sends_it() -> None:
     net = Network(GREETING, at_once=[("sender", "reader")], always=[got_all])
-    assert explore(net)[1].counts.states == 1
+    assert check(net).stats.states == 1
     assert verdicts(net) == {"got_all": ("Holds", None)}
 
 
@@ -456,6 +452,6 @@ def test_a_move_of_ones_own_is_a_function_of_the_ground(room: int, reached: str)
 
 def test_the_ground_settles_by_itself() -> None:
     net = Network({"reader": Reader()}, [], ground=3, settles=[shrinks], at_rest=[arrives])
-    _, found = explore(net)
-    assert found.counts.states == 3
-    assert found.counts.quiescent == 1
+    found = check(net)
+    assert found.stats.states == 3
+    assert found.stats.quiescent == 1

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import pytest
 
+from roamcheck import check, load, replay
 from roamcheck.checker.engines import compiled, reference
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.traces.trace import dumps, loads
+from roamcheck.checker.traces.scenario_format import loads
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.scenario import as_data, from_data
 from roamcheck.spec.messages import Pub
@@ -131,14 +133,9 @@ def test_it_is_written_where_it_is_apart_alone() -> None:
     assert as_data(again)["assume"] == data["assume"]
 
 
-def test_a_trace_bears_it_and_replays() -> None:
-    from roamcheck.checker.check import answer
-    from roamcheck.checker.traces.replay import replay
-
-    given = answer(
-        question(load_scenario("child-above-parent"), protocol="mft-pubsub", assumptions=APART)
-    )
-    trace = given.traces["no-routing-loop"]
-    text = dumps(trace)
-    assert loads(text, "mine").header.assume.notice == "apart"
-    assert len(replay(loads(text, "mine")).steps) == trace.header.length
+def test_a_trace_bears_it_and_replays(tmp_path: Path) -> None:
+    system = load("child-above-parent", protocol="mft-pubsub", assumptions=APART, world="ideal")
+    trace = check(system).traces["no-routing-loop"]
+    assert loads(trace.dumps(), "mine").header.assume.notice == "apart"
+    trace.save(tmp_path / "trace.jsonl")
+    assert replay(tmp_path / "trace.jsonl").length == trace.length

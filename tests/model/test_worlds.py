@@ -8,13 +8,12 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.check import answer
+from roamcheck import check, load
 from roamcheck.checker.engines import compiled, reference
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.lines.mutants import apply
+from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.question import question
 from roamcheck.checker.tested import explored
-from roamcheck.checker.traces.trace import record
 from roamcheck.checker.verdict import Exploration, Holds, Unknown, Violated
 from roamcheck.model.interface import Predicate, Property, Scope
 from roamcheck.model.scenario import from_data
@@ -217,16 +216,13 @@ def test_a_storm_that_only_a_notice_would_end_is_a_breach() -> None:
     until one of them notices that the subscriber has left.
     """
     storm = "eventual-quiescence"
-    asked = question(
-        load_scenario("client-migration"), protocol="mft-pubsub-r", properties=(storm,)
-    )
-    verdict = answer(asked, mutant="mftr-1-l3-old-news").verdicts[storm]
-    assert isinstance(verdict, Violated)
-    model = asked.model(apply("mftr-1-l3-old-news"))
-    found = record(asked, model, verdict.counterexample, engine="t", property=storm)
-    turn = found.steps[found.header.loop or 0 :]
+    mutated = load("client-migration", protocol="mft-pubsub-r", mutant="mftr-1-l3-old-news")
+    result = check(mutated, properties=storm)
+    assert isinstance(result.verdicts[storm], Violated)
+    trace = result.traces[storm]
+    turn = trace.steps[trace.loop_start :]
     assert {type(step.message).__name__ for step in turn} == {"Turn"}
-    assert answer(asked).traces == {}
+    assert check(load("client-migration", protocol="mft-pubsub-r"), properties=storm).traces == {}
 
 
 # ---- in-flight = doubtful ------------------------------------------------------------------------
@@ -283,7 +279,7 @@ def test_then_no_protocol_delivers_once_and_the_engines_agree() -> None:
 
 
 def test_a_property_that_nothing_tested_says_so() -> None:
-    assert answer(asked({})).verdicts["delivered"] == Holds(
+    assert check(scenario_system(asked({}))).verdicts["delivered"] == Holds(
         "nothing was owed to anybody attached in the end"
     )
 

@@ -12,14 +12,10 @@ from typing import Any
 import pytest
 from test_pages import hostile_page
 
+from roamcheck import check, load, replay
 from roamcheck.app.explorer import forms
-from roamcheck.app.explorer.server import serve, ways_of
-from roamcheck.app.explorer.subjects import Papers
-from roamcheck.checker.check import answer
-from roamcheck.checker.engines import default
-from roamcheck.checker.files import load_scenario, write_text
-from roamcheck.checker.traces.trace import dumps
-from support.asking import question
+from roamcheck.app.explorer.server import serve
+from roamcheck.checker.files import write_text
 
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "chrome"))), None)
 playwright = pytest.importorskip("playwright.sync_api", reason="playwright is not installed")
@@ -55,12 +51,11 @@ def tab(browser: Any) -> Iterator[Any]:
 @pytest.fixture(scope="module")
 def breach(tmp_path_factory: pytest.TempPathFactory) -> str:
     """The page of the first thing that one sees in the README."""
-    asked = question(load_scenario("child-above-parent"), world="ideal", properties=("delivered",))
+    result = check(load("child-above-parent", world="ideal"), properties="delivered")
     trace = tmp_path_factory.mktemp("page") / "trace.jsonl"
-    write_text(trace, dumps(answer(asked).traces["delivered"]))
+    result.traces["delivered"].save(trace)
     written = trace.with_suffix(".html")
-    found = forms.replay(forms.loads(trace.read_text(encoding="utf-8"), "trace"))
-    write_text(written, forms.of_replay(found, "html", str(trace)))
+    write_text(written, forms.render(replay(trace), "html", trace))
     return written.as_uri()
 
 
@@ -103,9 +98,8 @@ def test_hostile_names_do_nothing(tab: Any, tmp_path: Path) -> None:
 
 @pytest.fixture
 def served() -> Iterator[str]:
-    asked = question(load_scenario("child-above-parent"), world="ideal", properties=("delivered",))
-    found = default.explore(asked.model())
-    server, address = serve(Papers(asked), ways_of(found.verdicts), 0)
+    result = check(load("child-above-parent", world="ideal"), properties="delivered")
+    server, address = serve(result, 0)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     yield address
     server.shutdown()

@@ -18,39 +18,29 @@ from urllib.request import Request, urlopen
 
 import pytest
 
-from roamcheck import ALL, Network, Tell
+from roamcheck import ALL, Network, System, Tell, Trace, check, load, replay
 from roamcheck.app.explorer import forms, own, page, papers, shiviz
 from roamcheck.app.explorer.condition import ConditionError, parse
 from roamcheck.app.explorer.server import Explorer
-from roamcheck.app.explorer.subjects import Own, Papers, Run, passed
-from roamcheck.checker.files import load_scenario
-from roamcheck.checker.networks import explore, load, model_of
+from roamcheck.checker.pubsub.sentences import SENTENCES, breach
 from roamcheck.checker.reach.endings import Endings
 from roamcheck.checker.runs.lookup import Graph
-from roamcheck.checker.traces import fates, narrate
-from roamcheck.checker.traces.replay import Replay, replay
-from roamcheck.checker.traces.sentences import SENTENCES, breach
-from roamcheck.checker.traces.trace import loads
-from roamcheck.checker.verdict import Counterexample, Violated
-from roamcheck.model.closing import WORDS
+from roamcheck.checker.traces import export
+from roamcheck.checker.traces.replay import Execution, build_trace
+from roamcheck.checker.verdict import Violated
 from roamcheck.model.interface import Disabled, Model, fire
 from roamcheck.spec.properties import PROPERTIES
-from support.asking import question
 from support.own import Lamp
 
 CAFE = str(Path(__file__).parents[2] / "examples" / "cafe.py")
 TRACES = sorted((Path(__file__).parents[2] / "traces").glob("*.jsonl"))
 
 
-def replayed(path: Path) -> Replay:
-    return replay(loads(path.read_text(encoding="utf-8"), path.name))
-
-
 @pytest.mark.parametrize("path", TRACES, ids=lambda path: path.stem)
 @pytest.mark.integration
 def test_the_crosses_are_what_is_told_as_lost_or_gone(path: Path) -> None:
-    found = replayed(path)
-    told = narrate.text(found)
+    found = replay(path)
+    told = str(found)
     shown = page.svg(papers.picture(found))
     lacks = shown.count(">no e")  # a cross below the line of who is left without
     falls = shown.count(">link falls<")
@@ -58,14 +48,18 @@ def test_the_crosses_are_what_is_told_as_lost_or_gone(path: Path) -> None:
     assert crosses == told.count("is gone with the link") + told.count("the radio loses")
 
 
-def wandering(model: Model, seed: int) -> Run:
-    """A run of at most thirty steps, by chance."""
-    graph, chance, steps = Graph(model), random.Random(seed), list[int]()
-    node = graph.initial()
-    while len(steps) < 30 and (ways := [way for way in graph.out(node) if way[1] is not node]):
-        step, node = chance.choice(ways)
-        steps.append(step)
-    return Run(0, tuple(steps))
+def random_trace(system: System, seed: int) -> Trace:
+    """Return a random execution of at most thirty steps."""
+
+    def walk(model: Model) -> Trace:
+        graph, chance, steps = Graph(model), random.Random(seed), list[int]()
+        node = graph.initial()
+        while len(steps) < 30 and (edges := [e for e in graph.out(node) if e[1] is not node]):
+            step, node = chance.choice(edges)
+            steps.append(step)
+        return build_trace(system, model, Execution(tuple(steps)), engine="explore")
+
+    return system.with_model(walk)
 
 
 @pytest.mark.parametrize("seed", range(4))
@@ -77,38 +71,34 @@ def wandering(model: Model, seed: int) -> Run:
         ("free-star", {}),
     ],
 )
-def test_any_run_can_be_shown(scenario: str, reading: dict[str, str], seed: int) -> None:
-    subject = Papers(question(load_scenario(scenario), protocol="mft-pubsub-r", reading=reading))
-    run = wandering(subject.model, seed)
-    found = replay(loads(subject.trace(run, None), "t"))
-    told, shown = narrate.text(found), papers.picture(found)
+def test_any_run_can_be_shown(
+    scenario: str, reading: dict[str, str], seed: int, tmp_path: Path
+) -> None:
+    system = load(scenario, protocol="mft-pubsub-r", reading=reading, world="ideal")
+    random_trace(system, seed).save(tmp_path / "trace.jsonl")
+    found = replay(tmp_path / "trace.jsonl")
+    told, shown = str(found), papers.picture(found)
     ends = [arrow.message.fate for arrow in shown.arrows]
     assert ends.count("gone") + ends.count("returned") == told.count("is gone with the link")
     assert ends.count("lost") == told.count("the radio loses")
-    assert narrate.mermaid(found).startswith("sequenceDiagram")
-
-
-MANY = dict.fromkeys(("deliver", "deliver again later", "lose", WORDS), 4)
+    assert export.mermaid(found).startswith("sequenceDiagram")
 
 
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("links", [{"duplicates": ALL, "order": "any"}, {"duplicates": 1}])
 def test_what_is_under_way_in_the_end_is_what_the_links_hold(links: Any, seed: int) -> None:
-    model = model_of(replace(network_of("cafe"), losses=1, **links), many=MANY)
-    run = wandering(model, seed)
-    ways, _ = fates.channels(model, model.initial_states[0])
-    last = passed(model, run)[-1]
-    arrows = Own(model, {}).picture(run, None, []).arrows
-    held = sum(len(last[slot]) for slot in ways)  # type: ignore[arg-type]
+    trace = random_trace(load(replace(network_of("cafe"), losses=1, **links)), seed)
+    arrows = own.picture(trace).arrows
+    held = len(trace.states[-1].in_flight)
     assert sum(arrow.message.ended is None for arrow in arrows) == held
 
 
 def test_what_was_broken_once_stays_a_breach() -> None:
     lamp = {"a": Lamp()}
     net = Network(lamp, [], [[Tell("a", "on"), Tell("a", "off")]], always=[dark])
-    model = model_of(net)
-    steps = [n for n, step in enumerate(model.steps) if step.action == "tell"]
-    text = Explorer(Own(model, {}), {}, "t").page(Run(0, tuple(steps)), "")
+    result = check(net)
+    steps = [n for n, step in enumerate(result.model.steps) if step.action == "tell"]
+    text = Explorer(result, "t").page(Execution(tuple(steps)), "")
     assert "Step 1 has broken “dark”; nothing is wrong now." in text
     assert "broken in step 1" in text
 
@@ -123,15 +113,15 @@ def test_each_property_has_its_sentence() -> None:
 
 @pytest.mark.parametrize("path", TRACES, ids=lambda path: path.stem)
 def test_a_sentence_has_no_gaps(path: Path) -> None:
-    found = replayed(path)
-    told = breach(found, fates.of_replay(found))
+    found = replay(path)
+    told = breach(found, found.system.presenter.messages(found))
     assert "?" not in told.sentence + told.detail
     assert told.sentence
 
 
 def test_the_step_that_decides_is_the_first_after_which_all_goes_wrong() -> None:
-    found = replayed(next(path for path in TRACES if path.stem == "modular.no-duplicate"))
-    states = [found.state(number) for number in range(found.header.length + 1)]
+    found = replay(next(path for path in TRACES if path.stem == "modular.no-duplicate"))
+    states = found.vectors
     (of,) = [of for of in found.model.properties if of.name == "no-duplicate"]
     endings = Endings(found.model, of)
     decides = endings.decisive(states)
@@ -143,7 +133,8 @@ def test_the_step_that_decides_is_the_first_after_which_all_goes_wrong() -> None
 
 
 def test_what_can_come_of_a_state_does_not_depend_on_what_was_asked_before() -> None:
-    model, found = explore(network_of("phone"))
+    found = check(network_of("phone"))
+    model = found.model
     (of,) = model.properties
     assert isinstance(found.verdicts[of.name], Violated)
     endings, start = Endings(model, of), model.initial_states[0]
@@ -175,7 +166,7 @@ def works(a: Any) -> bool:
 
 def test_a_run_that_never_ends_may_go_well() -> None:
     net = Network({"a": Clock()}, may=[Tell("a", "break")], at_most=1, always=[works])
-    model, _ = explore(net)
+    model = check(net).model
     fate = Endings(model, model.properties[0]).after(model.initial_states[0])
     assert fate is not None
     assert fate.name == "can fail"
@@ -183,7 +174,7 @@ def test_a_run_that_never_ends_may_go_well() -> None:
 
 def network_of(example: str) -> Network:
     """The network of one of the examples."""
-    return load(str(Path(CAFE).with_name(f"{example}.py")), {})[1]
+    return load(Path(CAFE).with_name(f"{example}.py")).network
 
 
 # ---- networks of one's own -----------------------------------------------------------------------
@@ -205,32 +196,21 @@ def empty(b: Any) -> bool:
     return not b.got
 
 
-def hostile() -> tuple[Any, Counterexample]:
+def hostile() -> Trace:
     """A run in which names and words are not what one hopes for."""
     net = Network(
         {HOSTILE: Inbox(), "b": Inbox()}, moves=[Tell(HOSTILE, HOSTILE * 300)], always=[empty]
     )
-    model, found = explore(net, HOSTILE)
-    verdict = found.verdicts["empty"]
-    assert isinstance(verdict, Violated)
-    return model, verdict.counterexample
+    return check(replace(load(net), factory_name=HOSTILE)).traces["empty"]
 
 
 def hostile_page() -> str:
-    model, run = hostile()
-    steps = own.played(model, run)
-    picture = own.picture(model, model.initial_states[0], steps, "empty", run)
+    picture = own.picture(hostile())
     return page.of_trace(picture, f"{HOSTILE}.jsonl", HOSTILE, [f"roamcheck replay {HOSTILE}"])
 
 
 def test_a_message_that_is_lost_is_said_to_be() -> None:
-    net = replace(network_of("cafe"), losses=1)
-    model, found = explore(net, "cafe")
-    verdict = found.verdicts["arrives"]
-    assert isinstance(verdict, Violated)
-    run = verdict.counterexample
-    steps = own.played(model, run)
-    shown = own.picture(model, model.initial_states[0], steps, "arrives", run)
+    shown = own.picture(check(load(CAFE, losses=1)).traces["arrives"])
     assert "news is lost" in [row.brief for row in shown.rows]
     assert sorted(arrow.message.fate for arrow in shown.arrows) == ["gone", "lost"]
 
@@ -243,11 +223,10 @@ def test_hostile_names_are_text() -> None:
 
 
 def test_shiviz_reads_each_event_with_its_clock() -> None:
-    model, run = hostile()
-    steps = own.played(model, run)
-    lines = shiviz.log(own.picture(model, model.initial_states[0], steps)).splitlines()
+    trace = hostile()
+    lines = shiviz.log(own.picture(trace)).splitlines()
     clocks = [json.loads(re.fullmatch(r"\S* (\{.*\})", line)[1]) for line in lines[1::2]]  # type: ignore[index]
-    assert len(lines) == 2 * len(run.steps)
+    assert len(lines) == 2 * trace.length
     assert clocks[-1] == {HOSTILE: 1, "b": 1}
 
 
@@ -295,7 +274,7 @@ def test_nothing_else_can_be_said(text: str, says: str) -> None:
 
 def test_a_long_run_is_a_small_page() -> None:
     (path,) = [path for path in TRACES if path.stem == "figure-4"]
-    text = forms.of_replay(replayed(path), "html", str(path))
+    text = forms.render(replay(path), "html", path)
     assert len(text.encode()) < 300_000
 
 
@@ -334,4 +313,4 @@ def test_explore_serves_this_machine_alone_until_it_is_interrupted(
     told = subprocess.run(
         [sys.executable, "-m", "roamcheck", *again], capture_output=True, text=True, cwd=tmp_path
     )
-    assert "once, 5 steps, all replayed" in told.stdout
+    assert "once, 5 steps, recorded by explore; every step has been" in told.stdout

@@ -183,7 +183,7 @@ def test_killed_java_is_told_in_one_line(tmp_path):
     os.kill(next(pid for pid, parent, _ in processes() if parent == search.pid), signal.SIGKILL)
     _, told = search.communicate(timeout=300)
     assert told.splitlines() == [
-        "roamcheck: error: free-crash: the search ended early: Spark: the Java side has ended;"
+        "roamcheck: warning: free-crash: the search ended early: Spark: the Java side has ended;"
         " --resume goes on from the last level"
     ]
     again = run(*words, "--resume", cwd=tmp_path, stdout=subprocess.PIPE)

@@ -35,6 +35,7 @@ IMPORTED_IN = {  # and what these do by its help
     "hypothesis": ("checker/runs/hypothesis_guide.py",),
     "pyspark": ("checker/spark/", "checker/sweeps/", "checker/engines/distributed/"),
 }
+LOADER = "checker/loader.py"
 MAY_PRINT = {"app/report.py", "app/cli.py", "app/_parent/__main__.py"}
 LONGEST = 1000  # lines
 MACHINE_PATH = re.compile(r"(?<![\w.~}-])/(?:work|root|home|Users|tmp)/[\w.-]")
@@ -142,11 +143,27 @@ def loop_breaches(file: str, tree: ast.AST) -> Iterator[str]:
             yield f"{file} imports {module}"
 
 
+def pubsub_import_violations(file: str, tree: ast.AST) -> Iterator[str]:
+    """Inside checker/, only the loader may import checker/pubsub/."""
+    if file.startswith("checker/") and not file.startswith("checker/pubsub/") and file != LOADER:
+        for module in imports(tree, package_of(file)):
+            if within(module, "roamcheck.checker.pubsub"):
+                yield f"{file} imports {module}"
+
+
+def input_kind_violations(file: str, tree: ast.AST) -> Iterator[str]:
+    """Only the loader may tell the kinds of input apart with `is_python`."""
+    if file != LOADER and re.search(r"\bis_python\b", ast.unparse(tree)):
+        yield f"{file} mentions is_python"
+
+
 RULES: tuple[Callable[[str, ast.AST], Iterator[str]], ...] = (
     arrow_breaches,
     purity_breaches,
     print_breaches,
     loop_breaches,
+    pubsub_import_violations,
+    input_kind_violations,
 )
 
 
@@ -266,6 +283,10 @@ def test_no_file_says_where_it_was_written() -> None:
             "checker/engines/loops/rows.py",
             "from roamcheck.checker.engines.tabled.store import Chunk",
         ),
+        (pubsub_import_violations, "checker/check.py", "from . import pubsub"),
+        (pubsub_import_violations, "checker/traces/export.py", "from ..pubsub.labels import x"),
+        (input_kind_violations, "app/api.py", "loader.is_python(target)"),
+        (input_kind_violations, "checker/check.py", "from .loader import is_python as test"),
     ],
 )
 def test_refused(rule: Callable[[str, ast.AST], Iterator[str]], file: str, source: str) -> None:
@@ -296,6 +317,10 @@ def test_refused(rule: Callable[[str, ast.AST], Iterator[str]], file: str, sourc
         (purity_breaches, "checker/traces/trace.py", "from pathlib import Path\ntext = open(name)"),
         (print_breaches, "app/report.py", "print()"),
         (loop_breaches, "checker/engines/loops/rows.py", "from .kernels import look"),
+        (pubsub_import_violations, LOADER, "from .pubsub import system"),
+        (pubsub_import_violations, "checker/pubsub/system.py", "from . import labels"),
+        (pubsub_import_violations, "checker/costs.py", "from roamcheck.model.pubsub import build"),
+        (input_kind_violations, LOADER, "is_python(target)"),
     ],
 )
 def test_allowed(rule: Callable[[str, ast.AST], Iterator[str]], file: str, source: str) -> None:

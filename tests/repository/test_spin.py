@@ -13,10 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.check import answer
+from roamcheck import check, load
 from roamcheck.checker.files import load_scenario
-from roamcheck.model.scenario import parse_scenario
-from support.asking import question
 
 TOP = Path(__file__).parents[2]
 TABLE = json.loads((TOP / "tests" / "agreement" / "ideal.json").read_text())
@@ -192,7 +190,7 @@ def test_spin_counts_what_roamcheck_counts(pan, tmp_path, name):
         )
     else:
         (tmp_path / "small.toml").write_text(SMALL)
-        counts = answer(question(parse_scenario(SMALL, where=name))).exploration.counts
+        counts = check(load(tmp_path / "small.toml", world="ideal")).stats
         expected = counts.states, counts.transitions
     verifier = pan.build(name if name == "peers-b" else str(tmp_path / "small.toml"), tmp_path)
     ran = subprocess.run(

@@ -14,10 +14,10 @@ from typing import Any
 
 import pytest
 
+from roamcheck import load
 from roamcheck.app.commands.run import play
-from roamcheck.app.commands.subjects import subject_of
 from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.logs.judging import Held, Verdict
+from roamcheck.checker.logs.judging import ValidationResult, Verdict
 from roamcheck.model.scenario import Free
 from roamcheck.server.driver import Pace, Ran
 from roamcheck.server.processes import start
@@ -29,12 +29,13 @@ FIXED = [name for name in bundled() if load_scenario(name).free == Free()]
 def ran(
     name: str, folder: Path, times: int = 1, mutant: str | None = None, pace: Pace | None = None,
     processes: bool = False, **asked: Any,
-) -> list[tuple[Ran, Held]]:  # fmt: skip
+) -> list[tuple[Ran, ValidationResult]]:  # fmt: skip
     """Runs of a scenario or file, and what their logs are."""
-    subject = subject_of(name, {}, **asked)
-    settings = subject.settings(mutant)
-    at = start(settings) if processes else {}
-    return [*play(subject, settings, at, pace or Pace(), times, 0, folder)]
+    system = load(name, **asked).on_sockets()
+    settings = system.node_configs(mutant)
+    with system.imports():
+        at = start(settings) if processes else {}
+        return [*play(system, settings, at, pace or Pace(), times, 0, folder)]
 
 
 def roamcheck(*words: object, **options: Any) -> subprocess.Popen[str]:
@@ -50,7 +51,7 @@ def test_every_scenario_runs_as_the_model_does(protocol: str, tmp_path: Path) ->
     for name in FIXED[::4]:
         if "peers" not in name:
             for done, held in ran(name, tmp_path / name, protocol=protocol):
-                assert (name, done.silent, held.verdict, held.found.why) == (
+                assert (name, done.silent, held.verdict, held.explanation.why) == (
                     name, True, Verdict.RUN, (),
                 )  # fmt: skip
 
@@ -63,7 +64,7 @@ def test_networks_of_ones_own_run_as_well(example: str, tmp_path: Path) -> None:
 
 def test_what_check_finds_happens(tmp_path: Path) -> None:
     runs = ran("client-then-broker", tmp_path, 2, processes=True)
-    assert all("delivered" in held.breaches for _, held in runs)
+    assert all("delivered" in held.violations for _, held in runs)
 
 
 def test_a_planted_fault_is_found_where_it_is(tmp_path: Path) -> None:
@@ -71,8 +72,8 @@ def test_a_planted_fault_is_found_where_it_is(tmp_path: Path) -> None:
     runs = ran("client-migration-publish", tmp_path, 8, fault, protocol="phoenix")
     wrong = [held for _, held in runs if held.verdict is Verdict.NONE]
     assert wrong
-    assert {held.found.why[0][0] for held in wrong} == {"b1"}
-    assert {held.elsewhere for held in wrong} == {None}
+    assert {held.explanation.why[0][0] for held in wrong} == {"b1"}
+    assert {held.alternative for held in wrong} == {None}
 
 
 @pytest.mark.integration
@@ -110,7 +111,10 @@ def test_the_table_stands_beside_what_check_says(tmp_path: Path) -> None:
         (["broker-migration", "--mutant", "none@b1"], "no mutant is called 'none'"),
         (["broker-migration", "--mutant", "tr19-1-l34-no-flush@b9"], "the scenario has no b9"),
         (["broker-migration", "--protocol", "phoenix"], "phoenix does not know migrate"),
-        ([str(EXAMPLES / "cafe.py"), "--protocol", "phoenix"], "--protocol is for scenarios"),
+        (
+            [str(EXAMPLES / "cafe.py"), "--protocol", "phoenix"],
+            "--protocol applies only to TOML scenarios",
+        ),
     ],
 )
 @pytest.mark.integration

@@ -9,10 +9,9 @@ from typing import Any
 
 import pytest
 
-from roamcheck import Network, Tell
-from roamcheck.app.commands.simulate import Simulated, play, play_network
-from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.question import question
+from roamcheck import Network, Tell, load, simulate
+from roamcheck.app.simulation import simulate_system
+from roamcheck.checker.files import bundled
 from roamcheck.simulator.pace import Timing
 from support.commands import roamcheck
 
@@ -54,11 +53,6 @@ class Waiter:
         return Waiter(self.rang + 1)
 
 
-def simulated(net: Network, runs: int, pace: Timing = ALIKE) -> Simulated:
-    """So many runs of a network."""
-    return play_network(net, "network", runs, 0, pace)
-
-
 def a_is_first(c: Hearer) -> bool:
     return c.heard[:1] != ("b0",)
 
@@ -77,8 +71,8 @@ def has_rung_twice(w: Waiter) -> bool:
 
 def test_of_two_messages_either_is_first_in_half_of_the_runs() -> None:
     nodes = {"a": Sender("a"), "b": Sender("b"), "c": Hearer()}
-    found = simulated(Network(nodes, [("a", "c"), ("b", "c")], always=[a_is_first]), 2000)
-    _, low, high = found.share(*found.times)
+    net = Network(nodes, [("a", "c"), ("b", "c")], always=[a_is_first])
+    low, high = simulate(net, runs=2000, timing=ALIKE).interval(a_is_first)
     assert low < 0.5 < high
     assert high - low < 0.05
 
@@ -87,35 +81,33 @@ def test_messages_of_one_link_do_not_overtake_each_other_unless_they_may() -> No
     nodes = {"a": Sender("a", 3), "c": Hearer()}
     for order, wrong in (("fifo", False), ("any", True)):
         net = Network(nodes, [("a", "c")], always=[in_order], order=order)
-        assert bool(simulated(net, 100).times) == wrong
+        assert bool(simulate(net, runs=100, timing=ALIKE)[in_order].runs) == wrong
 
 
 def test_so_many_messages_are_lost_as_are_said_to_be() -> None:
     nodes = {"a": Sender("a"), "c": Hearer()}
     net = Network(nodes, [("a", "c")], at_rest=[all_there], losses=1)
-    assert simulated(net, 100).times == {}
-    found = simulated(net, 2000, replace(ALIKE, loss=0.2))
-    _, low, high = found.share(*found.times)
+    assert simulate(net, runs=100, timing=ALIKE).ok
+    low, high = simulate(net, runs=2000, timing=replace(ALIKE, loss=0.2)).interval(all_there)
     assert low < 0.2 < high
 
 
 def test_timers_take_as_long_as_they_say() -> None:
-    found = simulated(Network({"w": Waiter()}, sometimes=[has_rung_twice]), 1)
-    ((number, after, run),) = found.first.values()
-    assert (number, after, run.length) == (1, 4.0, 2)
+    net = Network({"w": Waiter()}, sometimes=[has_rung_twice])
+    seen = simulate(net, runs=1, timing=ALIKE)[has_rung_twice]
+    assert (seen.first_run, seen.first_time, seen.path.length) == (1, 4.0, 2)
 
 
 def test_a_run_is_looked_at_only_so_long() -> None:
     net = Network({"w": Waiter()}, sometimes=[has_rung_twice])
-    assert simulated(net, 1, replace(ALIKE, most=3.9)).times == {}
+    assert simulate(net, runs=1, timing=replace(ALIKE, most=3.9))[has_rung_twice].runs == 0
 
 
 def test_moves_come_at_any_time() -> None:
     net = Network({"c": Hearer()}, moves=[Tell("c", "x")], sometimes=[all_there])
-    found = simulated(net, 200, replace(ALIKE, moves=10.0))
-    first = [after for _, after, _ in found.first.values()]
-    assert 0 < first[0] < 10
-    assert [*found.times.values()] == [200]
+    seen = simulate(net, runs=200, timing=replace(ALIKE, moves=10.0))[all_there]
+    assert 0 < seen.first_time < 10
+    assert seen.runs == 200
 
 
 @pytest.mark.parametrize("protocol", ["mft-pubsub", "mft-pubsub-r"])
@@ -126,10 +118,12 @@ def test_nothing_goes_wrong_that_check_does_not_find(protocol: str) -> None:
     for name in bundled():
         row = TABLE.get(f"{name} {protocol} printed")
         if row is not None and row["states"] < 3_000:
-            asked = question(load_scenario(name), protocol=protocol, readings="printed")
-            found = play(asked.model(), 5, 0, Timing(moves=0.1, loss=0.3))
-            assert found.times.keys() <= row["violated"].keys(), name
-            seen |= found.times.keys()
+            system = load(name, protocol=protocol, readings="printed")
+            # `simulate` would refuse the loss rate for the scenarios that allow no losses.
+            result = simulate_system(system, 5, 0, Timing(moves=0.1, loss=0.3))
+            violated = {prop for prop in result.properties if result[prop].runs}
+            assert violated <= row["violated"].keys(), name
+            seen |= violated
     assert len(seen) > 3
 
 

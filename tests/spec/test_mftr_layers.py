@@ -5,17 +5,14 @@ loses messages unseen, custody for brokers that forget.
 from __future__ import annotations
 
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.check import Answer, Limits, answer
+from roamcheck import Result, check, load, replay
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.traces.replay import replay
-from roamcheck.checker.traces.trace import dumps, loads
 from roamcheck.checker.verdict import Holds, Violated
-from roamcheck.spec.errors import (
-    UsageError,
-)
+from roamcheck.spec.errors import UsageError
 from roamcheck.spec.messages import LOST, Ack, Done, Frame, Pub, PubFor
 from roamcheck.spec.readings import REPAIRED
 from roamcheck.spec.repaired import custody, frames
@@ -35,23 +32,23 @@ def asked(
     losses: int | None = None,
     repeats: int | None = None,
     **assumptions: str,
-) -> Answer:
+) -> Result:
     reading = {layer: "on"} if layer is not None else {}
-    limits = Limits(reduce=False) if engine == "tabled" else None
-    given = question(
-        load_scenario(scenario),
+    system = load(
+        scenario,
+        world="ideal",
         protocol=REPAIRED,
         reading=reading,
         assumptions=assumptions,
         losses=losses,
         repeats=repeats,
     )
-    return answer(given, engine=engine, limits=limits)
+    return check(system, engine=engine, reduce=False)
 
 
-def violated(given: Answer) -> set[str]:
-    assert given.exploration is not None
-    assert given.exploration.complete
+def violated(given: Result) -> set[str]:
+    assert given.model is not None
+    assert given.stats.complete
     return {name for name, verdict in given.verdicts.items() if isinstance(verdict, Violated)} - {
         "publisher-order"
     }
@@ -135,7 +132,7 @@ def test_a_timer_may_run_out_too_early(scenario: str, repeats: int) -> None:
         asked(scenario, "acknowledged-links", repeats=repeats),
     )
     assert not violated(given)
-    assert given.exploration.counts.states > once.exploration.counts.states  # type: ignore[union-attr]
+    assert given.stats.states > once.stats.states
 
 
 @pytest.mark.integration
@@ -181,25 +178,23 @@ def test_an_event_survives_a_volatile_crash_with_custody_alone(assumptions: dict
 def test_all_engines_agree_on_layers(scenario: str, layer: str) -> None:
     repeats = 1 if layer == "acknowledged-links" else None
     tabled, reference = (
-        asked(scenario, layer, engine, repeats=repeats).exploration
-        for engine in ("tabled", "reference")
+        asked(scenario, layer, engine, repeats=repeats).stats for engine in ("tabled", "reference")
     )
-    assert tabled is not None
-    assert reference is not None
     counts = [
-        (of.counts.states, of.counts.transitions, of.counts.depth, of.counts.quiescent)
-        for of in (tabled, reference)
+        (stats.states, stats.transitions, stats.depth, stats.quiescent)
+        for stats in (tabled, reference)
     ]
     assert counts[0] == counts[1]
-    assert counts[0][0] > asked(scenario, None).exploration.counts.states  # type: ignore[union-attr]
+    assert counts[0][0] > asked(scenario, None).stats.states
 
 
 @pytest.mark.parametrize("layer", ["acknowledged-links", "custody"])
-def test_traces_with_a_layer_are_replayed(layer: str) -> None:
+def test_traces_with_a_layer_are_replayed(layer: str, tmp_path: Path) -> None:
     scenario = "crash-volatile" if layer == "acknowledged-links" else "loss-silent-event"
     given = asked(scenario, layer)
-    trace = loads(dumps(given.traces["delivered"]), where="trace")
-    assert replay(trace).header.readings.value(layer) == "on"
+    given.traces["delivered"].save(tmp_path / "trace.jsonl")
+    trace = replay(tmp_path / "trace.jsonl")
+    assert trace.system.settings()["readings"][layer] == "on"
     messages = [step.message for step in trace.steps if step.message is not None]
     assert messages
     if layer == "acknowledged-links":

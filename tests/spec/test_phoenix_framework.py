@@ -5,24 +5,20 @@ matching.
 from __future__ import annotations
 
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import pytest
 
-from roamcheck.checker.check import Limits, answer
+from roamcheck import check, load, replay
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.question import question
-from roamcheck.checker.traces import narrate
-from roamcheck.checker.traces.replay import replay
-from roamcheck.checker.traces.trace import dumps, loads
 from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.model.scenario import ScenarioError, parse_scenario, to_toml
 from roamcheck.spec.algorithms import alg1_mobile_clients as alg1
 from roamcheck.spec.algorithms import alg4_timestamped_clients as alg4
 from roamcheck.spec.algorithms import clients
-from roamcheck.spec.errors import (
-    UsageError,
-)
+from roamcheck.spec.errors import UsageError
 from roamcheck.spec.messages import Entry, Filters, Mig, Pub, Rep
 from roamcheck.spec.properties import no_replay, same_matching
 from roamcheck.spec.readings import PHOENIX, PRINTED
@@ -41,10 +37,8 @@ S: Any = Subscriber("s1", "b1", False, ("f1",), 1, ("f1",), ("e1", "e2"), ("e1",
 
 def ask(scenario: str, prop: str = "", protocol: str = "phoenix", **reading: str) -> Any:
     """The verdicts on a bundled scenario, and the traces."""
-    asked = question(
-        load_scenario(scenario), protocol=protocol, reading=reading, properties=(prop,) * bool(prop)
-    )
-    return answer(asked, limits=Limits(reduce=False))
+    system = load(scenario, protocol=protocol, reading=reading)
+    return check(system, properties=prop or (), reduce=False)
 
 
 # ---- migrate(replay), resume(replay) -------------------------------------------------------------
@@ -80,9 +74,10 @@ def test_the_scenario_says_it_of_one_move() -> None:
         replace(move, replay=False) if move.do == "attach" else move for move in scenario.moves
     )
     one = replace(scenario, moves=moves)
-    found = answer(question(one, protocol="phoenix"), limits=Limits(reduce=False))
+    found = check(load(one, protocol="phoenix"), reduce=False)
     other = ask("overlap-queue", replay="unwanted")
-    assert found.exploration.counts == other.exploration.counts
+    for count in ("states", "transitions", "depth", "quiescent", "unfair_cycles"):
+        assert getattr(found.stats, count) == getattr(other.stats, count)
     assert isinstance(found.verdicts["no-replay"], Violated)
     why = question(one, protocol="modular").why_not_applicable()
     assert why == "modular does not know attach-without-replay"
@@ -102,13 +97,15 @@ def test_a_file_says_it_with_replay() -> None:
             parse_scenario(wrong, where="a file")
 
 
-def test_what_was_queued_does_not_arrive_but_what_was_on_its_way_does() -> None:
+def test_what_was_queued_does_not_arrive_but_what_was_on_its_way_does(tmp_path: Path) -> None:
     """PUB(e1) is between two brokers when s1 comes back, and nothing tells it from a new event."""
     given = ask("overlap-queue", "no-replay", replay="unwanted")
     trace = given.traces["no-replay"]
-    assert trace.header.length == 7
-    assert loads(dumps(trace), "again") == trace
-    told = narrate.text(replay(trace))
+    assert trace.length == 7
+    trace.save(tmp_path / "trace.jsonl")
+    replayed = replay(tmp_path / "trace.jsonl")
+    assert replayed.dumps() == trace.dumps()
+    told = str(replayed)
     assert "s1 resumes at b1" in told
     assert "MIG(s1, b1, no replay)" in told
 
@@ -150,8 +147,8 @@ def test_it_matches_alike_wherever_no_sub_or_uns_is_under_way(scenario: str, pro
 def test_a_filter_that_is_under_way_makes_the_difference() -> None:
     found = ask("filters-change-while-away", "same-matching", matching="first-broker")
     trace = found.traces["same-matching"]
-    assert trace.header.length == 11
-    told = narrate.text(replay(trace))
+    assert trace.length == 11
+    told = str(trace)
     assert "b3 sends UNS(f1, s1) to b2" in told
     assert "b2 takes UNS" not in told
 

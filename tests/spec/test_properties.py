@@ -13,8 +13,7 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.check import answer
-from roamcheck.checker.files import load_scenario
+from roamcheck import check, load
 from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.model.interface import Model, Scope, State
 from roamcheck.model.scenario import parse_scenario
@@ -605,7 +604,7 @@ def test_well_formed_wants_no_subscriber_in_the_messages_of_simple_routing():
 
 
 def verdict(scenario: str, name: str, **options: Any) -> Any:
-    return answer(question(load_scenario(scenario), **options)).verdicts[name]
+    return check(load(scenario, world="ideal", **options)).verdicts[name]
 
 
 def test_eventual_quiescence_is_violated_where_events_circulate_for_ever():

@@ -8,13 +8,11 @@ from dataclasses import replace
 
 import pytest
 
-from roamcheck.checker.check import Limits, answer
+from roamcheck import check, load
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.verdict import Holds
 from roamcheck.model.scenario import Move, Publisher, Scenario
-from roamcheck.spec.errors import (
-    UsageError,
-)
+from roamcheck.spec.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.readings import REPAIRED
 from support.asking import question
@@ -66,9 +64,8 @@ GIVEN = {  # what an independent exploration counted: states, transitions
 
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_what_it_promises_holds(scenario: str) -> None:
-    given = answer(question(load_scenario(scenario), protocol=REPAIRED, world="ideal"))
-    assert given.exploration is not None
-    assert given.exploration.complete
+    given = check(load(scenario, protocol=REPAIRED, world="ideal"))
+    assert given.stats.complete
     assert {name for name, verdict in given.verdicts.items() if not isinstance(verdict, Holds)} <= {
         "hop-count-exact",
         "publisher-order",
@@ -92,10 +89,9 @@ def waiting_apart(scenario: Scenario) -> Scenario:
 
 @pytest.mark.parametrize("scenario", GIVEN)
 def test_states_and_transitions_are_those_of_an_independent_exploration(scenario: str) -> None:
-    asked = question(waiting_apart(load_scenario(scenario)), protocol=REPAIRED)
-    found = answer(asked, limits=Limits(reduce=False)).exploration
-    assert found is not None
-    assert (found.counts.states, found.counts.transitions) == GIVEN[scenario]
+    system = load(waiting_apart(load_scenario(scenario)), protocol=REPAIRED, world="ideal")
+    stats = check(system, reduce=False).stats
+    assert (stats.states, stats.transitions) == GIVEN[scenario]
 
 
 def test_its_layers_and_its_invariant_asked_of_another_protocol_are_refused_in_one_line() -> None:

@@ -34,7 +34,7 @@ def test_what_was_cut_off_is_done_again_and_the_rest_kept(tmp_path: Path) -> Non
     assert all(record["rate"] > 0.9 for record in records)
     lines = tmp_path / "kept" / "grid.jsonl"
     lines.write_text(lines.read_text(encoding="utf-8")[:-40], encoding="utf-8")
-    assert "--resume goes on" in evaluate(*whole, cwd=tmp_path).stderr
+    assert "pass --resume to continue" in evaluate(*whole, cwd=tmp_path).stderr
     other = evaluate(*whole, "--set", "shadow=0", "--resume", cwd=tmp_path)
     assert (other.returncode, other.stdout) == (2, "")
     again = evaluate(*whole, "--resume", "--json", "-", "--figures", "drawn", cwd=tmp_path)

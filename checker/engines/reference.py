@@ -262,13 +262,7 @@ class Search:
         by_action = by_actions(self.model, self.fired)
         verdicts = judge(self.model, self.found, counts, complete, failed, supports=self.supports())
         unfired = tuple(i for i, times in enumerate(self.fired) if not times)
+        seconds = monotonic() - self.began
         return Exploration(
-            counts,
-            verdicts,
-            complete,
-            interrupted,
-            monotonic() - self.began,
-            by_action,
-            unfired,
-            failed,
+            counts, verdicts, complete, interrupted, seconds, by_action, unfired, failed
         )

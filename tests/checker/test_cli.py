@@ -14,6 +14,7 @@ from roamcheck.app.cli import main
 from roamcheck.app.commands import lists
 from roamcheck.checker.files import bundled
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+from roamcheck.spec.readings import ABLATIONS
 from support.commands import roamcheck
 
 
@@ -136,7 +137,7 @@ def test_options_override_the_file(tmp_path):
             ["check", "free-star", "--mutant", "nobody"],
             ["no mutant is called 'nobody'", "roamcheck list mutants"],
         ),
-        (["check"], ["SCENARIO"]),
+        (["check"], ["MODEL"]),
         (["frobnicate"], ["frobnicate"]),
         (["replay", "nothing.jsonl"], ["no such file"]),
         (["replay", "."], ["is a folder"]),
@@ -276,7 +277,8 @@ def test_list_as_a_table_and_as_json(what, least, keys, tmp_path):
     assert len(records) >= least
     assert all(keys <= set(record) for record in records)
     table = roamcheck("list", what).stdout
-    assert all(record["name"] in table for record in records)
+    # Deprecated readings are listed only in JSON.
+    assert all(record["name"] in table for record in records if record["name"] not in ABLATIONS)
     roamcheck("list", what, "--json", "out.json", cwd=tmp_path)
     assert len((tmp_path / "out.json").read_text().splitlines()) == len(records)
 

@@ -11,7 +11,7 @@ from typing import Any
 import networkx as nx
 import pytest
 
-from roamcheck.checker.check import answer
+from roamcheck import check, load
 from roamcheck.checker.engines import default
 from roamcheck.checker.scenarios.choosing import (
     Problem,
@@ -118,7 +118,7 @@ def test_all_of_them_and_each_once_with_more(bounds: Bounds) -> None:
 def test_every_move_fires_in_some_run() -> None:
     bounds = Bounds((Size(4, 2, moves=2),), ALL)
     for c in islice(enumerate_scenarios(bounds), 0, 2000, 100):
-        given = answer(question(to_scenario(c)))
+        given = check(load(to_scenario(c), world="ideal"))
         assert not [warning for warning in given.warnings if "fired in no run" in warning], c
 
 

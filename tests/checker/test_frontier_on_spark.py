@@ -11,22 +11,20 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from roamcheck import load
 from roamcheck.app.cli import main
-from roamcheck.checker.check import model_of
 from roamcheck.checker.engines import compiled, reference, spark
+from roamcheck.checker.engines.dispatch import executor_model
 from roamcheck.checker.engines.distributed import cycles as frontier_cycles
 from roamcheck.checker.engines.distributed.jobs import Cluster
-from roamcheck.checker.files import load_scenario
 from roamcheck.checker.spark.session import GATEWAY, spark_session
 from roamcheck.checker.verdict import Exploration
 from roamcheck.model.interface import Model
-from support.asking import question
 from support.spark_cluster import SMALL, cluster
 from support.spark_cluster import Cluster as Standalone
 
@@ -39,9 +37,8 @@ TWO = spark.Where(partitions=2)
 def recipe(
     name: str, protocol: str = "mft-pubsub", readings: str | None = None
 ) -> Callable[[], Model]:
-    return partial(
-        model_of, question(load_scenario(name), protocol=protocol, readings=readings), None
-    )
+    # Load on each call: a system that has compiled its model cannot be sent to an executor.
+    return lambda: executor_model(load(name, protocol=protocol, readings=readings, world="ideal"))
 
 
 def told(found: Exploration) -> tuple[Any, ...]:
@@ -164,7 +161,7 @@ def test_a_process_begun_meanwhile_begins_a_spark_of_its_own(session: Any) -> No
     ("words", "said"),
     [
         (["--debug"], "--debug is an option of --engine tabled"),
-        (["--workers", "2"], "--workers is an option of --engine tabled and --engine reference"),
+        (["--workers", "2"], "--workers is an option of --engine tabled"),
         (["--counts"], "--counts is an option of --engine tabled and --engine reference"),
         (["--master", "mesos://here"], "--master mesos://here: no Spark master; write local"),
         (["--conf", "spark.memory"], "--conf 'spark.memory': give NAME=VALUE"),

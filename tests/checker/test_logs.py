@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from roamcheck.app.commands.subjects import subject_of
+from roamcheck.app import api
 from roamcheck.checker.logs import judging
 
 pytest_plugins = ["pytester"]
@@ -122,7 +122,7 @@ def test_a_breach_on_the_way_counts(logs: Write) -> None:
     changed = {"p1": LOGS["p1"][:1], "b1": b1, "b3": LOGS["b3"][2:], "s3": []}
     code, told = validate(logs(**changed))
     assert (code, told.splitlines()[0]) == (1, "unfinished: 8 lines, 7 steps")
-    assert "delivered is breached after step 7" in told
+    assert "delivered is violated after step 7" in told
 
 
 @pytest.mark.parametrize(
@@ -177,5 +177,5 @@ def test_of_a_long_run_the_end_alone_is_judged(
     b1 = [LOGS["b1"][0], LOGS["b1"][3], LOGS["b1"][2], late]
     folder = logs(p1=LOGS["p1"][:1], b1=b1, b3=LOGS["b3"][2:], s3=[])
     monkeypatch.setattr(judging, "MOST", 3)
-    held = subject_of("broker-migration-publish", {}).hold(folder)
-    assert held.breaches["delivered"][0] == len(held.found.steps) == 7
+    result = api.validate(folder, "broker-migration-publish")
+    assert result.violations["delivered"][0] == len(result.explanation.steps) == 7

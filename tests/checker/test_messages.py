@@ -10,8 +10,10 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker import networks
+from roamcheck import check, load
 from roamcheck.checker.engines import compiled, default, enabled
+from roamcheck.checker.verdict import Exploration, path_of
+from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL, Crash, Network, Restart, Tell, Walk
 from roamcheck.spec.errors import (
     ModelError,
@@ -81,10 +83,17 @@ def talk(moves: list[Any], **how: Any) -> Network:
 
 def answers(net: Network, **limits: Any) -> list[tuple[Any, list[int | None]]]:
     """Of each engine the counts, and how long each property's run is."""
+
+    def explore(engine: Any, model: Model) -> Exploration:
+        exploration = engine(model, **limits)
+        if exploration.failed is not None:
+            raise exploration.failed.cause  # with_model retries after a RebuildModel
+        return exploration
+
     told = []
     for engine in (partial(enabled.explore, by_definition=True), enabled.explore, compiled.explore):
-        _, found = networks.explore(net, "talk", engine, **limits)
-        runs = map(networks.run_of, found.verdicts.values())
+        found = load(net).with_model(partial(explore, engine))
+        runs = map(path_of, found.verdicts.values())
         told.append((found.counts, [None if run is None else run.length for run in runs]))
     return told
 
@@ -100,12 +109,11 @@ class Forgetful:
         return self
 
 
-@pytest.mark.parametrize("by_definition", [True, False])
-def test_timers_that_are_none_are_a_mistake(by_definition: bool) -> None:
+@pytest.mark.parametrize("engine", ["reference", "tabled"])
+def test_timers_that_are_none_are_a_mistake(engine: str) -> None:
     """One engine took them for no timers, and all held."""
-    engine = partial(enabled.explore, by_definition=by_definition)
     with pytest.raises(ModelError, match="answers None"):
-        networks.explore(Network({"a": Forgetful()}, []), "a", engine)
+        check(Network({"a": Forgetful()}, []), engine=engine)
 
 
 @dataclass(frozen=True)
@@ -123,5 +131,4 @@ def test_what_is_new_in_each_state_is_asked_at_once(monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(default, "FEW", 20)
     monkeypatch.setattr(compiled, "explore", None)
     net = Network({"diary": Diary()}, [], [Tell("diary", word) for word in range(5)])
-    _, found = networks.explore(net)
-    assert found.counts.states == sum(perm(5, known) for known in range(6))
+    assert check(net).stats.states == sum(perm(5, known) for known in range(6))

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker import networks
+from roamcheck import check, load
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 CAFE = str(EXAMPLES / "cafe.py")
@@ -34,10 +34,9 @@ def test_a_counterexample_is_told_written_and_replayed(tmp_path: Path) -> None:
     assert "   4  s leaves b1 and joins b2\n" in checked.stdout
     trace = "kept/cafe.once.jsonl"
     again = run("replay", trace, "--model", CAFE, cwd=tmp_path)
-    assert (again.returncode, again.stdout.splitlines()[0]) == (
-        0,
-        "cafe: once, 5 steps, all replayed",
-    )
+    assert (again.returncode, again.stdout.splitlines()[0]) == (0, "cafe")
+    assert "once, 5 steps, recorded by tabled; every step has been replayed" in again.stdout
+    assert "once is violated" in again.stdout
     changed = Path(CAFE).read_text(encoding="utf-8").replace("kept=()), [", "kept=self.kept), [")
     (tmp_path / "cafe.py").write_text(changed, encoding="utf-8")
     assert run("replay", trace, "--model", "cafe.py", cwd=tmp_path).returncode == 4
@@ -86,11 +85,11 @@ def test_a_search_that_was_killed_goes_on(tmp_path: Path) -> None:
         ("import nowhere\n", (), "No module named 'nowhere'"),
         ("raise SystemExit(0)\n", (), "ends the program when loaded"),
         (None, ("--set", "x=1"), "cafe has no parameter 'x'; there are losses"),
-        (None, ("--set", "losses=two"), "losses=two is no number; cafe has losses=0"),
+        (None, ("--set", "losses=two"), "cafe: parameter losses must be a number, got 'two'"),
         (PHONE, ("--set", "x=1"), "call has no parameter 'x'; it has none"),
         (None, ("--set", "x"), "give NAME=VALUE"),
-        (None, ("--property", "nonsense"), "there are once, arrives"),
-        (None, ("--protocol", "modular"), "--protocol is for scenarios"),
+        (None, ("--property", "nonsense"), "choose from once, arrives"),
+        (None, ("--protocol", "modular"), "--protocol applies only to TOML scenarios"),
     ],
 )
 @pytest.mark.integration
@@ -111,7 +110,7 @@ def test_counts_tell_the_steps_by_kind_and_the_changes_never_seen(tmp_path: Path
     (tmp_path / "cafe.py").write_text(text, encoding="utf-8")
     told = run("check", "cafe.py", "--counts", cwd=tmp_path).stdout
     assert "transitions by action: deliver 4, tell 1, walk 0" in told
-    assert "changes never seen: walk(s, b2, b1)\n" in told
+    assert "moves never taken: walk(s, b2, b1)\n" in told
 
 
 @pytest.mark.parametrize(
@@ -119,9 +118,8 @@ def test_counts_tell_the_steps_by_kind_and_the_changes_never_seen(tmp_path: Path
 )
 @pytest.mark.integration
 def test_aodv_has_a_loop_unless_it_is_careful(careless: str | None, length: int | None) -> None:
-    given = {"crash": str(careless == "remembers")} | ({careless: "False"} if careless else {})
-    called, net = networks.load(str(EXAMPLES / "aodv.py"), given)
-    _, found = networks.explore(net, called)
-    run_found = networks.run_of(found.verdicts["no_loop"])
-    assert (run_found and run_found.length) == length
-    assert found.complete
+    params = {"crash": careless == "remembers"} | ({careless: False} if careless else {})
+    result = check(load(EXAMPLES / "aodv.py", params=params))
+    trace = result["no_loop"].trace
+    assert (trace and trace.length) == length
+    assert result.stats.complete

@@ -6,17 +6,17 @@ from __future__ import annotations
 
 import re
 import sys
+from importlib import import_module
 from pathlib import Path
 
 import pytest
 
-import roamcheck.app.testing.pytest_claims
-from roamcheck.app.testing.findings import Search, of_question
-from roamcheck.checker.check import Answer
-from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.traces.trace import loads
+from roamcheck import check, load, replay
+from roamcheck.checker.files import bundled
+from roamcheck.checker.options import SamplingOptions
+from roamcheck.checker.result import PropertyResult, Result
+from roamcheck.checker.stats import Stats
 from roamcheck.checker.verdict import HoldsWithin, Unknown
-from support.asking import question
 
 pytest_plugins = ["pytester"]
 
@@ -30,9 +30,10 @@ def look_at_everything() -> None:
     """Load all that a claim loads: pytester takes out of the process what a run
     within it has loaded, and numpy can be loaded once.
     """
-    found = of_question(question(load_scenario("child-above-parent")), Search())
-    assert all(found.story(name) for name in ("no-routing-loop", "eventual-quiescence"))
-    assert roamcheck.app.testing.pytest_claims.ScenarioFile is not None
+    traces = check(load("child-above-parent", world="ideal")).traces
+    assert all(str(traces[name]) for name in ("no-routing-loop", "eventual-quiescence"))
+    for module in ("fixture", "scenario_files"):
+        import_module(f"roamcheck.app.testing.{module}")
 
 
 look_at_everything()
@@ -102,7 +103,7 @@ def test_a_bad_scenario_is_told_in_one_line(scenario):
         in said(result)
     )
     assert "Traceback" not in said(result)
-    assert "pytest_claims.py" not in said(result)
+    assert "app/testing/" not in said(result)
 
 
 def test_a_scenario_that_the_protocol_does_not_know_is_told_in_one_line(scenario):
@@ -127,7 +128,8 @@ def test_a_failure_tells_the_counterexample_and_no_stack(pytester):
     result.stdout.fnmatch_lines(
         [
             "*.py:2: no-routing-loop is violated, and was expected to hold",
-            "child-above-parent: protocol mft-pubsub, readings printed, *",
+            "child-above-parent  *",
+            "protocol mft-pubsub (*), readings printed, *",
             "a shortest counterexample, 4 steps:",
             "   1  b4 migrates to b1   [[]5a*",
             "        path = b1 → b4 → b3 → b4",
@@ -136,7 +138,7 @@ def test_a_failure_tells_the_counterexample_and_no_stack(pytester):
         ]
     )
     assert "def test_it" not in said(result)
-    assert "pytest_claims.py" not in said(result)
+    assert "app/testing/" not in said(result)
 
 
 def test_traces_are_written_named_and_replay(pytester):
@@ -156,9 +158,7 @@ def test_traces_are_written_named_and_replay(pytester):
     ]
     for name in names:
         assert str(pytester.path / "kept" / name) in said(result)
-        assert loads(
-            (pytester.path / "kept" / name).read_text(encoding="utf-8"), name
-        ).header.length in (4, 6)
+        assert replay(pytester.path / "kept" / name).length in (4, 6)
     assert f"trace: {pytester.path / 'kept' / names[1]}" in said(result)
 
 
@@ -189,15 +189,15 @@ def test_a_folder_that_cannot_be_written_is_told_in_one_line(pytester):
         ),
         (
             'roamcheck("child-above-parent", readings={"queue": "per-entry"}).holds()',
-            "single values go into reading; readings takes the name of a set",
+            "readings takes the name of a set (printed, amended); single values go into reading",
         ),
         (
             'roamcheck("child-above-parent", engine="fast").holds()',
-            "no engine is called 'fast'; choose from tabled, reference, search",
+            "engine must be one of tabled, reference, search, got 'fast'",
         ),
         (
             'roamcheck("child-above-parent", proto="modular")',
-            "roamcheck(…) takes no proto; it takes scenario, protocol, ",
+            "roamcheck(…) takes no proto; it takes scenario, params, world, losses, protocol, ",
         ),
         (
             'roamcheck("child-above-parent").holds("deliverd")',
@@ -205,17 +205,17 @@ def test_a_folder_that_cannot_be_written_is_told_in_one_line(pytester):
         ),
         (
             'roamcheck("child-above-parent", protocol="modular").holds("timestamp-bound")',
-            "says nothing here: modular keeps no timestamps",
+            "is not applicable, and was expected to hold: modular keeps no timestamps",
         ),
         (
             'roamcheck("child-above-parent", protocol="phoenix").holds()',
-            "is no scenario for phoenix: phoenix does not know migrate",
+            "is no scenario for this protocol: phoenix does not know migrate",
         ),
         ('roamcheck("child-above-parent").violated()', "violated: name a property"),
         ("roamcheck().holds()", "which scenario?"),
         (
             'roamcheck("child-above-parent", max_states=9).holds("no-duplicate")',
-            "neither proved nor refuted, and was expected to hold: no ",
+            "neither proved nor refuted, and was expected to hold: the first 9 states",
         ),
     ],
 )
@@ -280,10 +280,7 @@ def test_a_marker_that_takes_reading_for_readings_is_told_in_one_line(pytester):
         "def test_it(): ..."
     )
     told = said(pytester.runpytest_inprocess(*QUIET)).splitlines()
-    message = (
-        "a named set goes into readings (printed, amended); reading takes {name: value}, not"
-        " 'amended'"
-    )
+    message = "reading takes {name: value}, got 'amended'; a named set goes into readings"
     assert message in told
     assert not [line for line in told if "Error" in line]
 
@@ -299,8 +296,8 @@ def test_a_marker_asks_and_the_body_looks(pytester):
             assert roamcheck_answer.story("no-duplicate") == ""
 
         def test_defaults(roamcheck):
-            assert "protocol modular," in roamcheck().findings.asked
-            assert "protocol mft-pubsub," in roamcheck(protocol="mft-pubsub").findings.asked
+            assert roamcheck().result.to_json()["protocol"] == "modular"
+            assert roamcheck(protocol="mft-pubsub").result.to_json()["protocol"] == "mft-pubsub"
 
         @pytest.mark.roamcheck(holds="no-duplicate")
         def test_closer(): ...
@@ -352,7 +349,7 @@ def test_no_such_step(roamcheck):
     )
     result = pytester.runpytest_subprocess(*QUIET)
     result.assert_outcomes(passed=1, failed=2)
-    assert "test_forgotten asks roamcheck and claims nothing" in said(result)
+    assert "test_forgotten calls roamcheck and claims nothing" in said(result)
     assert "deliver(b1, s) cannot happen; these can: tell(b1, news), walk(s, b1, b2)" in said(
         result
     )
@@ -433,10 +430,11 @@ def test_what_the_engine_search_has_not_refuted_is_said_to_be_unproved(pytester,
         "delivered": HoldsWithin("9 runs"),
         "eventual-delivery": Unknown("not violated in 9 runs"),
     }
-    asked = question(load_scenario("child-above-parent"), properties=tuple(verdicts))
-    given = Answer(asked, "hypothesis", None, None, verdicts, {}, frozenset())
+    properties = {name: PropertyResult(verdict) for name, verdict in verdicts.items()}
+    stats = Stats(complete=False, examples=9, sampling=SamplingOptions())
     monkeypatch.setattr(
-        "roamcheck.app.testing.findings.sample_question", lambda *_: (given, "9 runs", None)
+        "roamcheck.app.api.search",
+        lambda system, **_: Result(system, "hypothesis", properties, stats),
     )
     pytester.makepyfile(
         "def test_it(roamcheck):\n    roamcheck('child-above-parent', engine='search',"

@@ -13,9 +13,12 @@ from roamcheck.checker.question import Question
 from roamcheck.checker.reach.conditions import REACHED, ConditionError, after, arises, condition
 from roamcheck.checker.reach.interleavings import Interleavings
 from roamcheck.checker.reach.reaching import ARISES, CANNOT, NOT_FOUND, reach
-from roamcheck.checker.traces.replay import replay
+from roamcheck.checker.traces.scenario_format import (
+    loads,
+)
 from roamcheck.model.interface import Disabled, fire
 from support.asking import question
+from support.recordings import replay_parsed
 
 
 def asked(scenario: str) -> Question:
@@ -72,8 +75,8 @@ def test_it_arises_where_it_can_and_nowhere_else(scenario: str, text: str) -> No
     assert found.answer == (ARISES if least is not None else CANNOT)
     if least is not None:
         assert found.trace is not None
-        assert found.trace.header.length >= least
-        assert len(replay(found.trace).steps) == found.trace.header.length
+        assert found.trace.length >= least
+        assert replay_parsed(loads(found.trace.dumps(), "t")).length == found.trace.length
 
 
 def test_there_are_both() -> None:

@@ -12,21 +12,26 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.checker.check import answer
+from roamcheck import check, load
 from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.traces.breaches import breaches_in
-from roamcheck.checker.traces.replay import (
-    ReplayMismatch,
-    enabled,
-    replay,
-    why_disabled,
+from roamcheck.checker.loader import scenario_system
+from roamcheck.checker.pubsub.presenter import executed_lines
+from roamcheck.checker.traces.replay import Execution, build_trace, enabled, why_disabled
+from roamcheck.checker.traces.scenario_format import (
+    ScenarioRecording,
+    TraceError,
+    dumps,
+    loads,
+    record,
 )
-from roamcheck.checker.traces.trace import Steps, Trace, TraceError, dumps, loads, record
+from roamcheck.checker.traces.violations import ReferenceSpace
 from roamcheck.model.interface import At, Kind, Model, fire
 from roamcheck.model.scenario import as_data, from_data
 from roamcheck.spec.breach import Breach
+from roamcheck.spec.errors import ReplayMismatch
 from support.asking import question
 from support.profiles import examples
+from support.recordings import replay_parsed
 
 FOR_EVER = "eventual-quiescence"  # of child-above-parent: 9 steps, of which the last two repeat
 CASES: dict[str, dict[str, Any]] = {
@@ -39,24 +44,27 @@ CASES: dict[str, dict[str, Any]] = {
 
 
 @cache
-def traces(name: str) -> dict[str, Trace]:
+def traces(name: str) -> dict[str, ScenarioRecording]:
     """The counterexamples of a scenario, by property."""
-    return dict(answer(question(load_scenario(name), **CASES[name])).traces)
+    result = check(load(name, world="ideal", **CASES[name]))
+    return {prop: loads(trace.dumps(), "t.jsonl") for prop, trace in result.traces.items()}
 
 
-def lasso() -> Trace:
+def lasso() -> ScenarioRecording:
     return traces("child-above-parent")[FOR_EVER]
 
 
-def refusal(trace: Trace) -> str:
+def refusal(trace: ScenarioRecording) -> str:
     """The one line that says why the trace does not replay."""
     with pytest.raises(ReplayMismatch) as refused:
-        replay(trace)
+        replay_parsed(trace)
     assert str(refused.value).isprintable()
     return str(refused.value)
 
 
-def edited(trace: Trace, edit: Callable[[list[dict[str, Any]]], object]) -> Trace:
+def edited(
+    trace: ScenarioRecording, edit: Callable[[list[dict[str, Any]]], object]
+) -> ScenarioRecording:
     """The trace after an edit of its lines as data; it is still one by its form."""
     lines = [json.loads(line) for line in dumps(trace).splitlines()]
     edit(lines)
@@ -77,25 +85,25 @@ def renumbered(lines: list[dict[str, Any]]) -> None:
 def test_every_counterexample_replays_with_its_breach(name: str) -> None:
     assert traces(name)
     for trace in traces(name).values():
-        found = replay(loads(dumps(trace), "t.jsonl"))
+        found = replay_parsed(loads(dumps(trace), "t.jsonl"))
         assert [(str(r.step), r.message) for r in found.steps] == [
             (str(step), step.message) for step in trace.steps
         ]
         assert all(
-            r.before == found.state(r.number - 1) and r.after == found.state(r.number)
+            r.before == found.vectors[r.number - 1] and r.after == found.vectors[r.number]
             for r in found.steps
         )
-        assert found.initial == found.state(0)
+        assert found.violation == trace.header.breach
 
 
 def test_a_run_for_ever_comes_back_to_where_its_turn_began() -> None:
-    found = replay(lasso())
-    assert (found.header.loop, found.header.length) == (7, 9)
-    assert found.state(9) == found.state(7)
+    found = replay_parsed(lasso())
+    assert (found.loop_start, found.length) == (7, 9)
+    assert found.vectors[9] == found.vectors[7]
 
 
 def test_what_a_step_changed_is_all_that_it_changed() -> None:
-    found = replay(lasso())
+    found = replay_parsed(lasso())
     assert [str(change) for change in found.steps[2].changes] == [
         "b4: R (f1, s1 → b3, s1)",
         "b4: T(s1) (1, 1) → (1, 3)",
@@ -111,9 +119,11 @@ def test_what_a_step_changed_is_all_that_it_changed() -> None:
 
 
 def test_the_printed_lines_of_a_step_are_those_that_ran() -> None:
-    found = replay(lasso())
-    assert [str(lines) for lines in found.steps[6].lines] == ["TR19 Alg. 2 l.43–45, 47–48"]
-    assert found.steps[3].lines == ()  # a publisher is printed nowhere
+    found = replay_parsed(lasso())
+    assert [str(lines) for lines in executed_lines(found.steps[6])] == [
+        "TR19 Alg. 2 l.43–45, 47–48"
+    ]
+    assert executed_lines(found.steps[3]) == ()  # a publisher is printed nowhere
 
 
 # ---- what does not: steps ------------------------------------------------------------------------
@@ -195,7 +205,7 @@ def test_a_refusal_names_the_step_the_prefix_the_guard_and_what_is_enabled() -> 
     assert "deliver(b3, b4)" in said
     said = refusal(edited(lasso(), lambda lines: lines[1].update(to="b2")))
     assert said.startswith(
-        "step 1: the scenario has no step migrate(b4, b2, t0-0); no step replays; enabled there: "
+        "step 1: the model has no step migrate(b4, b2, t0-0); no step replays; enabled there: "
     )
 
 
@@ -209,15 +219,15 @@ def test_a_refusal_names_the_step_the_prefix_the_guard_and_what_is_enabled() -> 
         ({"initial": 1}, "the initial state differs"),
         (
             {"breach": Breach("a run goes on for ever")},
-            "another breach than the recorded one comes of them: a run goes on for ever; turn =",
+            "they show another violation: a run goes on for ever; turn =",
         ),
         (
             {"breach": Breach("each event arrives at most once", (("subscriber", "s1"),))},
-            "another breach",
+            "another violation",
         ),
         ({"loop": None}, "the last state is not quiescent"),
-        ({"loop": 6}, "the turn from step 7 on does not lead back"),
-        ({"loop": 0}, "the turn from step 1 on does not lead back"),
+        ({"loop": 6}, "the cycle from step 7 on does not lead back"),
+        ({"loop": 0}, "the cycle from step 1 on does not lead back"),
         ({"loop": None, "property": "no-duplicate"}, "no-duplicate holds at its end"),
         ({"loop": None, "property": "delivered"}, "the last state is not quiescent"),
     ],
@@ -254,7 +264,7 @@ def test_a_budget_that_is_left_over_is_found_out() -> None:
     e1 is published breaches nothing of the kind.
     """
     trace = traces("child-above-parent")["no-routing-loop"]
-    assert "budget is not spent in the last state" in refusal(
+    assert "a move or a fair step remains" in refusal(
         replace(trace, header=replace(trace.header, property="eventual-delivery"))
     )
 
@@ -264,7 +274,9 @@ def test_a_turn_needs_a_spent_budget_and_steps_that_are_owed(
 ) -> None:
     header, model = lasso().header, lasso().header.question().model()
     unspent = replace(model, spent=lambda _: False)
-    assert "the environment's budget is not spent in the turn" in refused_with(monkeypatch, unspent)
+    assert "the environment's budget is not spent in the cycle" in refused_with(
+        monkeypatch, unspent
+    )
     steps = tuple(
         replace(step, kind=Kind.ENVIRONMENT) if str(step) == "deliver(b3, b4)" else step
         for step in model.steps
@@ -272,7 +284,7 @@ def test_a_turn_needs_a_spent_budget_and_steps_that_are_owed(
     assert "need not take" in refused_with(monkeypatch, replace(model, steps=steps))
     idle = model.layout.index("b2→b1")
     assert header.loop == 7
-    assert "the turn is not fair: b2→b1 always holds something" in refused_with(
+    assert "the cycle is not fair: b2→b1 always holds something" in refused_with(
         monkeypatch,
         replace(model, idle=lambda slot, value: slot != idle and model.idle(slot, value)),
     )
@@ -280,7 +292,7 @@ def test_a_turn_needs_a_spent_budget_and_steps_that_are_owed(
 
 def refused_with(monkeypatch: pytest.MonkeyPatch, model: Model) -> str:
     """Why the lasso does not replay in this model."""
-    monkeypatch.setattr("roamcheck.checker.question.Question.model", lambda _: model)
+    monkeypatch.setattr("roamcheck.checker.pubsub.system.build", lambda *_: model)
     return refusal(lasso())
 
 
@@ -343,21 +355,23 @@ def test_no_edit_of_a_step_goes_unseen(data: st.DataObject) -> None:
     table[key] = data.draw(STEP_VALUES)
     if json.dumps(lines) != before:
         with pytest.raises((TraceError, ReplayMismatch)):
-            replay(loads("".join(json.dumps(line) + "\n" for line in lines), "t.jsonl"))
+            replay_parsed(loads("".join(json.dumps(line) + "\n" for line in lines), "t.jsonl"))
 
 
 def test_any_breach_of_the_property_in_the_last_state_may_be_recorded() -> None:
     """An engine that asks the predicates in another order records
     another one, as true as the first.
     """
-    asked = question(load_scenario("figure-1a"), properties=("hop-count-exact",))
-    trace = answer(asked).traces["hop-count-exact"]
-    found = replay(trace)
-    breaches = breaches_in(found.model.properties[0], found.state(trace.header.length))
+    result = check(load("figure-1a", world="ideal"), properties="hop-count-exact")
+    trace = loads(result.traces["hop-count-exact"].dumps(), "t.jsonl")
+    found = replay_parsed(trace)
+    breaches = ReferenceSpace(found.model).failing(
+        found.model.properties[0], found.vectors[trace.header.length]
+    )
     assert len(breaches) > 1
     for breach in breaches:
-        replay(replace(trace, header=replace(trace.header, breach=breach)))
-    assert "another breach" in refusal(
+        replay_parsed(replace(trace, header=replace(trace.header, breach=breach)))
+    assert "another violation" in refusal(
         replace(
             trace,
             header=replace(
@@ -379,9 +393,10 @@ def test_a_turn_that_starves_a_channel_is_no_turn() -> None:
     index = {str(step): number for number, step in enumerate(model.steps)}
     names = [str(step) for step in lasso().steps]
     names.insert(7, "publish(p1, e2, t2-0)")
-    run, breach = Steps(tuple(index[name] for name in names)), lasso().header.breach
-    assert "the turn is not fair: p1→b1" in refusal(
-        record(asked, model, run, property=FOR_EVER, breach=breach, loop=8, engine="by hand")
+    run, breach = Execution(tuple(index[name] for name in names)), lasso().header.breach
+    trace = build_trace(scenario_system(asked), model, run, engine="by hand")
+    assert "the cycle is not fair: p1→b1" in refusal(
+        record(asked, replace(trace, property=FOR_EVER, violation=breach, loop_start=8))
     )
 
 

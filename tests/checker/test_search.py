@@ -16,15 +16,18 @@ from pathlib import Path
 
 import pytest
 
+from roamcheck import load, search
+from roamcheck.app.deprecated.models import system_of
 from roamcheck.checker.engines import reference
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.lines.mutants import MUTANTS, ask
+from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.runs import hypothesis_guide, random_runs
-from roamcheck.checker.runs.lookup import Graph, asked_in
+from roamcheck.checker.runs.lookup import Graph
 from roamcheck.checker.runs.sampler import Enough, Run, Sampler
-from roamcheck.checker.runs.searching import Effort, as_record, refuted, search
 from roamcheck.checker.runs.shrinking import shrink
-from roamcheck.checker.traces.breaches import breaches_in
+from roamcheck.checker.traces.replay import build_trace
+from roamcheck.checker.traces.violations import ReferenceSpace
 from roamcheck.checker.verdict import Counterexample, ExitCode, HoldsWithin, Unknown, Violated
 from roamcheck.model.interface import (
     At,
@@ -43,6 +46,8 @@ from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.measures import measures
 from roamcheck.spec.errors import (
     EngineSetupError,
+    ReplayMismatch,
+    UsageError,
 )
 from support.asking import question
 from support.commands import roamcheck
@@ -76,6 +81,12 @@ def searched(model: Model, strategy: str, seed: int = 1, **budget: object) -> Sa
     with suppress(Enough):
         STRATEGIES[strategy](sampler, seed)
     return sampler
+
+
+def confirm(model: Model, prop: Property, path: Counterexample) -> None:
+    """Replay the counterexample with the reference semantics. Raises ReplayMismatch."""
+    trace = build_trace(system_of(model), model, path, prop.name, engine="test")
+    assert trace.violation == path.breach
 
 
 def two_phase() -> Model:
@@ -132,7 +143,7 @@ def test_what_is_asked_by_look_up_is_what_the_predicates_say() -> None:
         said = {
             number
             for number, of in enumerate(model.properties)
-            if asked_in(of, node) and breaches_in(of, graph.state(node))
+            if graph.is_checked(of, node) and ReferenceSpace(model).failing(of, graph.state(node))
         }
         assert set(graph.breaches(node)) == said
         wrong |= said
@@ -142,8 +153,8 @@ def test_what_is_asked_by_look_up_is_what_the_predicates_say() -> None:
 def test_a_step_that_writes_what_it_does_not_declare_is_refused() -> None:
     sly = Step("sly", (), Kind.PROTOCOL, lambda at: at.send(1, "word"))
     sampler = searched(replace(lossy_channel(1, 0, arrived(1, Scope.RUN)), steps=(sly,)), "random")
-    assert sampler.failed is not None
-    assert isinstance(sampler.failed.cause, FootprintError)
+    assert sampler.found == {}
+    assert isinstance(sampler.error, FootprintError)
 
 
 # ---- what is found ----
@@ -158,7 +169,7 @@ def test_a_false_invariant_is_found_shrunk_and_replayed(strategy: str) -> None:
     shortest = reference.explore(model).verdicts["never committed"]
     assert isinstance(shortest, Violated)
     assert shrunk.length == shortest.counterexample.length == 5 <= found.length
-    assert refuted(model, model.properties[1], shrunk) is None
+    confirm(model, model.properties[1], shrunk)
     verdict = sampler.verdict(0, "somehow")
     assert isinstance(verdict, HoldsWithin)
     assert verdict.bound.startswith("400 runs of at most ")
@@ -170,7 +181,7 @@ def test_a_run_that_goes_on_for_ever_is_found_where_it_is_fair(strategy: str) ->
     sampler = searched(model, strategy)
     shrunk = shrink(sampler.graph, 0, sampler.found[ENDLESS.name].counterexample)
     assert (shrunk.length, shrunk.loop) == (2, 0)
-    assert refuted(model, ENDLESS, shrunk) is None
+    confirm(model, ENDLESS, shrunk)
 
 
 @every_strategy
@@ -190,16 +201,18 @@ def test_properties_are_asked_where_their_scope_says(strategy: str) -> None:
         sampler = searched(model, strategy)
         shrunk = shrink(sampler.graph, 0, sampler.found["arrived"].counterexample)
         assert shrunk.length == {Scope.EVERY_STATE: 1, Scope.QUIESCENT: 2, Scope.RUN: 4}[scope]
-        assert refuted(model, model.properties[0], shrunk) is None
+        confirm(model, model.properties[0], shrunk)
     assert searched(lossy_channel(2, 0, arrived(2, Scope.QUIESCENT)), strategy).found == {}
 
 
 @every_strategy
-def test_a_step_that_raises_ends_the_search_and_is_told_with_the_way_there(strategy: str) -> None:
-    sampler = searched(counter(9, never("seven", 0, lambda n: n == 99), fails_at=4), strategy)
-    assert sampler.failed is not None
-    assert str(sampler.failed).startswith("add(1) raised ZeroDivisionError after ")
-    assert isinstance(sampler.verdict(0, "somehow"), Unknown)
+def test_a_step_that_raises_violates_no_exception(strategy: str) -> None:
+    model = counter(9, never("seven", 0, lambda n: n == 99), fails_at=4)
+    sampler = searched(model, strategy)
+    path = sampler.found["no_exception"].counterexample
+    trace = build_trace(system_of(model), model, path, "no_exception", engine=strategy)
+    assert str(trace.steps[-1]) == "add(1) raises ZeroDivisionError"
+    assert isinstance(sampler.verdict(0, "somehow"), HoldsWithin)
 
 
 @every_strategy
@@ -312,23 +325,23 @@ def test_shrinking_leaves_out_what_is_not_needed_even_without_ways_round() -> No
 def test_a_counterexample_that_is_none_is_refused() -> None:
     model = ping_pong(ENDLESS)
     loop = searched(model, "random").found[ENDLESS.name].counterexample
-    assert "cannot fire" in str(refuted(model, ENDLESS, replace(loop, steps=loop.steps[::-1])))
-    assert "does not lead back" in str(refuted(model, ENDLESS, replace(loop, steps=loop.steps[:1])))
+    with pytest.raises(ReplayMismatch, match="cannot fire"):
+        confirm(model, ENDLESS, replace(loop, steps=loop.steps[::-1]))
+    with pytest.raises(ReplayMismatch, match="does not lead back"):
+        confirm(model, ENDLESS, replace(loop, steps=loop.steps[:1]))
     unfair = ping_pong(ENDLESS, whistle=True)
-    assert "is not fair: mail" in str(refuted(unfair, ENDLESS, loop))
+    with pytest.raises(ReplayMismatch, match="is not fair: mail"):
+        confirm(unfair, ENDLESS, loop)
     committed = two_phase()
     found = searched(committed, "random").found["never committed"].counterexample
-    assert "holds at its end" in str(
-        refuted(committed, committed.properties[1], replace(found, steps=found.steps[:-1]))
-    )
+    with pytest.raises(ReplayMismatch, match="holds at its end"):
+        confirm(committed, committed.properties[1], replace(found, steps=found.steps[:-1]))
     lossy = lossy_channel(2, 1, arrived(2, Scope.QUIESCENT))
-    assert "not quiescent" in str(
-        refuted(lossy, lossy.properties[0], Counterexample(0, (1,), None, found.breach))
-    )
+    with pytest.raises(ReplayMismatch, match="not quiescent"):
+        confirm(lossy, lossy.properties[0], Counterexample(0, (1,), None, found.breach))
     owed = lossy_channel(2, 1, arrived(2, Scope.RUN))
-    assert "budget is not spent" in str(
-        refuted(owed, owed.properties[0], Counterexample(0, (), None, found.breach))
-    )
+    with pytest.raises(ReplayMismatch, match="a move or a fair step remains"):
+        confirm(owed, owed.properties[0], Counterexample(0, (), None, found.breach))
 
 
 # ---- publish/subscribe ----
@@ -350,13 +363,12 @@ def test_hypothesis_finds_a_mutant_of_each_algorithm(name: str) -> None:
     kill = MUTANTS[name].killed_by
     assert kill is not None
     asked = ask(kill.scenario, kill.protocol, kill.readings, "ideal", (kill.property,))
-    effort = Effort(compare=0)
-    given = search(asked, effort, mutant=name)
-    assert isinstance(given.answer.verdicts[kill.property], Violated)
-    assert (given.exit_code, given.answer.traces) == (ExitCode.VIOLATED, {})
-    assert not isinstance(
-        search(asked, replace(effort, examples=100)).answer.verdicts[kill.property], Violated
-    )
+    result = search(scenario_system(asked, mutant=name))
+    assert result[kill.property].status == "violated"
+    assert result.exit_code is ExitCode.VIOLATED
+    with pytest.raises(UsageError, match="a mutant's trace cannot be saved"):
+        result.traces[kill.property].dumps()
+    assert not search(scenario_system(asked), examples=100)[kill.property].failed
 
 
 def test_measures_are_of_the_protocol_and_zero_where_all_has_settled() -> None:
@@ -385,12 +397,12 @@ def test_measures_are_of_the_protocol_and_zero_where_all_has_settled() -> None:
 
 
 def test_what_is_found_is_held_against_the_shortest_and_recorded() -> None:
-    given = search(question(load_scenario("hunt-child-above-parent")), Effort("swarm", seed=3))
-    hit = given.hits["no-routing-loop"]
-    assert (hit.shrunk, hit.shortest) == (4, 4)
-    trace = given.answer.traces["no-routing-loop"]
-    assert (trace.header.engine, trace.header.seed, trace.header.length) == ("swarm", 3, 4)
-    assert as_record(given)["properties"]["no-routing-loop"]["shortest"] is True
+    system = load("hunt-child-above-parent", world="ideal")
+    result = search(system, strategy="swarm", seed=3, compare=20_000)
+    assert result["no-routing-loop"].discovery.shortest == 4
+    trace = result.traces["no-routing-loop"]
+    assert (trace.engine, trace.seed, trace.length) == ("swarm", 3, 4)
+    assert result.to_json()["properties"]["no-routing-loop"]["shortest"] is True
 
 
 def test_without_hypothesis_it_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -409,8 +421,8 @@ def test_without_hypothesis_it_says_what_to_install(monkeypatch: pytest.MonkeyPa
             r" swarm"
         ),
     ):
-        search(question(load_scenario("hunt-far-move")), Effort(compare=0))
-    assert search(question(load_scenario("hunt-far-move")), Effort("swarm", compare=0)).hits
+        search(load("hunt-far-move", world="ideal"))
+    assert search(load("hunt-far-move", world="ideal"), strategy="swarm").traces
 
 
 # ---- the command ----
@@ -431,8 +443,8 @@ def test_the_command_tells_writes_and_replays(tmp_path: Path) -> None:
     assert ran.returncode == 1, ran.stderr
     assert "300 runs by hypothesis, with targets, seed 4" in ran.stdout
     assert (
-        "no-routing-loop: a counterexample, 8 steps" in ran.stdout
-        or "routing-converged: a counterexample, 8 steps" in ran.stdout
+        "no-routing-loop: a shortest counterexample, 8 steps" in ran.stdout
+        or "routing-converged: a shortest counterexample, 8 steps" in ran.stdout
     )
     assert [path.name for path in tmp_path.iterdir()] == ["roamcheck-traces"]
     replayed = roamcheck(
@@ -530,7 +542,7 @@ def test_exit_codes(words: list[str], code: int, tmp_path: Path) -> None:
             ["hunt-far-move", "--strategy", "random", "--database", "d"],
             "--database is an option of --strategy hypothesis",
         ),
-        ([], "Missing argument 'SCENARIO…'"),
+        ([], "Missing argument 'MODEL…'"),
         (["hunt-far-move", "--guide", "z3"], "--guide z3 and --reach CONDITION go together"),
         (
             ["hunt-far-move", "--reach", "b3 migrates"],

@@ -6,7 +6,6 @@ from __future__ import annotations
 
 import json
 import os
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import nullcontext
 from pathlib import Path
@@ -14,7 +13,6 @@ from typing import Any
 
 import pytest
 
-from roamcheck.app.cli import main
 from roamcheck.checker.files import FileError
 from roamcheck.checker.spark.failures import SparkFailed
 from roamcheck.checker.spark.session import spark_session
@@ -25,11 +23,14 @@ from roamcheck.checker.sweeps.on_spark import on_spark
 from roamcheck.checker.sweeps.running import do
 from roamcheck.checker.sweeps.summary import Summary, coverage, trace_path
 from roamcheck.checker.sweeps.tables import JOBS, VIOLATIONS
-from roamcheck.checker.traces.replay import replay
-from roamcheck.checker.traces.trace import loads
+from roamcheck.checker.traces.scenario_format import (
+    loads,
+)
 from roamcheck.spec.errors import (
     EngineSetupError,
 )
+from support.commands import roamcheck
+from support.recordings import replay_parsed
 from support.sweeping import rows, small_jobs, swept
 
 pytestmark = pytest.mark.xdist_group("spark")  # what takes long to begin is shared by its tests
@@ -259,7 +260,7 @@ def test_each_cause_has_its_smallest_trace(session: Any, plain: Folder) -> None:
             len(mine),
             len({violation["number"] for violation in mine}),
         )
-        assert replay(loads(row["trace"], "trace")).header.length == row["length"]
+        assert replay_parsed(loads(row["trace"], "trace")).length == row["length"]
         assert (
             trace_path(Path("x"), row).name
             == f"{row['protocol']}.{row['property']}.{row['cause']}.jsonl"
@@ -315,16 +316,12 @@ def test_the_report_of_no_sweep_is_refused(session: Any, tmp_path: Path) -> None
 def test_sweep_and_report_as_commands(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
-    capsys: pytest.CaptureFixture[str],
     session: Any,
 ) -> None:
     def call(*words: str) -> tuple[int, str]:
-        monkeypatch.setattr(sys, "argv", ["roamcheck", *words])
-        with pytest.raises(SystemExit) as done:
-            main()
-        told = capsys.readouterr()
-        assert told.err == ""
-        return int(done.value.code or 0), told.out
+        done = roamcheck(*words)
+        assert done.stderr == ""
+        return done.returncode, done.stdout
 
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(

@@ -17,10 +17,11 @@ from typing import Any
 
 import pytest
 
+from roamcheck import check
 from roamcheck.app.cli import main
 from roamcheck.app.commands.sweep_report import tell_verdicts
-from roamcheck.checker import check
 from roamcheck.checker.files import FileError, load_scenario
+from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.runs.generating import Bounds
 from roamcheck.checker.sweeps import jobs as planning
 from roamcheck.checker.sweeps.driving import outcomes
@@ -39,12 +40,14 @@ from roamcheck.checker.sweeps.jobs import (
 )
 from roamcheck.checker.sweeps.running import Done, do
 from roamcheck.checker.sweeps.sources import generated, named
-from roamcheck.checker.traces.replay import replay
-from roamcheck.checker.traces.trace import loads
+from roamcheck.checker.traces.scenario_format import (
+    loads,
+)
 from roamcheck.spec.errors import (
     UsageError,
 )
 from support.asking import question
+from support.recordings import replay_parsed
 from support.sweeping import AXES, BUDGET, rows, small_jobs, swept
 
 NAMES = (
@@ -227,17 +230,17 @@ def test_rows_say_what_check_says(folder: Folder) -> None:
         asked = jobs[row["number"]].question
         if row["seed"] is not None or asked is None or not row["complete"]:
             continue
-        given = check.answer(asked, limits=check.Limits(reduce=False))
+        given = check(scenario_system(asked), reduce=False)
         assert [(v["property"], v["verdict"], v["length"]) for v in row["verdicts"]] == [
             (
                 name,
-                check.WORDS[type(verdict)],
+                given[name].status,
                 verdict.counterexample.length if hasattr(verdict, "counterexample") else None,
             )
             for name, verdict in given.verdicts.items()
         ]
-        if given.exploration is not None:
-            counts = given.exploration.counts
+        if given.model is not None:
+            counts = given.stats
             assert (row["states"], row["transitions"], row["depth"], row["quiescent"]) == (
                 counts.states,
                 counts.transitions,
@@ -272,8 +275,8 @@ def test_each_violation_has_a_row_whose_trace_replays(folder: Folder) -> None:
     )
     assert Counter(row["job"] for row in found["violations"]) == expected
     for row in found["violations"]:
-        again = replay(loads(row["trace"], "trace"))
-        assert (again.header.property, again.header.length) == (row["property"], row["length"])
+        again = replay_parsed(loads(row["trace"], "trace"))
+        assert (again.property, again.length) == (row["property"], row["length"])
     assert {row["engine"] for row in found["violations"]} == {"tabled", "swarm"}
 
 
@@ -307,10 +310,10 @@ def test_a_defect_is_an_error_of_the_job_and_the_rest_go_on(
 ) -> None:
     from roamcheck.checker.sweeps import running
 
-    def broken(*_: object) -> None:
+    def broken(*_: object, **__: object) -> None:
         raise AssertionError("so it is")
 
-    monkeypatch.setattr(running, "to_the_end", broken)
+    monkeypatch.setattr(running, "check_system", broken)
     done = do(small_jobs()[0], BUDGET)
     assert (done.job["outcome"], done.job["error"]) == (
         "error",

@@ -18,8 +18,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.checker import check as checking
-from roamcheck.checker.engines import compiled, default, reference
+from roamcheck import load
+from roamcheck.checker.engines import compiled, default, dispatch, reference
 from roamcheck.checker.engines.tabled import explored, memory, store
 from roamcheck.checker.engines.tabled.checkpoint import Checkpoint
 from roamcheck.checker.engines.tabled.estimate import expected
@@ -260,10 +260,11 @@ def test_what_other_sources_have_found_is_not_trusted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def about() -> dict[str, Any]:
-        return checking.about(question(load_scenario("figure-1a")), None, (), 64)
+        system = load("figure-1a", world="ideal")
+        return system.with_model(lambda model: dispatch.checkpoint_inputs(system, model, False, 64))
 
     now = about()
-    monkeypatch.setattr(checking, "version", lambda: "0.1.0, sources 0123")
+    monkeypatch.setattr(dispatch, "version", lambda: "0.1.0, sources 0123")
     compiled.explore(PEERS, max_depth=3, checkpoint=Checkpoint(tmp_path, about()))
     compiled.explore(PEERS, max_depth=1, checkpoint=Checkpoint(tmp_path, now, resume=True))
     assert "sources 0123" in (tmp_path / "previous-1" / "checkpoint.json").read_text()

@@ -15,23 +15,23 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.checker.engines.reference import explore
+from roamcheck import check
 from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.traces.trace import (
+from roamcheck.checker.loader import scenario_system
+from roamcheck.checker.traces.replay import Execution, build_trace
+from roamcheck.checker.traces.scenario_format import (
     ARGUMENTS,
     FORMAT,
     MAX_BYTES,
     OWN_ACCORD,
-    Steps,
-    Trace,
+    ScenarioRecording,
     TraceError,
     dumps,
     loads,
     record,
 )
-from roamcheck.checker.verdict import Violated
 from roamcheck.model.interface import Kind
-from roamcheck.spec.breach import Breach
+from roamcheck.spec.errors import ReplayMismatch
 from roamcheck.spec.protocols import PROTOCOLS
 from support.asking import question
 from support.profiles import examples
@@ -51,17 +51,12 @@ CASES: dict[str, tuple[str, dict[str, Any]]] = {
 
 
 @cache
-def traces(case: str) -> dict[str, Trace]:
+def traces(case: str) -> dict[str, ScenarioRecording]:
     """The counterexamples of a case, by property."""
     name, options = CASES[case]
     asked = question(load_scenario(name), **options)
-    model = asked.model()
-    found = explore(model)
-    return {
-        name: record(asked, model, verdict.counterexample, property=name, engine="reference")
-        for name, verdict in found.verdicts.items()
-        if isinstance(verdict, Violated)
-    }
+    result = check(scenario_system(asked), engine="reference")
+    return {name: record(asked, trace) for name, trace in result.traces.items()}
 
 
 def valid() -> str:
@@ -148,9 +143,9 @@ def test_what_a_trace_says() -> None:
 
 def test_a_run_may_be_recorded_for_its_own_sake() -> None:
     asked = question(load_scenario("figure-1a"))
-    model = asked.model()
+    system, model = scenario_system(asked), asked.model()
     first = next(index for index, step in enumerate(model.steps) if step.action == "link-down")
-    trace = record(asked, model, Steps((first,)), engine="by hand", seed=7)
+    trace = record(asked, build_trace(system, model, Execution((first,)), engine="by hand", seed=7))
     assert (
         trace.header.property,
         trace.header.breach,
@@ -159,14 +154,14 @@ def test_a_run_may_be_recorded_for_its_own_sake() -> None:
         trace.header.seed,
     ) == (None, None, None, 1, 7)
     assert loads(dumps(trace), "t") == trace
-    assert loads(dumps(record(asked, model, Steps(()), engine="by hand")), "t").steps == ()
+    assert loads(build_trace(system, model, Execution(), engine="by hand").dumps(), "t").steps == ()
 
 
 def test_only_runs_of_the_model_are_recorded() -> None:
     asked = question(load_scenario("figure-1a"))
     model = asked.model()
-    with pytest.raises(ValueError, match=r"step 1, deliver.* cannot fire: .* is not empty"):
-        record(asked, model, Steps((0,)), engine="by hand")
+    with pytest.raises(ReplayMismatch, match=r"step 1, deliver.* cannot fire: .* is not empty"):
+        build_trace(scenario_system(asked), model, Execution((0,)), engine="by hand")
 
 
 def test_every_kind_of_step_has_a_place_in_the_format() -> None:
@@ -212,15 +207,12 @@ def test_every_kind_of_step_has_a_place_in_the_format() -> None:
 
 SCRIPT = """
 import sys
-from roamcheck.checker.check import answer
-from roamcheck.checker.files import load_scenario
-from roamcheck.checker.question import question
-from roamcheck.checker.traces.trace import dumps
+from roamcheck import check, load
 for name in sys.argv[1:]:
     for protocol in ("mft-pubsub", "modular"):
-        asked = question(load_scenario(name), protocol=protocol, world="ideal")
-        for trace in answer(asked, engine="reference").traces.values():
-            sys.stdout.buffer.write(dumps(trace).encode())
+        system = load(name, protocol=protocol, world="ideal")
+        for trace in check(system, engine="reference").traces.values():
+            sys.stdout.buffer.write(trace.dumps().encode())
 """
 
 
@@ -396,7 +388,7 @@ def test_line_ends_of_other_systems_are_read() -> None:
 # ---- anything at all -----------------------------------------------------------------------------
 
 
-def read_or_refuse(text: str) -> Trace | None:
+def read_or_refuse(text: str) -> ScenarioRecording | None:
     """Whatever the text: a trace that is written as it was read, or one line."""
     try:
         trace = loads(text, "t.jsonl")
@@ -481,9 +473,10 @@ def test_a_mutated_trace_is_read_or_refused(text: str) -> None:
 
 def test_a_property_needs_its_breach() -> None:
     asked = question(load_scenario("figure-1a"))
-    for lone in ({"property": "delivered"}, {"breach": Breach("x")}):
-        with pytest.raises(AssertionError, match="is recorded with its breach"):
-            record(asked, asked.model(), Steps(()), engine="by hand", **lone)  # type: ignore[arg-type]
+    with pytest.raises(ReplayMismatch, match="delivered holds at its end"):
+        build_trace(
+            scenario_system(asked), asked.model(), Execution(), "delivered", engine="by hand"
+        )
 
 
 def test_protocols_of_all_documents_are_recorded() -> None:
@@ -491,5 +484,7 @@ def test_protocols_of_all_documents_are_recorded() -> None:
     for name in PROTOCOLS:
         asked = question(scenario, protocol=name)
         if asked.why_not_applicable() is None:
-            trace = record(asked, asked.model(), Steps(()), engine="by hand")
-            assert loads(dumps(trace), "t").header.protocol == name
+            trace = build_trace(
+                scenario_system(asked), asked.model(), Execution(), engine="by hand"
+            )
+            assert loads(trace.dumps(), "t").header.protocol == name

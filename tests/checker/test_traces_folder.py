@@ -9,9 +9,12 @@ from pathlib import Path
 
 import pytest
 
+from roamcheck import replay
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.traces.replay import replay
-from roamcheck.checker.traces.trace import dumps, loads
+from roamcheck.checker.traces.scenario_format import (
+    dumps,
+    loads,
+)
 from support.figures import FIGURES, OVERLAYS
 
 ROOT = Path(__file__).parent.parent.parent
@@ -23,7 +26,7 @@ TABLE = json.loads((ROOT / "tests" / "agreement" / "real.json").read_text())
 def test_it_replays_with_its_breach_and_is_written_back_byte_for_byte(path):
     text = path.read_text(encoding="utf-8")
     trace = loads(text, path.name)
-    found = replay(trace)
+    found = replay(path)
     assert len(found.steps) == trace.header.length > 0
     assert dumps(trace) == text
 

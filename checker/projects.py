@@ -58,6 +58,8 @@ class Project:
         is_package = path.stem == "__init__" and packages
         name = ".".join(packages if is_package else [*packages, path.stem.replace(".", "_")])
         project = cls(path, name, [root])
+        if not any(file.stem in sys.stdlib_module_names for file in path.parent.glob("*.py")):
+            project.roots.append(str(path.parent))  # for `import sibling` inside a package
         project.fallback_roots.insert(0, str(path.parent))
         return project
 
@@ -86,15 +88,18 @@ class Project:
         before, path, no_bytecode = set(sys.modules), sys.path[:], sys.dont_write_bytecode
         sys.modules.update(self.modules)
         sys.path[:] = [*self.roots, *path, *self.fallback_roots]
+        if self.path.stem in sys.stdlib_module_names:  # a queue.py must not break the checker
+            sys.path.insert(0, STANDARD_LIBRARY)
         initial_path = sys.path[:]
         # Cached bytecode misses an edit that keeps the file's size within the same second.
         sys.dont_write_bytecode = self.is_active = True
         try:
             yield
         finally:
-            for name in sys.modules.keys() - before:
-                if top_level(name) not in before and self.owns(name, sys.modules[name]):
-                    self.modules[name] = sys.modules[name]
+            new = {name: sys.modules[name] for name in sys.modules.keys() - before}
+            self.modules |= {
+                n: m for n, m in new.items() if self.owns(n, m) and top_level(n) not in before
+            }
             for name in self.modules:
                 sys.modules.pop(name, None)
             sys.modules.update(saved)
@@ -115,8 +120,16 @@ class Project:
         importlib.invalidate_caches()
         linecache.checkcache()
         files = self.find_sources()
-        if any(is_outdated(sys.modules.get(name), file) for name, file in files.items()):
-            self.hidden = {top_level(name) for name in files} - NEVER_HIDDEN
+        # A neighbouring file may be imported dynamically, so another file must not stand in for it.
+        shadowed = {
+            file.stem
+            for file in self.path.parent.glob("*.py")
+            if (other := sys.modules.get(file.stem))
+            and self.owns(file.stem, other)
+            and is_outdated(other, file)
+        }
+        if shadowed or any(is_outdated(sys.modules.get(n), file) for n, file in files.items()):
+            self.hidden = {*map(top_level, files), *shadowed} - NEVER_HIDDEN
         self.sources = {name: sha256(file.read_bytes()).hexdigest() for name, file in files.items()}
         name = self.module_name
         with self.imports():

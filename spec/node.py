@@ -203,7 +203,7 @@ def handler_error(
     where: str, handler: Any, arguments: tuple[Any, ...], error: BaseException
 ) -> BaseException:
     """Return the error to raise for a failed call: a wrong signature is misuse, not a bug."""
-    name = getattr(handler, "__name__", "")
+    name = where.partition("(")[0].rpartition(".")[2]
     is_bounce_loop = isinstance(error, RecursionError) and name == "returned"
     if isinstance(error, RoamcheckError | MemoryError) or is_bounce_loop:
         return error

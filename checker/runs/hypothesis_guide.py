@@ -10,9 +10,9 @@ bundles and rules that nothing here needs, at many times the cost per step.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import TypeVar
 
@@ -20,6 +20,7 @@ from hypothesis import HealthCheck, Phase, Verbosity, given, seed, settings, tar
 from hypothesis import strategies as st
 from hypothesis.database import DirectoryBasedExampleDatabase
 
+from .random_runs import weight_groups
 from .sampler import Choices, Run, Sampler, measured
 
 # Hypothesis mixes constants of its own and of the modules that it sees into what it draws: none are
@@ -121,20 +122,23 @@ def runs(sampler: Sampler, interrupts: Interrupts) -> st.SearchStrategy[Run]:
     """Runs of the model, for one round: once one has found something, those
     that follow are asked the same and not counted.
     """
-    actions, wanted = [step.action for step in sampler.model.steps], frozenset(sampler.open)
-    kinds = list(dict.fromkeys(actions))
+    wanted = frozenset(sampler.open)
 
     @st.composite
     def run(draw: st.DrawFn) -> Run:
         initial = one_of(draw, range(len(sampler.model.initial_states)))
-        liking = (
-            {kind: one_of(draw, LIKINGS) for kind in kinds}
-            if len(kinds) > 1
-            else dict.fromkeys(kinds, 1)
-        )
+        groups = weight_groups(sampler.model, partial(one_of, draw))
+        liking: dict[Hashable, int] = {}
+        if sampler.model.says_idle:  # stored examples of scenarios draw all weights first
+            kinds = dict.fromkeys(groups, 1)
+            liking = {kind: one_of(draw, LIKINGS) for kind in kinds} if len(kinds) > 1 else kinds
 
         def choose(choices: Choices) -> int:
-            likings = [liking[actions[step]] for step, _ in choices]
+            # Drawn on first use, so that an example means the same after the model is rebuilt.
+            for step, _ in choices:
+                if groups[step] not in liking:
+                    liking[groups[step]] = one_of(draw, LIKINGS)
+            likings = [liking[groups[step]] for step, _ in choices]
             return weighed(draw, likings if any(likings) else [1] * len(choices))
 
         with interrupts.noted():

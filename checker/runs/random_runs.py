@@ -4,7 +4,10 @@ which each run has likings of its own.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Hashable, Sequence
 from random import Random
+
+from roamcheck.model.interface import Model
 
 from .sampler import Choices, Sampler
 
@@ -24,14 +27,16 @@ def swarm(sampler: Sampler, seed: int) -> None:
     happen, or not soon.
     """
     draw = Random(seed)
-    kinds = list(dict.fromkeys(step.action for step in sampler.model.steps))
     while True:
+        groups = weight_groups(sampler.model, draw.choice)
         liking = {
-            kind: 0.0 if draw.random() < 0.25 else 4.0 ** draw.uniform(-2, 2) for kind in kinds
+            kind: 0.0 if draw.random() < 0.25 else 4.0 ** draw.uniform(-2, 2)
+            for kind in dict.fromkeys(groups)
         }
+        by_step = [liking[group] for group in groups]
 
-        def choose(choices: Choices, liking: dict[str, float] = liking) -> int:
-            weights = [liking[sampler.model.steps[step].action] for step, _ in choices]
+        def choose(choices: Choices, by_step: list[float] = by_step) -> int:
+            weights = [by_step[step] for step, _ in choices]
             return (
                 draw.choices(range(len(choices)), weights)[0]
                 if any(weights)
@@ -39,6 +44,17 @@ def swarm(sampler: Sampler, seed: int) -> None:
             )
 
         sampler.sample(choose, initial_state(sampler, draw))
+
+
+def weight_groups(model: Model, choose: Callable[[Sequence[bool]], bool]) -> Sequence[Hashable]:
+    """Return, for each step, the group whose weight it shares during one run.
+
+    Scenarios group steps by action. Most runs of a network weight each step separately, which
+    makes single links and timers slow or fast; `choose` decides that for each run.
+    """
+    if model.says_idle or not choose((True, True, True, False)):
+        return [step.action for step in model.steps]
+    return range(len(model.steps))
 
 
 def initial_state(sampler: Sampler, draw: Random) -> int:

@@ -8,7 +8,9 @@ that it tells the same story.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from itertools import combinations
+from random import Random
 
 from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import Kind
@@ -20,6 +22,7 @@ from .lookup import Graph, Node, Raised
 from .sampler import EXCEPTION, Run
 
 EFFORT = 200_000  # steps of runs that are tried for one counterexample
+WANDER_EFFORT = 100_000  # likewise, for random edits in a large network
 AROUND = 4_000  # states that are looked at for ways round, for one counterexample
 
 
@@ -42,7 +45,9 @@ def shrink(graph: Graph, of: int, found: Counterexample, around: int = AROUND) -
         ):
             pass
     except _Weary:
-        pass
+        if not graph.model.says_idle:
+            with suppress(_Weary):
+                shrinker.wander()
     return shrinker.best.counterexample(of)
 
 
@@ -98,6 +103,29 @@ class _Shrinker:
                 self.best = run
                 return True
         return False
+
+    def wander(self) -> None:
+        """Leave a local minimum by seeded random edits that do not make the run longer."""
+        random, self.effort = Random(0), WANDER_EFFORT
+        while self.best.steps:
+            steps, self.effort = [*self.best.steps], self.effort - 1
+            position = random.randrange(len(steps))
+            match random.randrange(3):
+                case 0:  # reorder
+                    steps.insert(random.randrange(len(steps)), steps.pop(position))
+                case 1:  # drop a few steps that the run repeats, such as an earlier round
+                    rate = random.random()
+                    steps = [
+                        s
+                        for i, s in enumerate(steps)
+                        if s not in steps[i + 1 :] or random.random() > rate
+                    ]
+                    del steps[position : position + random.randrange(2)]
+                case _:  # drop one step, and take another one anywhere
+                    other, _ = random.choice(self.graph.choices(self.best.nodes[position]))
+                    steps.insert(position, other)
+                    del steps[random.randrange(len(steps))]
+            self.best = self.play(self.best.initial, steps, len(self.best.steps), True) or self.best
 
     def leave_out(self) -> bool:
         """Leave out half of the steps, a quarter, …, one."""

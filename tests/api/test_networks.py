@@ -1,0 +1,140 @@
+"""Search, traces and checkpoints of user-defined networks."""
+
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import pytest
+from cafe import cafe
+from ewd840 import ewd840
+from lossy_link import lossy_link
+from phone import call
+
+from roamcheck import (
+    ALL,
+    Network,
+    Open,
+    ReplayMismatch,
+    Tell,
+    UsageError,
+    check,
+    load,
+    replay,
+    search,
+)
+from roamcheck.checker.engines import reference
+from roamcheck.checker.networks import model_of
+from roamcheck.checker.traces.folder import TraceFolder
+from roamcheck.checker.verdict import Unknown
+
+EXAMPLES = Path(__file__).parents[2] / "examples"
+
+
+@dataclass(frozen=True)
+class Dialler:
+    got: tuple = ()
+
+    def receive(self, sender, message):
+        yield Dialler((*self.got, message))
+        yield Dialler((*self.got, message)), [Open("b")]
+
+
+def in_order(a):
+    return a.got != (2, 1)
+
+
+def unlinked(net):
+    return not net.links
+
+
+def dialling(moves=(Tell("a", 1), Tell("a", 2)), **properties):  # noqa: B008
+    return Network({"a": Dialler(), "b": Dialler()}, [], moves, **properties)
+
+
+NETWORKS = {
+    "invariant and at_last": cafe(losses=1),
+    "leads_to": ewd840(3, whitens=False),
+    "strong fairness": replace(lossy_link(losses=ALL), rests=True),
+    "branches and links": dialling(at_rest=[unlinked], sometimes=[lambda a: len(a.got) == 2]),
+    "state constraint": dialling(always=[in_order], within=lambda a: len(a.got) < 2),
+}
+
+
+@pytest.mark.parametrize("strategy", ["hypothesis", "random", "swarm"])
+@pytest.mark.parametrize("name", NETWORKS)
+def test_search_finds_exactly_what_check_finds(name, strategy, tmp_path):
+    network = NETWORKS[name]
+    exhaustive, sampled = check(network), search(network, strategy=strategy, examples=60, steps=50)
+    assert sampled.traces.keys() == exhaustive.traces.keys()
+    assert "holds" not in [prop.status for prop in sampled.properties.values()]
+    for trace in (*sampled.traces.values(), *exhaustive.traces.values()):
+        trace.save(tmp_path / "trace.jsonl")
+        assert replay(tmp_path / "trace.jsonl", network).states == trace.states
+
+
+@pytest.mark.integration
+def test_search_finds_and_shrinks_the_planted_raft_bug(tmp_path):
+    system = load(EXAMPLES / "raft.py", params={"durable_vote": False})
+    found = search(system, strategy="swarm")["one_leader"]
+    assert found.trace.length < found.discovery.length
+    found.trace.save(tmp_path / "trace.jsonl")
+    servers = replay(tmp_path / "trace.jsonl", EXAMPLES / "raft.py").states[-1].nodes.values()
+    assert sum(server.is_leader for server in servers) == 2
+
+
+def test_example_database_is_tried_first(tmp_path):
+    network = dialling(always=[in_order])
+    assert search(network, database=tmp_path)[in_order].discovery.example > 1
+    assert search(network, database=tmp_path, examples=1, seed=5)[in_order].failed
+
+
+def test_moves_in_a_list_keep_their_order():
+    check(dialling(always=[in_order])).assert_violated(in_order, within=2)
+    check(dialling([[Tell("a", 1), Tell("a", 2)]], always=[in_order])).assert_holds()
+
+
+def test_replay_rejects_a_truncated_or_edited_trace_and_a_weakened_property(tmp_path):
+    path, trace = tmp_path / "trace.jsonl", check(call())["rings_once"].trace
+    *lines, last = trace.dumps().splitlines(keepends=True)
+    path.write_text("".join(lines))
+    with pytest.raises(UsageError, match="truncated"):
+        replay(path, call())
+    path.write_text("".join(lines).replace('"length": 3', '"length": 2'))
+    with pytest.raises(ReplayMismatch, match="cannot end"):
+        replay(path, call())
+    path.write_text("".join(lines) + last.replace('"digest": "', '"digest": "0'))
+    with pytest.raises(ReplayMismatch, match="differs"):
+        replay(path, call())
+
+    def rings_once(phone):
+        return True
+
+    trace.save(path)
+    with pytest.raises(ReplayMismatch, match="holds at its end"):
+        replay(path, replace(call(), at_last=[rings_once]))
+
+
+def test_only_a_trace_of_the_same_model_is_overwritten(tmp_path):
+    (tmp_path / "copy.py").write_text((EXAMPLES / "phone.py").read_text())
+    first, second = (
+        check(file).traces["rings_once"] for file in (EXAMPLES / "phone.py", tmp_path / "copy.py")
+    )
+    names = [TraceFolder(tmp_path).save(trace, "../t").name for trace in (first, second, first)]
+    assert names == ["-t.jsonl", "-t.2.jsonl", "-t.jsonl"]
+
+
+def test_checkpoint_survives_the_discovery_of_more_branches(tmp_path):
+    system = EXAMPLES / "two_phase_commit.py"
+    assert not check(system, checkpoint=tmp_path, reduce=False, max_depth=2).ok
+    assert not check(system, checkpoint=tmp_path, reduce=False, max_depth=7, resume=True).ok
+    assert check(system, checkpoint=tmp_path, reduce=False, resume=True).stats.states == 288
+
+
+def test_engine_does_not_claim_a_property_that_it_cannot_evaluate():
+    assert isinstance(reference.explore(model_of(call())).verdicts["rings_once"], Unknown)
+
+
+def test_result_is_falsy_when_violated_and_escapes_html():
+    result = check(dialling([Tell("a", "<b>")], always=[lambda a: not a.got]))
+    assert not result
+    assert "&lt;b&gt;" in result._repr_html_()
+    assert "<b>" not in result._repr_html_()

@@ -38,9 +38,10 @@ from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.interface import Kind
 from roamcheck.model.scenario import WORLDS
+from roamcheck.spec.protocols import OVERLAY
 
 from .costs import cost_of, cost_option, tell_cost
-from .enumerate import check_all, enumeration_options, reject_enumeration_bounds
+from .enumerate import CLIENT_SIZES, check_all, enumeration_options, reject_enumeration_bounds
 from .results import Reporter
 
 SINGLE_MODEL_OPTIONS = ("checkpoint", "max_memory", "debug", "counts", "cost", "first", "given")
@@ -167,6 +168,8 @@ def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
             SINGLE_MODEL_OPTIONS, "is for one model at a time: leave it out with --enumerate"
         )
         warn_unused(("tell", "opens"), "with --enumerate")
+        if options["protocol"] == OVERLAY:
+            warn_unused(CLIENT_SIZES, f"with --protocol {OVERLAY}, which has only brokers")
         if options["engine"] != "tabled":
             raise click.UsageError("--enumerate explores by --engine tabled")
     elif not targets:

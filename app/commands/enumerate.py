@@ -54,7 +54,8 @@ from roamcheck.spec.protocols import OVERLAY
 from .results import save_traces
 
 MANY = 50_000  # candidates beyond which --yes is asked for
-SIZES = ("brokers", "components", "subscribers", "publishers", "filters", "events", "moves")
+CLIENT_SIZES = ("subscribers", "publishers", "filters", "events")
+SIZES = ("brokers", "components", *CLIENT_SIZES, "moves")
 HELP = {
     "brokers": "How many brokers: a number, or a range such as 2-4.",
     "components": "How many trees the overlay has at the start.",
@@ -168,14 +169,15 @@ def to_bounds(options: EnumerationOptions) -> Bounds:
             )
     given: dict[str, Any] = {**options}
     if given.get("protocol") == OVERLAY:  # nobody is there but brokers
-        given |= dict.fromkeys(("subscribers", "publishers", "filters", "events"), (0,))
+        given |= dict.fromkeys(CLIENT_SIZES, (0,))
     sizes = tuple(Size(*numbers) for numbers in product(*(given[name] for name in SIZES)))
     for name in ("brokers", "components"):
         if 0 in given[name]:
             raise BoundsError(f"--{name} 0: there is one at least")
     largest = {name: given[name][-1] for name in SIZES}
-    others = ("subscribers", "publishers", "filters", "events")
-    placed = prod(map(factorial, (largest["brokers"] - 1, *(largest[name] for name in others))))
+    placed = prod(
+        map(factorial, (largest["brokers"] - 1, *(largest[name] for name in CLIENT_SIZES)))
+    )
     if max(placed, factorial(largest["moves"])) > MANY:
         name = max(largest, key=lambda name: largest[name])
         raise BoundsError(

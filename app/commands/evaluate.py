@@ -13,7 +13,7 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.figures import saved
-from roamcheck.app.options import SEED, pairs, refuse
+from roamcheck.app.options import SEED, everywhere, pairs, refuse, warn_unused
 from roamcheck.checker.sweeps import grid
 from roamcheck.checker.sweeps.grid import RUNS
 from roamcheck.checker.verdict import ExitCode
@@ -21,6 +21,7 @@ from roamcheck.model import formats
 from roamcheck.simulator.world import CONFIGURATIONS
 from roamcheck.spec.errors import (
     RoamcheckError,
+    UsageError,
 )
 
 from .fields import SAID, Asked, known, middle, once, published_of, row
@@ -61,7 +62,7 @@ Cell = tuple[str, str, str]  # configuration, speed, protocol
 @click.option("--out", required=True, metavar="DIR", help="Where the runs are kept.")
 @click.option("--resume", is_flag=True, help="Go on with what is in DIR.")
 @click.option("--figures", metavar="DIR", help="Draw the papers' figures 5 to 9 into DIR.")
-@click.option("--json", "json_to", metavar="FILE", help="An object for each run; -: the output.")
+@everywhere
 def evaluate(
     names: tuple[str, ...],
     speeds: str,
@@ -89,6 +90,10 @@ def evaluate(
             names or tuple(CONFIGURATIONS), speeds, protocols, range(seed, seed + seeds)
         )
         also = pairs(given, "--set"), pairs(reading, "--reading")
+        if "speed" in also[0]:
+            raise UsageError("--set speed would override the speed of every row; use --speeds")
+        if all(point["protocol"] == "aodv" for point in points):
+            warn_unused(["reading"], "on aodv, which has no readings")
         for point in points:
             asked(point, *also)
         found = there(folder, points, also, resume)

@@ -17,6 +17,7 @@ from roamcheck.app.options import (
     set_option,
 )
 from roamcheck.checker import loader
+from roamcheck.checker.files import bundled
 from roamcheck.spec.errors import (
     UsageError,
 )
@@ -56,6 +57,8 @@ def explore(
     """
     from roamcheck.app.explorer.server import serve
 
+    if loader.takes_params(subject) or subject.endswith(".toml") or subject in bundled():
+        reject_options(["model"], f"applies only to a trace, and {subject} is a model")
     trace = None
     with report.aside():
         if model is not None or loader.is_trace(subject):

@@ -249,6 +249,8 @@ def compare_filters(name: str, lines: Any) -> ExitCode:
 
     scenario = load_scenario(name)
     found = list(relations(dict(scenario.filters)))
+    if not found and not lines.quiet:
+        warn_unused(["json_to"], "without filters to compare")
     for relation in found:
         lines.add({"scenario": scenario.name, **relation.as_record()})
     if not lines.quiet:

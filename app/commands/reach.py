@@ -8,7 +8,7 @@ from pathlib import Path
 from time import monotonic
 from typing import Any
 
-from roamcheck.app.options import SearchOptions, need_z3, refuse, to_question
+from roamcheck.app.options import SearchOptions, need_z3, refuse, to_question, warn_unused
 from roamcheck.checker.exit_code import worst
 from roamcheck.checker.files import FileError, load_scenario, writable
 from roamcheck.checker.interrupts import held_back
@@ -35,6 +35,8 @@ def reach_all(
 
     lines = report.JsonLines(json_to)
     folder = traces if traces is not None else (None if lines.quiet else "roamcheck-traces")
+    if lines.quiet and tell != "none":
+        warn_unused(["tell"], "with --json -")
     codes: list[ExitCode] = []
     try:
         need_z3("--guide z3")

@@ -106,6 +106,8 @@ def validate_options(step: int | None, interactive: bool, form: str, is_json: bo
         )
     if is_json and step == 0:
         raise UsageError("--step 0 --json -: step 0 is the initial state; steps count from 1")
+    if step == 0:
+        warn_unused(["json_to"], "with --step 0, which is the initial state")
     if form != "text":
         reject_options(["interactive"], f"does not go with --to {form}: leave one of the two out")
         warn_unused(["step"], f"with --to {form}, which exports the whole trace")

@@ -153,18 +153,29 @@ def pace_of(system: System, spread: Span, faults: Mapping[str, str], most: float
             raise ModelError(f"--fault {fault}: there are {known}")
         try:
             found[fault] = (
-                float(value) if fault == "loss" else Seconds().convert(value, None, None)[1]
+                float(value)
+                if fault == "loss"
+                else upper_bound(f"--fault {fault}", Seconds().convert(value, None, None))
             )
         except (ValueError, click.BadParameter):
             raise ModelError(f"--fault {fault}={value}: write {fault}={FAULTS[fault]}") from None
     loss = found.get("loss", 0.0)
+    if not 0 <= loss <= 1:
+        raise ModelError(f"--fault loss must be between 0 and 1, got {faults['loss']}")
     if loss and not system.tolerates_loss:
         raise ModelError(
             "--fault loss: TCP loses nothing; add --reading acknowledged-links=on, which"
             " mft-pubsub-r has, or `losses` to your network"
         )
     finds_out = found.get("half-open", Pace().finds_out)
-    return Pace(spread[1], finds_out, loss, found.get("delay", 0.0), most)
+    return Pace(upper_bound("--spread", spread), finds_out, loss, found.get("delay", 0.0), most)
+
+
+def upper_bound(flag: str, span: Span) -> float:
+    """Return the end of a range, which is all that the driver takes."""
+    if 0 < span[0] < span[1]:
+        report.warn(f"warning: {flag}: the lower bound has no effect")
+    return span[1]
 
 
 def play(

@@ -15,6 +15,7 @@ from roamcheck.app.options import (
     warn_unused,
 )
 from roamcheck.checker.files import load_scenario
+from roamcheck.checker.loader import require_scenario
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.scenario import to_toml
 from roamcheck.model.scenario import warnings as scenario_warnings
@@ -76,6 +77,7 @@ def scenarios_show(file: str, json_to: str | None) -> None:
     """Print FILE (or the bundled scenario of that name) as it was understood, in canonical form."""
     lines = report.JsonLines(json_to)
     try:
+        require_scenario(file, "scenarios show")
         scenario = load_scenario(file)
         lines.add(as_json_output(scenario))
         lines.close()
@@ -97,6 +99,7 @@ def scenarios_validate(files: tuple[str, ...], json_to: str | None) -> None:
     lines, code = report.JsonLines(json_to), ExitCode.HOLDS
     for file in files:
         try:
+            require_scenario(file, "scenarios validate")
             scenario = load_scenario(file)
         except RoamcheckError as error:
             lines.add({"file": file, "valid": False, "error": str(error)})

@@ -19,6 +19,7 @@ from roamcheck.app.options import (
     question_options,
     refuse_target,
     reject_options,
+    warn_unused,
     world_option,
     written,
 )
@@ -162,7 +163,9 @@ def simulate(
             )
             protocol, label = options["protocol"] or "mft-pubsub", options["readings"] or ""
             readings, params = pairs(options["reading"], "--reading"), pairs(given, "--set")
-            speed_text = f"{2.0 if speed is None else speed:g}"
+            if "speed" in params:
+                warn_unused(["speed"], "with --set speed")
+            speed_text = params.get("speed", f"{2.0 if speed is None else speed:g}")
             config = known(name, speed_text, protocol, label, readings, params, mutant)
             sys.exit(simulate_field(config, runs or FEW, seed, lines, speed_text, log))
         reject_options(["speed"], "is for C2 to C32, the papers' evaluation")

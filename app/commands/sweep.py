@@ -260,6 +260,9 @@ def sweep(
         except RoamcheckError as error:
             sys.exit(refuse_target(scenarios[0], error, lines))
     reject_options(["parameters"], "applies only to Python models")
+    if not options["seeds"]:
+        seed = () if options["generate"] else ("seed",)
+        warn_unused((*seed, "strategy", "examples", "steps"), "with --seeds 0")
     for name in options["properties"]:
         require_choice("--property", name, tuple(PROPERTIES))
     if not options["enumerating"]:

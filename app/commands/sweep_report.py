@@ -93,10 +93,16 @@ def summarized(
     """Return the summary, the causes of violations, and the figures."""
     from roamcheck.app import report
     from roamcheck.checker.sweeps.folder import Folder
+    from roamcheck.checker.sweeps.grid import RESULTS
     from roamcheck.checker.sweeps.summary import Summary, trace_path
 
     there = Folder(folder.absolute())
     if there.manifest() is None:
+        if (folder / RESULTS).is_file():
+            raise FileError(
+                f"{folder}: report applies only to sweeps of TOML scenarios; these results are in"
+                f" {folder / RESULTS}, and repeating their command with --resume prints them"
+            )
         raise FileError(
             f"{folder}: holds no sweep (it has no sweep.json); name the folder that was given to"
             " sweep as --out"

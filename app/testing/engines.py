@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Hashable
+from contextlib import nullcontext
 from dataclasses import dataclass
 from typing import Any
-from warnings import warn
+from warnings import WarningMessage, warn
 
 import pytest
 
@@ -22,6 +23,13 @@ ENGINES = ("tabled", "reference", "search")
 MAX_STATES_IF_UNBOUNDED = 1_000_000  # for models whose state space may be infinite
 MAX_CACHED = 64
 RESULTS = pytest.StashKey[dict[Hashable, Result]]()
+WARNED = pytest.StashKey[set[str]]()
+ENGINES_BY_FLAG = {
+    "--roamcheck-examples": ("search",),
+    "--roamcheck-seed": ("search",),
+    "--roamcheck-max-states": ("tabled", "reference"),
+    "--roamcheck-debug": ("tabled",),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +53,7 @@ def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -
     if key in results:
         return results[key]
     show_log(config)
-    result = run_engine(config.option, system, choice)
+    result = run_engine(config, system, choice)
     if result.stats.interrupted:
         raise KeyboardInterrupt
     if result.disagreements:
@@ -59,9 +67,11 @@ def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -
     return result
 
 
-def run_engine(defaults: Any, system: System, choice: EngineChoice) -> Result:
+def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> Result:
+    defaults = config.option
     engine = choice.engine or defaults.roamcheck_engine or "tabled"
     require_choice("engine", engine, ENGINES)
+    warn_unused_flags(config, engine)
     if choice.debug and engine != "tabled":
         warn(f"roamcheck: debug has no effect with engine={engine!r}", stacklevel=2)
     if engine == "search":
@@ -79,6 +89,23 @@ def run_engine(defaults: Any, system: System, choice: EngineChoice) -> Result:
     return check_system(system, engine, options)
 
 
+def warn_unused_flags(config: pytest.Config, engine: str) -> None:
+    """List each flag that `engine` does not have in pytest's warnings summary, once.
+
+    This bypasses the warning filters: a suite may mix engines, and must not fail under `-W error`.
+    """
+    warned = config.stash.setdefault(WARNED, set())
+    for flag, engines in ENGINES_BY_FLAG.items():
+        value, text = config.getoption(flag), f"{flag} has no effect on tests with {engine=}"
+        if value is None or value is False or engine in engines or text in warned:
+            continue
+        warned.add(text)
+        message = WarningMessage(UserWarning(text), UserWarning, "roamcheck", 0)
+        config.hook.pytest_warning_recorded.call_historic(
+            kwargs={"warning_message": message, "when": "runtest", "nodeid": "", "location": None}
+        )
+
+
 class TerminalLog(logging.Handler):
     """Prints each distinct message of roamcheck's logger between pytest's own lines."""
 
@@ -89,8 +116,11 @@ class TerminalLog(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
         if (message := record.getMessage()) not in self.shown:
             self.shown.add(message)
-            self.terminal.ensure_newline()
-            self.terminal.write_line(f"roamcheck: {message}")
+            capture = self.terminal.config.pluginmanager.get_plugin("capturemanager")
+            with capture.global_and_fixture_disabled() if capture else nullcontext():
+                self.terminal.ensure_newline()
+                self.terminal.write_line(f"roamcheck: {message}")
+                self.terminal.flush()
 
 
 def show_log(config: pytest.Config) -> None:

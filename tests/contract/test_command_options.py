@@ -1,0 +1,441 @@
+"""Every option of every command is applied, refused or warned about, for both kinds of input.
+
+The cases come from click's option lists. A new option needs an example in `VALUES`, and must then
+change what each form of its command does, unless `FORMS` lists it as refused or warned about.
+"""
+
+import re
+import shlex
+from dataclasses import dataclass, field
+from functools import cache, partial
+from unittest.mock import AsyncMock, Mock, patch
+
+import click
+import pytest
+
+from roamcheck.app.cli import COMMANDS, commands
+from support.commands import roamcheck
+from support.contract import ENGINE, FOLDER, MODELS, MUTANT, SAMPLER, SPARK_ENGINE, observe
+
+
+def examples(text):
+    """Parse "--a 1 --b" into {"a": "1", "b": ""}."""
+    return dict(part.strip().partition(" ")[::2] for part in text.split("--")[1:])
+
+
+VALUES = examples(f"""
+    --world ideal --protocol modular --readings amended --reading on-return=reroute --in-flight lost
+    --bounce atomic --client-links queued --radio silent --notice together --losses 1 --repeats 1
+    --periods 1 --property delivered --mutant {MUTANT} --set events=2 --json out.json --debug
+    --engine reference --master local[1] --conf spark.app.name=x --partitions 3 --workers 2
+    --no-reduction --without partial-order --fingerprint-bits 128 --max-memory 1G --checkpoint saved
+    --resume --max-states 3 --max-depth 1 --first --traces elsewhere --tell none --open --counts
+    --cost --enumerate --brokers 3 --components 2 --subscribers 2 --publishers 2 --filters 2
+    --events 2 --moves 2 --overlay heartbeat --kinds publisher-move --leaders one --unordered
+    --where 'two migrations concurrent' --at-most 1 --yes --strategy random --guide z3
+    --reach 'a PUB is in flight on the link that falls'
+    --no-targets --examples 7 --steps 2 --seed 5 --seconds 9
+    --database examples --compare 0 --generate 2 --budget 2 --speed 9 --speeds 9 --runs 2 --seeds 2
+    --latency 3-9s --finds-out 70-80s --loss 0.9 --log log --logs logs --out other --figures figures
+    --protocols aodv --step 1 --interactive --to mermaid --model MODEL --of MODEL --trace run.jsonl
+    --port 1 --no-browser --times 2 --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
+    --timeout 0.000001
+""")
+PROTOCOL = "protocol readings reading mutant"
+ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"
+SCENARIO_ONLY = f"{PROTOCOL} {ASSUMPTIONS}"
+CONFIG = f"protocol readings reading {ASSUMPTIONS} world losses property"
+BOUNDS = "brokers components subscribers publishers filters events moves overlay kinds leaders"
+BOUNDS += " unordered where"
+SAMPLING, SPARK = "seeds seed strategy examples steps", "master conf partitions"
+COMMAND, CHECKER = "roamcheck.app.commands", "roamcheck.checker"
+SESSION = f"{CHECKER}.spark.session.spark_session"
+ENUMERATOR = {f"{CHECKER}.scenarios.choosing.estimate": f"{BOUNDS} yes"}
+ENUMERATE = "--enumerate --brokers 2 --moves 0"
+SHORT = "--set lasts=10 --set publishes=8"
+TUNING = "workers no-reduction without fingerprint-bits max-memory debug"
+
+
+@dataclass
+class Form:
+    """One way to call a command. Options are named without dashes, and separated by spaces."""
+
+    line: str
+    kind: str = "scenario"
+    refused: str = ""
+    warned: str = ""
+    reaches: dict = field(default_factory=dict)  # function -> options that change its arguments
+    needs: dict = field(default_factory=dict)  # further arguments -> options that depend on them
+    required: str = ""  # options in `line` without which it is refused
+    values: str = ""  # examples that replace those in VALUES
+    slow: bool = False
+
+
+def both(line, scenario=None, network=None, **shared):
+    """Return a form for each kind of input, with its own entries added to the shared ones."""
+    for kind, own in (("scenario", scenario or {}), ("network", network or {})):
+        entries = {"refused": "set" if kind == "scenario" else SCENARIO_ONLY}
+        for key, value in (*shared.items(), *own.items()):
+            if key not in entries:
+                entries[key] = value
+            else:
+                entries[key] = (
+                    entries[key] | value if type(value) is dict else f"{entries[key]} {value}"
+                )
+        yield Form(line, kind, **entries)
+
+
+LOSSY = {
+    "--radio silent": "losses",
+    "--protocol mft-pubsub-r --reading acknowledged-links=on": "repeats",
+}
+CONSISTENT = {"--events 2": "publishers", "--kinds client-move": "leaders"}
+NODES = f"{CHECKER}.pubsub.system.ScenarioSystem.node_configs"
+SERVER = "roamcheck.app.explorer.server.serve"
+FORMS = [
+    *both(
+        "check MODEL",
+        refused=f"enumerate periods {BOUNDS}",
+        warned="at-most yes",
+        reaches={ENGINE: TUNING, SPARK_ENGINE: SPARK},
+        needs={"--checkpoint saved": "resume", "--json -": "engine"},
+        scenario={
+            "needs": {
+                "--engine spark": SPARK,
+                "--client-links queued": "cost",
+                "--mutant tr19-1-l13-to-sender": "first",
+                **LOSSY,
+            }
+        },
+        network={"refused": f"cost {SPARK}"},
+    ),
+    Form(
+        f"check {ENUMERATE}",
+        required="enumerate",
+        refused=f"engine checkpoint resume max-memory debug counts cost first set periods {SPARK}",
+        warned="tell open",
+        reaches={
+            **ENUMERATOR,
+            "roamcheck.app.options.question": CONFIG,
+            f"{CHECKER}.scenarios.batch.Task": "no-reduction without fingerprint-bits",
+            f"{CHECKER}.scenarios.batch.findings": "workers",
+        },
+        needs={"--radio silent --losses 1": "traces", **CONSISTENT},
+        slow=True,
+    ),
+    *both(
+        "search MODEL --strategy swarm --examples 30",
+        needs={"--strategy hypothesis --examples 2 --steps 2": "database no-targets"},
+        refused="periods generate guide reach",
+        warned="brokers subscribers budget",
+        reaches={SAMPLER: "seconds"},
+        scenario={"needs": LOSSY},
+        network={"warned": "no-targets"},
+    ),
+    Form(
+        f"search MODEL --guide z3 --reach {VALUES['reach']}",
+        required="guide reach",
+        refused="strategy steps compare mutant no-targets database generate set periods",
+        warned="property brokers subscribers budget",
+        reaches={f"{CHECKER}.reach.reaching.reach": f"{SCENARIO_ONLY} world losses examples seed"},
+        needs=LOSSY,
+        values="--seconds 0.000001",
+        slow=True,
+    ),
+    *both(
+        "simulate MODEL --runs 10 --moves 0.02",
+        refused="speed periods",
+        values="--seconds 0.01",
+        needs={"--losses 1": "loss"},
+        scenario={"needs": LOSSY | {"--radio silent": "loss losses"}},
+    ),
+    Form(
+        f"simulate C2 --runs 1 {SHORT}",
+        refused=f"{ASSUMPTIONS} world losses property latency finds-out moves loss seconds traces",
+        reaches={f"{COMMAND}.fields.Run": "readings reading mutant"},
+        values="--set period=2",
+        slow=True,
+    ),
+    Form(
+        f"evaluate C2 --speeds 2 --protocols mft-pubsub --seeds 1 --master none --out out {SHORT}",
+        reaches={
+            f"{COMMAND}.fields.Run": "reading",
+            f"{CHECKER}.sweeps.grid.spark_session": "master",
+            f"{CHECKER}.sweeps.grid.open_folder": "resume",
+        },
+        needs={"--master local[2]": "master"},
+        values="--set period=2",
+        slow=True,
+    ),
+    *both(
+        "sweep MODEL --master none --out out",
+        refused=BOUNDS,
+        warned="yes",
+        needs={"--master local[2]": "master conf"},
+        values="--radio silent:1",
+        scenario={
+            "warned": "at-most",
+            "reaches": {
+                SESSION: "master conf",
+                f"{CHECKER}.sweeps.driving.sweep": f"{CONFIG} {SAMPLING} generate enumerate",
+            },
+        },
+        network={
+            "refused": "generate enumerate at-most",
+            "warned": SAMPLING,
+            "reaches": {
+                f"{CHECKER}.sweeps.grid.spark_session": "master conf",
+                f"{CHECKER}.sweeps.grid.open_folder": "resume",
+            },
+        },
+    ),
+    Form(
+        "report SWEEP --master none",
+        reaches={SESSION: "master conf"},
+        needs={"--master local[2]": "master conf"},
+        slow=True,
+    ),
+    Form("replay TRACE", refused="model", values="--model NETWORK"),
+    Form("replay TRACE --model MODEL", "network", required="model"),
+    *both("explore MODEL", reaches={SERVER: "protocol world set port"}, refused="model"),
+    Form(
+        "explore TRACE",
+        refused="protocol world set model",
+        values="--model NETWORK",
+        reaches={SERVER: "port"},
+    ),
+    Form(
+        "explore TRACE --model MODEL",
+        "network",
+        required="model",
+        refused="protocol world set",
+        reaches={SERVER: "port"},
+    ),
+    # Runs over sockets are not reproducible, so their settings are compared.
+    *both(
+        "run MODEL --times 1 --tasks",
+        refused="peers",
+        reaches={
+            f"{COMMAND}.run.play": "set times seed spread fault for logs tasks",
+            NODES: PROTOCOL,
+            "roamcheck.app.report.JsonLines": "json",
+        },
+    ),
+    *both(
+        "serve MODEL b1 --peers PEERS",
+        required="peers",
+        reaches={f"{COMMAND}.serve.Node": "set", NODES: PROTOCOL},
+    ),
+    Form(
+        "validate LOGS",
+        refused="set",
+        values="--tell --of publish-while-cut",
+        reaches={f"{COMMAND}.validate.validate_logs": f"{PROTOCOL} of"},
+    ),
+    Form(
+        "validate LOGS --of MODEL",
+        "network",
+        required="of",
+        refused=PROTOCOL,
+        values="--tell",
+        reaches={f"{COMMAND}.validate.validate_logs": "set"},
+    ),
+    Form(
+        "prove simple-routing --property well-formed",
+        values="--property one-next-hop --filters MODEL --mutant rp16-1-l2-not-stored",
+        reaches={f"{CHECKER}.proofs.proving.Prover.prove": "reading readings property mutant"},
+        slow=True,
+    ),
+    Form(
+        "prove --filters hot-and-cold",
+        warned=f"{PROTOCOL} property timeout",
+        values="--filters MODEL",
+        slow=True,
+    ),
+    Form(
+        f"scenarios {ENUMERATE}",
+        required="enumerate",
+        reaches=ENUMERATOR,
+        needs=CONSISTENT,
+        slow=True,
+    ),
+    Form("scenarios list", slow=True),
+    Form("scenarios show MODEL"),
+    Form("scenarios validate MODEL"),
+    Form("list protocols"),
+]
+SLOW_OPTIONS = ("checkpoint", "resume", "enumerate", "generate", "database", "no-targets")
+
+
+def command_of(form):
+    name, word = form.line.split()[:2]
+    command = commands.get_command(None, name)
+    return getattr(command, "commands", {}).get(word, command)
+
+
+def is_slow(form, name):
+    """The fast tier has the refusals, `check`, and the other commands on the network."""
+    if form.slow or name in form.refused.split():
+        return form.slow
+    is_scenario = form.kind == "scenario" and not form.line.startswith("check")
+    return is_scenario or name in (*SLOW_OPTIONS, *SPARK.split())
+
+
+def cases():
+    for form in FORMS:
+        for param in command_of(form).params:
+            if isinstance(param, click.Option):
+                name = param.opts[0].removeprefix("--")
+                label = "-".join([*re.findall(r"\w+", form.line)[:3], form.kind, name])
+                yield pytest.param(
+                    form,
+                    name,
+                    param,
+                    id=label,
+                    marks=[pytest.mark.integration] * is_slow(form, name),
+                )
+
+
+@pytest.fixture(autouse=True)
+def return_at_once(monkeypatch):
+    """Keep `explore` and `serve` from waiting for Ctrl-C, and the browser closed."""
+    monkeypatch.setattr("webbrowser.open", lambda _: print("browser opened") or True)
+    monkeypatch.setattr(f"{COMMAND}.explore.Event", Mock())
+    monkeypatch.setattr(
+        f"{COMMAND}.explore.Thread", lambda target, daemon: Mock(start=target.__self__.server_close)
+    )
+    monkeypatch.setattr(
+        f"{COMMAND}.serve.live", AsyncMock(side_effect=lambda _, socket, *rest: socket.close())
+    )
+    monkeypatch.setattr(f"{COMMAND}.run.start", lambda nodes: dict.fromkeys(nodes, "a process"))
+
+
+def run(stored, kind, line):
+    paths = {"MODEL": MODELS[kind], "NETWORK": MODELS["network"], "PEERS": FOLDER / "peers.toml"}
+    paths |= {
+        name: stored(name.lower(), kind) for name in ("TRACE", "LOGS", "SWEEP") if name in line
+    }
+    return roamcheck(*(paths.get(word, word) for word in shlex.split(line)))
+
+
+def output(stored, kind, line):
+    done = run(stored, kind, line)
+    assert done.returncode in (0, 1, 3), done.stderr
+    return f"{done.returncode}\n{done.stdout}\n{done.stderr}"
+
+
+@cache
+def baseline(stored, kind, line, until):
+    first, second = (observe(partial(output, stored, kind, line), until) for _ in range(2))
+    assert first == second, "the command is not reproducible, so a difference would prove nothing"
+    return first
+
+
+def keys_with(name, table):
+    return [key for key, names in table.items() if name in names.split()]
+
+
+def assert_refused(done, text):
+    assert (done.returncode, done.stdout, done.stderr.count("\n")) == (2, "", 1), done.stderr
+    assert text in done.stderr
+
+
+def test_every_command_has_a_form():
+    top = [commands.get_command(None, name) for name in COMMANDS]
+    nested = [sub for command in top for sub in getattr(command, "commands", {}).values()]
+    assert {*map(command_of, FORMS)} == {*top, *nested}
+
+
+@pytest.mark.parametrize(("form", "name", "param"), [*cases()])
+def test_option_is_applied_refused_or_warned_about(stored, form, name, param):
+    assert name in VALUES, f"add an example of --{name} to VALUES"
+    option = f" --{name} {(VALUES | examples(form.values))[name]}".rstrip()
+    call, line = partial(run, stored, form.kind), form.line.replace(option, "")
+    line = " ".join([line, *keys_with(name, form.needs)])
+    if name in form.required.split():
+        assert call(line).returncode == 2
+        assert call(form.line).returncode in (0, 1)
+    elif name in form.refused.split():
+        assert_refused(call(line + option), f"--{name}")
+    elif name in form.warned.split():
+        done = call(line + option)
+        assert f"warning: --{name} has no effect" in done.stderr
+        assert done.returncode == int(baseline(stored, form.kind, line, None)[0])
+    elif name == "debug" and not param.expose_value:
+        with patch.object(command_of(form), "callback", side_effect=KeyError):
+            assert "Traceback" in call(line + option).stderr
+            assert "Traceback" not in call(line).stderr
+    else:
+        [until] = keys_with(name, form.reaches) or [None]
+        before = baseline(stored, form.kind, line, until)
+        after = observe(partial(output, stored, form.kind, line + option), until)
+        assert after != before
+        assert f"--{name} has no effect" not in after
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "prove MODEL",
+        "prove --filters MODEL",
+        "scenarios show MODEL",
+        "scenarios validate MODEL",
+        "report SWEEP --master none",
+        "search MODEL --guide z3 --reach x",
+    ],
+)
+def test_scenario_features_refuse_a_network(stored, line):
+    assert_refused(run(stored, "network", line), "applies only to")
+
+
+@pytest.mark.parametrize(
+    ("line", "option"),
+    [
+        ("evaluate C2 --master none --out out", "--set speed=9"),
+        (
+            "run MODEL --tasks --protocol mft-pubsub-r --reading acknowledged-links=on",
+            "--fault loss=2",
+        ),
+        (
+            "run MODEL --tasks --protocol mft-pubsub-r --reading acknowledged-links=on",
+            "--fault loss=nan",
+        ),
+        ("check MODEL", "--resume"),
+        ("check MODEL", "--master local"),
+        ("check MODEL --world both", "--checkpoint saved"),
+        ("check MODEL --engine reference", "--max-memory 1G"),
+        ("search MODEL --strategy swarm", "--database examples"),
+        ("replay TRACE --to itf", "--interactive"),
+    ],
+)
+def test_conflicting_option_is_refused(stored, line, option):
+    assert_refused(run(stored, "scenario", f"{line} {option}"), option.split()[0])
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("line", "option"),
+    [
+        ("check MODEL --engine reference", "--workers 2"),
+        ("check MODEL --json -", "--tell all"),
+        (f"check MODEL --mutant {MUTANT}", "--traces out"),
+        (f"check {ENUMERATE} --overlay heartbeat --protocol none", "--events 2"),
+        (f"search MODEL --guide z3 --reach {VALUES['reach']} --json -", "--tell all"),
+        ("simulate MODEL --runs 1", "--loss 0.5"),
+        (f"simulate C2 --runs 1 {SHORT} --set speed=4", "--speed 9"),
+        (
+            f"evaluate C2 --speeds 2 --seeds 1 --protocols aodv --master none --out out {SHORT}",
+            "--reading custody=on",
+        ),
+        ("sweep MODEL --master none --out out --seeds 0", "--examples 5"),
+        ("sweep MODEL --master none --out out", "--conf a=b"),
+        ("run MODEL --tasks --times 1", "--spread 2-4ms"),
+        ("replay TRACE --to itf", "--step 1"),
+        ("replay TRACE --step 0", "--json out.json"),
+        ("prove --filters MODEL", "--json out.json"),
+    ],
+)
+def test_overridden_option_is_warned_about(stored, line, option):
+    done = run(stored, "scenario", f"{line} {option}")
+    assert done.returncode in (0, 1, 3), done.stderr
+    assert re.search(f"warning: .*{option.split()[0]}.* has no effect", done.stderr)

@@ -1,0 +1,219 @@
+"""No keyword of the API or the pytest fixture, and no pytest flag, is silently ignored."""
+
+import inspect
+import json
+import subprocess
+import sys
+from functools import partial
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+from roamcheck.app import api
+from roamcheck.app.testing import engines, fixture, pytest_plugin
+from roamcheck.checker.loader import LOAD_OPTIONS, ScenarioOptions
+from roamcheck.checker.options import EngineKeywords
+from roamcheck.simulator.pace import Timing
+from roamcheck.spec.errors import UsageError
+from support.contract import ENGINE, MODELS, MUTANT, SAMPLER, SPARK_ENGINE, observe
+
+VALUES = {
+    "params": {"events": 2},
+    "world": "ideal",
+    "losses": 1,
+    "protocol": "modular",
+    "readings": "amended",
+    "reading": {"on-return": "reroute"},
+    "assumptions": {"radio": "silent"},
+    "repeats": 1,
+    "periods": 1,
+    "mutant": MUTANT,
+    "properties": "delivered",
+    "engine": "reference",
+    "progress": lambda _: Path("seen").touch(),
+    "max_states": 3,
+    "max_depth": 1,
+    "first": True,
+    "reduce": False,
+    "workers": 2,
+    "fingerprint_bits": 128,
+    "max_memory": 1 << 30,
+    "checkpoint": "saved",
+    "resume": True,
+    "master": "local[1]",
+    "conf": {"a": "b"},
+    "partitions": 3,
+    "debug": True,
+    "strategy": "random",
+    "examples": 7,
+    "steps": 2,
+    "seed": 5,
+    "seconds": 9,
+    "database": "examples",
+    "targets": False,
+    "compare": 1000,
+    "runs": 2,
+    "timing": Timing(most=1),
+    "keep_runs": True,
+}
+SPARK = ("master", "conf", "partitions")
+REFUSED = {"scenario": ("params", "periods"), "network": (*ScenarioOptions.__annotations__, *SPARK)}
+BASE = {"search": {"strategy": "swarm", "examples": 30}, "simulate": {"runs": 5}}
+NEEDS = {
+    "resume": {"checkpoint": "saved"},
+    "repeats": {"protocol": "mft-pubsub-r", "reading": {"acknowledged-links": "on"}},
+    ("losses", "scenario"): {"assumptions": {"radio": "silent"}},
+    **{name: {"engine": "spark"} for name in SPARK},
+    **{
+        name: {"strategy": "hypothesis", "examples": 2, "steps": 2}
+        for name in ("database", "targets")
+    },
+}
+REACHES = {
+    **dict.fromkeys(
+        ("first", "reduce", "workers", "fingerprint_bits", "max_memory", "debug"), ENGINE
+    ),
+    **dict.fromkeys(SPARK, SPARK_ENGINE),
+    ("progress", "check"): ENGINE,
+    ("progress", "search"): SAMPLER,
+    "checkpoint": ENGINE,
+    "resume": "roamcheck.checker.engines.tabled.checkpoint.Checkpoint",
+    "seconds": SAMPLER,
+    "targets": "roamcheck.checker.runs.hypothesis_guide.guided",
+}
+FUNCTIONS = ("load", "check", "search", "simulate", "validate", "replay")
+
+
+def keywords_of(function):
+    params = inspect.signature(getattr(api, function)).parameters.values()
+    unpacked = {"load": LOAD_OPTIONS, "check": EngineKeywords.__annotations__}.get(function, ())
+    return sorted({*(p.name for p in params if p.kind is p.KEYWORD_ONLY), *unpacked})
+
+
+def assert_applied_or_refused(function, call, kind, name, error):
+    assert name in VALUES, f"add an example of {name} to VALUES"
+    keyword = {name: VALUES[name]}
+    if name in REFUSED[kind]:
+        with pytest.raises(error, match="radio" if name == "assumptions" else name):
+            call(**keyword)
+        return
+
+    def summary(**keywords):
+        result = call(
+            **BASE.get(function, {}) | NEEDS.get((name, kind), NEEDS.get(name, {})) | keywords
+        )
+        return f"{result}\n{json.dumps(result.to_json())}\n{getattr(result, 'executions', '')}"
+
+    until = REACHES.get((name, function), REACHES.get(name))
+    assert (
+        observe(summary, until)
+        == observe(summary, until)
+        != observe(partial(summary, **keyword), until)
+    )
+
+
+@pytest.mark.parametrize(
+    ("function", "name"),
+    [
+        pytest.param(
+            f, k, marks=[pytest.mark.integration] * (k in ("database", "checkpoint", "resume"))
+        )
+        for f in FUNCTIONS
+        for k in keywords_of(f)
+    ],
+)
+def test_api_keyword_is_applied_or_refused(kind, function, name):
+    def call(**keywords):
+        result = getattr(api, function)(MODELS[kind], **keywords)
+        return api.check(result, max_states=100) if function == "load" else result
+
+    assert_applied_or_refused(function, call, kind, name, UsageError)
+
+
+@pytest.mark.parametrize("function", FUNCTIONS)
+def test_api_refuses_the_keywords_of_other_functions(kind, function):
+    for name in sorted(VALUES.keys() - keywords_of(function)):
+        with pytest.raises(UsageError, match=f"takes no {name}"):
+            getattr(api, function)(MODELS[kind], **{name: VALUES[name]})
+
+
+@pytest.fixture
+def item(request, monkeypatch):
+    """This test's item, without a result cache, so that every claim runs its engine."""
+    monkeypatch.setattr(engines, "RESULTS", pytest.StashKey())
+    monkeypatch.setattr(engines, "WARNED", pytest.StashKey())
+    monkeypatch.setattr(engines, "MAX_CACHED", 0)
+    return request.node
+
+
+@pytest.mark.parametrize("name", [name for name in fixture.KEYWORDS if name != "scenario"])
+def test_fixture_keyword_is_applied_or_refused(item, kind, name):
+    def call(**keywords):
+        return fixture.Checker(item)(scenario=MODELS[kind], **{"max_states": 100} | keywords).result
+
+    assert_applied_or_refused("fixture", call, kind, name, pytest.fail.Exception)
+
+
+def test_fixture_refuses_other_keywords(roamcheck, kind):
+    for name in sorted(VALUES.keys() - fixture.KEYWORDS):
+        with pytest.raises(pytest.fail.Exception, match=f"takes no {name}"):
+            roamcheck(MODELS[kind], **{name: VALUES[name]})
+
+
+@pytest.mark.parametrize("name", ["max_states", "debug"])
+def test_fixture_warns_about_keywords_that_search_does_not_have(item, kind, name):
+    claim = fixture.Checker(item)(MODELS[kind], engine="search", **{name: VALUES[name]})
+    with pytest.warns(UserWarning, match=f"{name} has no effect"):
+        observe(lambda: claim.result, SAMPLER)
+
+
+FLAGS = {  # an example, the engine that applies it and where it arrives, and an engine that warns
+    "--roamcheck-engine": ("reference", None, None, None),
+    "--roamcheck-traces": ("traces", None, None, None),
+    "--roamcheck-examples": (7, "search", SAMPLER, "tabled"),
+    "--roamcheck-seed": (5, "search", REACHES["targets"], "tabled"),
+    "--roamcheck-max-states": (3, "tabled", ENGINE, "search"),
+    "--roamcheck-debug": (True, "tabled", ENGINE, "search"),
+}
+
+
+def plugin_flags():
+    pytest_plugin.pytest_addoption(parser := Mock())
+    return [call.args[0] for call in parser.getgroup().addoption.call_args_list]
+
+
+@pytest.mark.parametrize("flag", [flag for flag in plugin_flags() if flag != "--roamcheck"])
+def test_pytest_flag_is_applied_or_warned_about(item, monkeypatch, kind, flag):
+    value, engine, until, other = FLAGS[flag]
+
+    def call(engine=engine):
+        claim = fixture.Checker(item)(MODELS[kind], engine=engine).violated("delivered")
+        return json.dumps(claim.result.to_json())
+
+    before = observe(call, until)
+    assert observe(call, until) == before
+    with monkeypatch.context() as patch:
+        patch.setattr(item.config.option, flag[2:].replace("-", "_"), value)
+        patch.setattr(item.config.hook, "pytest_warning_recorded", hook := Mock())
+        assert observe(call, until) != before
+        hook.call_historic.assert_not_called()
+        if other is not None:
+            observe(partial(call, other), SAMPLER if other == "search" else ENGINE)
+            warning = hook.call_historic.call_args.kwargs["kwargs"]["warning_message"]
+            assert f"{flag} has no effect" in str(warning.message)
+
+
+@pytest.mark.integration
+def test_warnings_of_a_passing_test_are_shown():
+    Path("test_a.py").write_text('def test_a(roamcheck): roamcheck("peers-b", max_states=5).result')
+    command = [sys.executable, "-m", "pytest", "-Werror", "--roamcheck-seed=0"]
+    done = subprocess.run(command, capture_output=True, text=True, check=True)
+    assert "--roamcheck-seed has no effect" in done.stdout
+    assert "filter f7 is matched by none" in done.stdout
+
+
+def test_roamcheck_flag_collects_scenarios_without_expectations(request, monkeypatch):
+    for flag in (False, True):
+        monkeypatch.setattr(request.config.option, "roamcheck", flag)
+        assert bool(pytest_plugin.pytest_collect_file(MODELS["scenario"], request.session)) is flag

@@ -132,7 +132,7 @@ def replay(trace: str | os.PathLike[str], target: Target | None = None, **unknow
 
 def selected(target: Target, properties: PropertyName | Sequence[PropertyName]) -> System:
     names = [properties] if isinstance(properties, str) or callable(properties) else properties
-    return load(target).select([property_name(name) for name in names])
+    return load(target).select([property_name(name) for name in names or ()])
 
 
 def reject_keywords(function: str, names: Sequence[str]) -> None:

@@ -28,6 +28,7 @@ from roamcheck.model.interface import Model, Scope
 from roamcheck.simulator.clocks import Clocks
 from roamcheck.simulator.pace import Timing
 from roamcheck.spec.breach import Breach
+from roamcheck.spec.errors import UsageError
 
 COLUMNS = ("property", "runs", "95% interval", "first seen")
 Z_95 = 1.96
@@ -63,6 +64,9 @@ class SimulationResult:
         name = property_name(key)
         require_choice("the property", name, (*self.properties, NO_EXCEPTION))
         return self.properties.get(name, Occurrences())
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.properties)
 
     @property
     def exit_code(self) -> ExitCode:
@@ -180,7 +184,9 @@ def simulate_system(
     progress: Callable[[int], None] | None = None,
 ) -> SimulationResult:
     """Simulate `runs` runs, or as many as finish before an interrupt."""
-    require_integer("runs", runs, 1)
+    require_integer("runs", runs or 0, 1)
+    if not isinstance(timing, Timing):
+        raise UsageError(f"timing must be a roamcheck.Timing, got {timing!r}")
 
     def simulate_model(model: Model) -> SimulationResult:
         properties = {p.name: Occurrences(p.scope is Scope.SOMETIMES) for p in model.properties}

@@ -50,7 +50,8 @@ def load_scenario(name: str) -> Scenario:
         )
     library = bundled()
     if name not in library:
-        near = difflib.get_close_matches(name, library, n=1)
+        files = [name + suffix for suffix in (".py", ".toml") if exists(name + suffix)]
+        near = files or difflib.get_close_matches(name, library, n=1)
         hint = f"did you mean {near[0]}?" if near else f"bundled are {', '.join(library)}"
         raise FileError(
             f"{printable(name)}: no such file and no bundled scenario of that name; {hint}"

@@ -93,8 +93,8 @@ class SamplingOptions:
     def validate(self) -> None:
         """Raise UsageError for an invalid value, or an option that the strategy does not have."""
         require_choice("strategy", self.strategy, STRATEGIES)
-        require_integer("examples", self.examples, 1)
-        require_integer("steps", self.longest, 1)
+        require_integer("examples", self.examples or 0, 1)
+        require_integer("steps", self.longest or 0, 1)
         require_integer("compare", self.compare, 0)
         if not isinstance(self.seed, int):
             raise UsageError(f"seed must be an integer, got {self.seed!r}")

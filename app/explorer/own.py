@@ -7,6 +7,7 @@ from dataclasses import fields, is_dataclass
 from pathlib import Path
 from typing import Any
 
+from roamcheck.checker.failures import user_frames
 from roamcheck.checker.reach.endings import Endings
 from roamcheck.checker.traces import fates
 from roamcheck.checker.traces.changes import show
@@ -107,6 +108,7 @@ def row(done: TraceStep, nodes: Mapping[str, Any]) -> Row:
         for name, (old, new) in changed(nodes, done).items()
         for what in different(old, new)
     ]
+    told += map(str.strip, user_frames(done.error)) if done.error else ()
     brief = said
     for way in (f" from {given.get('from')} to {given.get('to')}", f" from {given.get('from')}"):
         brief = brief.replace(way, "")  # the arrow says it

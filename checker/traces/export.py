@@ -68,6 +68,11 @@ def one_step(trace: Trace, number: int) -> str:
     else:
         step, values = trace.steps[number - 1], []
         lines = [*presenter.step_lines(step)]
+        if step.error is not None:
+            lines += trace.conclusion()
+            values = [
+                (f"{names[slot]} before", step.before[slot]) for slot in step.step.touches.reads
+            ]
         for name, before, after in zip(names, step.before, step.after, strict=True):
             if before != after:
                 values += [(f"{name} before", before), (f"{name} after", after)]

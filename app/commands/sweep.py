@@ -421,9 +421,6 @@ def done(
             run_all(
                 Work(folder, budget), jobs, lambda phase, text: tell(f"{phase}: {text}"), options
             )
-    except (UsageError, EngineSetupError) as error:
-        folder.forget()
-        return refuse(error)
     except KeyboardInterrupt:
         return ExitCode.INTERRUPTED
     except (FileError, OSError, MemoryError, RuntimeError) as error:  # of this machine, or of Spark
@@ -432,6 +429,9 @@ def done(
             " kept, and --resume goes on from there"
         )
         return ExitCode.UNDECIDED
+    except (UsageError, EngineSetupError) as error:  # after FileError, which is a UsageError
+        folder.forget()
+        return refuse(error)
     finally:
         folder.tidy()
     return None

@@ -287,8 +287,8 @@ def test_a_full_disk_ends_the_search_with_what_was_found(tmp_path: Path) -> None
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (["peers-b", "--resume"], "--resume goes on from a folder: name it with --checkpoint DIR"),
-        (["peers-b", "peers-c", "--checkpoint", "here"], "--checkpoint is for one scenario"),
+        (["peers-b", "--resume"], "--resume needs a folder: name it with --checkpoint DIR"),
+        (["peers-b", "peers-c", "--checkpoint", "here"], "--checkpoint is for one model"),
         (
             ["peers-b", "--checkpoint", "here", "--engine", "reference"],
             "--checkpoint is an option of --engine tabled",

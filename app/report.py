@@ -39,7 +39,7 @@ PIPE_WIDTH = 160
 COLOURS = {
     **dict.fromkeys(("holds", "reachable"), "green"),
     **dict.fromkeys(("violated", "unreachable"), "red"),
-    **dict.fromkeys(("holds-within", "unknown"), "yellow"),
+    **dict.fromkeys(("holds (bounded)", "holds-within", "unknown"), "yellow"),
 }
 
 

@@ -6,7 +6,8 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
 
-from roamcheck.model.interface import Model, Scope
+from roamcheck.checker.verdict import Holds, Never
+from roamcheck.model.interface import Model
 from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import RebuildModel, ReplayMismatch
 
@@ -69,7 +70,7 @@ def check_model(
             stopped = Unknown("the search stopped at an exception")
             verdicts = {n: stopped if isinstance(v, Unknown) else v for n, v in verdicts.items()}
             verdicts[NO_EXCEPTION] = Violated(failure)
-        stats = Stats.from_exploration(exploration)
+        stats = Stats.from_exploration(exploration, model.constraint_name)
         return make_result(system, engine, model, verdicts, stats, shortest, exploration)
     except RebuildModel:
         dispatch.discard_checkpoint(options)  # its step indices belong to the old model
@@ -90,12 +91,8 @@ def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
 def shortest_traces(model: Model, exploration: Exploration) -> Iterator[str]:
     """Yield the properties whose trace the engine guarantees to be a shortest one."""
     for prop in model.properties:
-        if model.says_idle:
-            is_minimal = exploration.complete or prop.scope is not Scope.RUN
-        else:  # lassos are built greedily
-            is_reduced = bool(exploration.reductions) and prop.scope is Scope.QUIESCENT
-            is_minimal = prop.scope not in EVERY_RUN and not is_reduced
-        if is_minimal and prop.name not in exploration.longer:
+        is_settled = exploration.complete or prop.scope not in EVERY_RUN
+        if is_settled and prop.name not in exploration.longer:
             yield prop.name
 
 
@@ -125,7 +122,11 @@ def make_result(
                     failure = StepFailure(original(error), trace)
         required = system.is_required(name) or name in system.selected
         properties[name] = PropertyResult(
-            verdict, trace, bool(trace) and name in shortest, required
+            verdict,
+            trace,
+            bool(trace) and name in shortest,
+            required,
+            bounded=stats.bounded and isinstance(verdict, Holds | Never),
         )
     warnings = tuple(system.warnings(model, exploration))
     return Result(system, engine, properties, stats, model, failure, warnings, tuple(disagreements))

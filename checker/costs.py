@@ -30,10 +30,10 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.fields import hints
 from roamcheck.spec.messages import KINDS, EventId, Frame, Message, PubFor, Rep, kind
 
-from .engines.cycles import ProtocolGraph, components
 from .engines.plain import Search
 from .engines.reference import OFTEN
 from .engines.rows import Row
+from .liveness.graph import Adjacency, cyclic_sccs
 from .question import Question
 from .verdict import Progress
 
@@ -80,7 +80,7 @@ class Items:
 
     question: Question
     search: Any  # its states are rows
-    graph: ProtocolGraph = field(default_factory=lambda: ProtocolGraph([]))
+    graph: Adjacency = field(default_factory=Adjacency)
     weights: list[int] = field(default_factory=list)  # by edge
     sent: list[Any] = field(default_factory=list)  # what is under way at the beginning
     # by the kind of message: the nodes where chains begin
@@ -240,10 +240,10 @@ def unpacked(chain: int) -> Chain:
     return Chain(links - between, between, work)
 
 
-def longest(graph: ProtocolGraph, weights: list[int]) -> list[float]:
+def longest(graph: Adjacency, weights: list[int]) -> list[float]:
     """By node, the weight of the heaviest path from there; inf where one goes round and gains."""
     heaviest: list[float] = [0] * (len(graph.out) - 1)
-    for component in components(graph, bytearray(len(heaviest))):
+    for component in cyclic_sccs(range(len(heaviest)), graph.successors):
         inside = [
             weights[edge]
             for node in component

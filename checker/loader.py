@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, TypeAlias, TypedDict, Unpack
 
 from roamcheck.model import formats
+from roamcheck.model.closing import EXPLICIT, PERSISTENT
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.scenario import WORLDS, Scenario
 from roamcheck.spec.errors import ModelError, RoamcheckError, UsageError
@@ -234,6 +235,10 @@ def load_recording(path: str, target: Target | None = None) -> tuple[System, Rec
     if "world" not in recording.inputs and not isinstance(target, System):
         variants += [system.assuming(world=world) for world in WORLDS if world != system.world]
     variants += [variant.with_relinks() for variant in variants]
+    for variant in variants:
+        variant.branching(
+            {EXPLICIT if recording.inputs.get("explicit_duplicates") else PERSISTENT: 1}
+        )
     matching = (v for v in variants if v.with_model(partial(starts_in, recording)))
     return next(matching, system), recording
 

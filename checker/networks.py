@@ -9,8 +9,11 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 from typing import Any, ClassVar, NoReturn, Self
 
+from roamcheck.checker.liveness.properties import (
+    LIVENESS,
+)
 from roamcheck.model import formats
-from roamcheck.model.asking import narrow, questions, within
+from roamcheck.model.asking import narrow, questions, title, within
 from roamcheck.model.closing import Closing, TooFew
 from roamcheck.model.heard import NodeConfig, terms_of
 from roamcheck.model.interface import At, Kind, Layout, Model, Step
@@ -127,6 +130,8 @@ class NetworkSystem(System):
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
         verdicts = {} if exploration is None else exploration.verdicts
         holding = {name for name, verdict in verdicts.items() if isinstance(verdict, Holds)}
+        if model is not None and exploration is not None and exploration.complete:
+            yield from coverage_warnings(model, exploration)
         for compiler in self.compilers if holding else ():
             for name, scope in narrow(compiler):
                 if name in holding:
@@ -160,6 +165,7 @@ class NetworkSystem(System):
             "world": self.world,
             "losses": json_value(self.network.losses) if self.overrides_losses else None,
             "origin": None if self.project is None else json_digest(str(self.project.path))[:16],
+            "explicit_duplicates": not any(step.needs_effect for step in trace.model.steps),
             "model_digest": self.digest(),
         }
         return network_format.dumps(trace, inputs)
@@ -215,6 +221,27 @@ class NetworkSystem(System):
                 yield f"{name} = {json_value(value)}", self.assuming(**{name: value})
 
 
+def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
+    """Yield the moves that never happen, and the properties that hold vacuously or only in part."""
+    unfired = set(exploration.unfired)
+    for index, step in enumerate(model.steps):
+        arguments = dict(step.arguments)
+        if (
+            index in unfired
+            and step.kind in (Kind.ENVIRONMENT, Kind.MAY)
+            and "way" not in arguments
+        ):
+            call = ", ".join(f"{name}={value}" for name, value in arguments.items())
+            yield f"the move {step.action}({call}) never happens: it is enabled in no state"
+    for prop in model.properties:
+        verdict = exploration.verdicts[prop.name]
+        if isinstance(verdict, Holds) and verdict.but is not None:
+            yield f"{prop.name} holds vacuously: {verdict.but}"
+        if isinstance(verdict, Holds) and exploration.bounded and prop.scope in LIVENESS:
+            constraint = f"within={model.constraint_name}"
+            yield f"{prop.name}: executions that leave {constraint} were not checked"
+
+
 def json_value(value: object) -> object:
     return "ALL" if value == ALL else value
 
@@ -223,7 +250,12 @@ def compile_model(compiler: Closing, name: str) -> Model:
     """Return the network's transition system with its properties. Raises ModelError."""
     properties, constraint = tuple(questions(compiler)), within(compiler)
     try:
-        return replace(compiler.model(name), properties=properties, within=constraint)
+        return replace(
+            compiler.model(name),
+            properties=properties,
+            within=constraint,
+            constraint_name=title(compiler.net.within) if constraint else "",
+        )
     except HandlerError as error:
         failure = error
 

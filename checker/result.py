@@ -57,6 +57,7 @@ class PropertyResult:
     shortest: bool = False  # True only if the engine guarantees it
     required: bool = True  # whether it affects the exit code
     discovery: Discovery | None = None
+    bounded: bool = False  # the verdict covers only the states that satisfy `within`
 
     @property
     def status(self) -> str:
@@ -91,7 +92,11 @@ class PropertyResult:
         """Return the verdict, the trace's length and the details, as a table shows them."""
         length = "" if self.trace is None else str(self.trace.length)
         reason = f"but {self.reason}" if self.ok and self.reason else self.reason
-        return DISPLAYED.get(self.status, self.status), length, reason or ""
+        return (
+            DISPLAYED.get(self.status, self.status) + " (bounded)" * self.bounded,
+            length,
+            reason or "",
+        )
 
     def caption(self) -> str:
         """Return a title for the trace, such as "a shortest counterexample, 5 steps"."""
@@ -111,6 +116,7 @@ class PropertyResult:
             and {"conjunct": violation.conjunct, "values": dict(violation.values)},
             "why": self.reason,
             "required": self.required,
+            "bounded": self.bounded,
         }
         if self.ok and self.reason:
             record["vacuous"] = True

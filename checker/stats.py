@@ -25,6 +25,7 @@ class Stats:
     seconds: float = 0.0
     reductions: tuple[str, ...] = ()
     collision_bound: float = 0.0  # on the probability that two states shared a fingerprint
+    constraint: str | None = None  # the name of the state constraint, if it pruned anything
     examples: int = 0  # executions of a sampling search
     sampling: SamplingOptions | None = None  # None for an exhaustive search
     transitions_by_action: Mapping[str, int] = field(default_factory=dict, repr=False)
@@ -32,7 +33,7 @@ class Stats:
     growth: Growth | None = field(default=None, repr=False)
 
     @classmethod
-    def from_exploration(cls, exploration: Exploration) -> Stats:
+    def from_exploration(cls, exploration: Exploration, constraint: str) -> Stats:
         counts = exploration.counts
         return cls(
             states=counts.states,
@@ -47,9 +48,15 @@ class Stats:
             reductions=exploration.reductions,
             collision_bound=exploration.collision_bound,
             transitions_by_action=exploration.steps_by_action,
+            constraint=constraint if exploration.bounded else None,
             unfired=exploration.unfired,
             growth=exploration.growth,
         )
+
+    @property
+    def bounded(self) -> bool:
+        """Whether the model's state constraint (`within`) pruned anything."""
+        return self.constraint is not None
 
     def extent(self) -> str:
         """Return the counts as a phrase."""
@@ -73,6 +80,8 @@ class Stats:
         if self.collision_bound:
             comparison = f"fingerprints collide with probability < {self.collision_bound:.0e}"
         lines = [f"{self.extent()}; {comparison}; {self.seconds:.2f} s"]
+        if self.bounded:
+            lines.append(f"bounded by within={self.constraint}: states beyond it were not explored")
         if self.reductions:
             lines.append(
                 f"{', '.join(self.reductions)} reduction skipped states that cannot change a"
@@ -80,8 +89,7 @@ class Stats:
             )
         if self.unfair_cycles:
             lines.append(
-                f"{self.unfair_cycles:,} cycles of protocol steps are unfair (some channel is never"
-                " served) and violate nothing"
+                f"{self.unfair_cycles:,} cycles of protocol steps never serve some channel"
             )
         return lines
 
@@ -106,6 +114,8 @@ class Stats:
             "quiescent": self.quiescent,
             "at_rest": self.quiescent,
             "unfair_cycles": self.unfair_cycles,
+            "bounded": self.bounded,
+            "constraint": self.constraint,
             "reductions": list(self.reductions),
             "collision_bound": self.collision_bound,
             "transitions_by_action": dict(self.transitions_by_action),

@@ -7,7 +7,7 @@ through the model.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from roamcheck.model.interface import Model, Property, Scope, Step
@@ -120,7 +120,7 @@ class Counts:
     transitions: int
     depth: int  # steps to the farthest state
     quiescent: int  # states whose slots are all idle
-    # budget spent; some slot is never idle and never served, so that no fair run stays
+    # budget spent; some slot is never idle and never served
     unfair_cycles: int = 0
     # fair, and no environment step is enabled on it: what is left of the budget waits for a silence
     # that never comes
@@ -142,6 +142,8 @@ def judge(
     failed: StepFailed | None,
     reduced: bool = False,
     supports: frozenset[Scope] = BASIC_KINDS,
+    vacuous: Collection[str] = (),
+    has_fair_execution: bool = True,
 ) -> dict[str, Verdict]:
     """Return each property's verdict, given a search's counterexamples and extent.
 
@@ -152,7 +154,18 @@ def judge(
         if of.scope not in supports:
             return Unknown("this engine does not evaluate properties of this kind")
         if of.name in found:
-            return Violated(found[of.name])
+            return (Shown if of.scope is Scope.SOMETIMES else Violated)(found[of.name])
+        if complete and not model.declares_quiescence:
+            if not counts.states:
+                return Unknown("no initial state satisfies the `within` constraint")
+            if of.scope in EVERY_RUN and not has_fair_execution:
+                return Unknown("every fair execution leaves the `within` constraint")
+            if of.scope is Scope.QUIESCENT and not counts.quiescent:
+                return Unknown("not checked: no state is quiescent")
+            if of.name in vacuous:
+                return Holds("its premise never holds")
+        if complete and of.scope is Scope.SOMETIMES:
+            return Never()
         if complete and of.scope in AGAIN and model.bound is not None:
             return Unknown(f"nothing comes again within {model.bound}")
         if complete:
@@ -199,6 +212,7 @@ class Exploration:
     # the properties whose counterexample may not be the shortest for that
     longer: frozenset[str] = frozenset()
     growth: Growth | None = None  # where the states come from, if the engine knows
+    bounded: bool = False  # the model's state constraint pruned a step or an initial state
 
 
 @dataclass(frozen=True, slots=True)

@@ -252,6 +252,7 @@ def down(closing: Closing, values: Sequence[Any]) -> frozenset[str]:
 
 def under_way(closing: Closing, values: Sequence[Any]) -> tuple[tuple[str, str, Any], ...]:
     """What has been sent and has not arrived."""
+    closing.observe_channels()
     return tuple((*way, word) for way in closing.channels for word in values[closing.slot[way]])
 
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import fields, replace
-from functools import cache, lru_cache, partial
+from functools import cache, cached_property, lru_cache, partial
 from types import MappingProxyType
 from typing import Any
 
@@ -43,6 +43,8 @@ Act = Callable[[Here, Any], Iterator[Outcome | Disabled]]
 Outcomes = tuple[Outcome | Disabled, ...]
 Many = Mapping[str, int]  # by action, in how many ways it can end; and one for WORDS
 WORDS = "different messages on a link in no order"
+# Keys of `many` that force one of the two encodings of unlimited duplicates; see `Closing.stays`.
+EXPLICIT, PERSISTENT = "explicit duplicates", "persistent messages"
 ONE: Many = MappingProxyType({})
 
 
@@ -54,6 +56,25 @@ class Closing(Places):
         self.many = many
         self.waited: dict[str, str] = {}  # waits that silence alone has ended: who, and for whom
         self.narrower: dict[Any, Any] = {}  # as in Promises
+
+    @cached_property
+    def stays(self) -> bool:
+        """Whether messages stay on their channel after delivery, instead of being duplicated.
+
+        That encoding has far fewer states. It is exact only while nothing observes whether a
+        message has been delivered: fairness, quiescence, a link failure, a peer timer or
+        `net.under_way`. The last two are detected during the search (`observe_channels`).
+        """
+        net = self.net
+        if not self.channels_are_sets or EXPLICIT in self.many:
+            return False
+        observers = (net.at_rest, net.at_last, net.leads_to, net.rests, self.falls)
+        return PERSISTENT in self.many or not any(observers)
+
+    def observe_channels(self) -> None:
+        """Have the model rebuilt with explicit duplicates, if it does not have them."""
+        if self.stays and PERSISTENT not in self.many:
+            raise TooFew(1, EXPLICIT)
 
     def steps(self) -> Iterator[Step]:
         """All of them, in a fixed order."""
@@ -118,9 +139,17 @@ class Closing(Places):
             at.heard = one.heard
             return None
 
+        is_fair_loss = action == "lose" and self.net.losses == ALL
+        # A message's class does not depend on its position in an unordered channel.
+        subject = tuple(pair for pair in arguments if pair[0] != "which")
+
         def due(choice: int, at: At) -> Hashable:
             one = outcomes(tuple(at.items()), at.head)[choice]
-            return action, arguments, None if isinstance(one, Disabled) else one.due
+            return (
+                "deliver" if is_fair_loss else action,
+                subject,
+                None if isinstance(one, Disabled) else one.due,
+            )
 
         for choice in range(few):
             yield Step(
@@ -132,6 +161,8 @@ class Closing(Places):
                 claims=None if claim is None else (self.slot[LEFT], claim),
                 serves=None if serves is None else self.slot.get(serves),
                 due=partial(due, choice),
+                is_fair_loss=is_fair_loss,
+                needs_effect=action == "deliver" and self.stays,
             )
 
     def footprint(self, touched: Touched, takes: Name | None = None) -> Footprint:
@@ -168,7 +199,7 @@ class Closing(Places):
                 yield after.outcome(due)
 
         reads, appends = self.touches(v, u)
-        kind = Kind.LOSS if twice else Kind.REPEATED if net.losses == ALL else Kind.PROTOCOL
+        kind = Kind.LOSS if twice else Kind.PROTOCOL
         action = "deliver again later" if twice else "deliver"
         touched = [*reads, ("fallen", u, v)], [*appends, ("in doubt", *way)]
         ends, claim = (("from", u), ("to", v)), self.spends("duplicates" * twice)
@@ -263,13 +294,14 @@ class Closing(Places):
             waits = self.timers(at[me])
             for name in waits:
                 busy = name != me and any(at[way] for way in ways if name in way)
+                if busy:
+                    self.observe_channels()
                 if busy and not self.net.early:
                     self.waited[me] = name
                 if busy != early:
                     continue
                 for after in Scene(self, at).reacts(me, "timeout", name):
-                    if after.words or any(after.at[who] != at.get(who) for who in reads):
-                        yield after.outcome(name)
+                    yield after.outcome(name)
 
         def narrower(value: Value) -> Footprint | Disabled:
             waits = self.timers(self.dressed(me, value))
@@ -322,7 +354,7 @@ class Closing(Places):
 
     def noticing(self, way: Way) -> tuple[tuple[tuple[str, str], ...], Kind]:
         """The arguments and the kind of the step in which the fall of a link is noticed."""
-        return (("node", way[0]), ("of", way[1])), Kind.PATIENT
+        return (("node", way[0]), ("of", way[1])), Kind.PROTOCOL
 
     def relink(self, me: str) -> Iterator[Step]:
         """relink(me): the node opens and closes links, as it has decided."""
@@ -472,10 +504,8 @@ class Closing(Places):
         """The transition system, without questions."""
         begins, steps = tuple(dict.fromkeys(self.begin())), tuple(self.steps())
         layout = Layout(self.specs())
-        promises = Promises(self.narrower, unordered=self.unordered)
-        return Model(
-            name, layout, begins, steps, (), self.seems_idle, promises=promises, hints=True
-        )
+        promises = Promises(self.narrower, unordered=self.unordered, seems_idle=self.seems_idle)
+        return Model(name, layout, begins, steps, (), promises=promises)
 
     def unordered(self, slot: Slot, one: Step, other: Step) -> bool:
         """What two steps take of what is left has nothing to do with each other."""

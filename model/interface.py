@@ -32,29 +32,22 @@ State = tuple[Value, ...]
 
 
 class Kind(Enum):
-    """Who takes a step, and when it has to come.
+    """Who takes a step, and whether it must eventually happen."""
 
-    What is owed comes if it stays enabled.
-    """
-
-    PROTOCOL = "protocol"  # owed
-    # Owed, and comes also if it is enabled again and again: on a link that may lose anything, what
-    # is sent for ever arrives some time.
-    REPEATED = "repeated"
-    PATIENT = "patient"  # owed, but a run that would go on for ever without it never rests
-    ENVIRONMENT = "environment"  # owed, unless the model says when a run ends
-    MAY = "may"
-    LOSS = "loss"
+    PROTOCOL = "protocol"  # a node's step; weakly fair
+    ENVIRONMENT = "environment"  # a listed move; weakly fair, unless the model has a budget
+    MAY = "may"  # an optional move
+    LOSS = "loss"  # a fault
 
     @property
     def of_nodes(self) -> bool:
-        """Nodes do it by themselves: where it is enabled, nothing is at rest."""
-        return self in (Kind.PROTOCOL, Kind.REPEATED, Kind.PATIENT)
+        """Whether a state in which such a step is enabled is not quiescent."""
+        return self is Kind.PROTOCOL
 
     @property
     def owed(self) -> bool:
-        """It comes if it stays enabled."""
-        return self.of_nodes or self is Kind.ENVIRONMENT
+        """Whether an execution cannot end while such a step is enabled."""
+        return self in (Kind.PROTOCOL, Kind.ENVIRONMENT)
 
 
 class Scope(Enum):
@@ -178,6 +171,8 @@ class Step:
     # What was owed and has happened, where several steps stand for one thing, or one for several;
     # None: the step itself.
     due: Callable[[At], Hashable] | None = field(default=None, compare=False, repr=False)
+    is_fair_loss: bool = False  # if it recurs forever, so does the delivery that `due` names
+    needs_effect: bool = False  # it counts as enabled only where it changes the state
 
     def __str__(self) -> str:
         return f"{self.action}({', '.join(value for _, value in self.arguments)})"
@@ -272,20 +267,20 @@ class Model:
     within: tuple[Predicate, ...] = ()  # where one of them fails, nothing more is looked at
     # how far the model itself goes; what holds of all its states holds up to there
     bound: str | None = None
-    hints: bool = False  # `idle` says where something may be owed, for reductions alone
+    constraint_name: str = "within"
 
     @property
-    def says_idle(self) -> bool:
-        """It says which slots are idle, and so when a run ends."""
-        return self.idle is not not_said and not self.hints
+    def declares_quiescence(self) -> bool:
+        """Whether `idle` defines the quiescent states, as guards that wait for them require."""
+        return self.idle is not not_said
 
-    def owes(self, slot: Slot, value: Value) -> bool:
-        """While the slot holds this, a fair run serves it some time."""
-        return slot not in self.patient and not self.idle(slot, value)
+    def is_within(self, state: State) -> bool:
+        """Return whether the state satisfies the state constraint."""
+        return not any(p.check(tuple(state[slot] for slot in p.reads)) for p in self.within)
 
     def quiescent(self, state: State, but: Slot | None = None) -> bool:
         """No protocol step is owed in `state`, but perhaps for one slot."""
-        if self.says_idle:
+        if self.declares_quiescence:
             return all(slot == but or self.idle(slot, value) for slot, value in enumerate(state))
         return all(
             isinstance(fire(self, step, state), Disabled)

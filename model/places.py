@@ -112,8 +112,8 @@ class Places:
         self.slot = {name: slot for slot, name in enumerate(self.names)}
 
     @property
-    def stays(self) -> bool:
-        """What was sent stays there and may arrive again and again, as if all read one board."""
+    def channels_are_sets(self) -> bool:
+        """Whether a channel holds each message once, as unlimited unordered duplicates allow."""
         return self.net.duplicates == ALL and self.net.order == "any"
 
     @property
@@ -344,7 +344,7 @@ class Places:
     def specs(self) -> tuple[SlotSpec, ...]:
         """The slots."""
         adds = extend if self.net.order == "fifo" else in_any_order
-        if self.stays:
+        if self.channels_are_sets:
             adds = partial(once_each, adds)
         return tuple(
             SlotSpec(

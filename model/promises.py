@@ -32,6 +32,7 @@ class Promises:
     narrower: Mapping[Key, tuple[int, Callable[[Any], Any]]] = field(default_factory=dict)
     narrows: Mapping[Key, tuple[int, Callable[[Any], frozenset[int]]]] = field(default_factory=dict)
     unordered: Callable[[int, Any, Any], bool] = never
+    seems_idle: Callable[[int, Any], bool] = lambda slot, value: value == ()  # guides a reduction
 
 
 NONE = Promises()

@@ -38,7 +38,7 @@ def different(value: Any) -> tuple[Any, ...]:
 def once_each(adds: Callable[..., Value], value: Value, words: tuple[Any, ...]) -> Value:
     """Where what is under way arrives again and again, it is there once."""
     assert isinstance(value, tuple)
-    return adds(value, tuple(word for word in dict.fromkeys(words) if word not in value))
+    return different(adds(value, words))
 
 
 @cache

@@ -185,7 +185,9 @@ class Explorer:
             if step.kind in (Kind.ENVIRONMENT, Kind.MAY) and "way" not in dict(step.arguments):
                 why = why_disabled(self.model, step, state)
                 if why is not None:  # a network of one's own does not say why
-                    yield f"{step}" if self.model.hints else f"{step}: unmet: {why}"
+                    yield (
+                        f"{step}" if not self.model.declares_quiescence else f"{step}: unmet: {why}"
+                    )
 
     def side(self, run: Execution, of: str, said: str, states: list[State]) -> str:
         """Where one can go from here, and what holds so far."""

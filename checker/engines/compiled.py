@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from time import monotonic
@@ -13,33 +13,28 @@ import numpy as np
 
 from roamcheck.checker.engines.loops.compiling import are_compiled
 from roamcheck.checker.engines.tabled.checkpoint import Checkpoint
-from roamcheck.checker.engines.tabled.lasso import judge_cycles
+from roamcheck.checker.engines.tabled.lasso import Cycles, judge_cycles, no_cycles
 from roamcheck.checker.engines.tabled.loading import load
 from roamcheck.checker.engines.tabled.memory import NO_MEMORY
 from roamcheck.checker.engines.tabled.paying import pays
 from roamcheck.checker.engines.tabled.proviso import run
 from roamcheck.checker.engines.tabled.resting import Resting
-from roamcheck.checker.engines.tabled.runs import asks_of_runs, judge_runs
+from roamcheck.checker.engines.tabled.runs import check_expanded, has_liveness
 from roamcheck.checker.engines.tabled.search import Enough, Search
 from roamcheck.checker.engines.tabled.shortening import shorten
 from roamcheck.checker.engines.tabled.store import StoreError
 from roamcheck.checker.interrupts import held_back
 from roamcheck.checker.verdict import (
-    EVERY_RUN,
+    BASIC_KINDS,
     NETWORK_KINDS,
-    Counterexample,
     Counts,
     Exploration,
     Growth,
     Progress,
-    Violated,
     by_actions,
     judge,
 )
-from roamcheck.model.interface import Model, Scope, not_said
-
-from . import enabled
-from .enabled import LEAVES, NOWHERE
+from roamcheck.model.interface import Model, Scope
 
 
 def explore(
@@ -68,9 +63,9 @@ def explore(
     """
     if not are_compiled():
         load()
-    asked = model if model.says_idle else in_every_state(model)
+    asked = model if model.declares_quiescence else in_every_state(model)
     # what is left out might be the only way there within a bound
-    reduce = reduce and not model.within and (model.says_idle or not asks_of_runs(model))
+    reduce = reduce and not model.within and (model.declares_quiescence or not has_liveness(model))
     new = partial(
         Search,
         asked,
@@ -84,33 +79,28 @@ def explore(
         debug=debug,
     )
     search = new(reduce=reduce and debug)
-    resting = search.resting = None if model.says_idle else Resting(model)
+    search.resting = None if model.declares_quiescence else Resting(model)
     complete = interrupted = False
-    stays, stopped = True, None
-    cycles = (0, 0)
-    found: dict[str, Counterexample] = {}
+    cycles, stopped = no_cycles(), None
     try:
         # until the end of a batch, so that what is known fits together
         with uncollected(), held_back(), search.threads.in_turns():
-            tries = reduce and not debug
-            if tries and whole and checkpoint is None:
-                search.begin(observe)
-                search.run(observe, whole)
-                tries = bool(search.frontier)
-            if tries:
-                tried = Search(asked, None, None, False, workers, wide, reduce, known=search)
-                if pays(tried):
-                    search = new(reduce=True, known=tried)
-                    resting = search.resting = None if model.says_idle else Resting(model)
-            run(search, observe)
-            search.memory.make_room(search)
-            if model.says_idle:
-                cycles = judge_cycles(search, found)
-            else:
-                stays = judge_runs(search, model, found)
-        complete = True
-    except Enough:
-        pass
+            is_exhausted = False
+            with suppress(Enough):
+                tries = reduce and not debug
+                if tries and whole and checkpoint is None:
+                    search.begin(observe)
+                    search.run(observe, whole)
+                    tries = bool(search.frontier)
+                if tries:
+                    tried = Search(asked, None, None, False, workers, wide, reduce, known=search)
+                    if pays(tried):
+                        search = new(reduce=True, known=tried)
+                        search.resting = None if model.declares_quiescence else Resting(model)
+                run(search, observe)
+                is_exhausted = True
+            cycles = check_cycles(search, model, is_exhausted)
+        complete = is_exhausted
     except StoreError as error:
         stopped = str(error)
     except MemoryError:
@@ -118,12 +108,28 @@ def explore(
         stopped = NO_MEMORY
     except KeyboardInterrupt:
         interrupted = True
-    if resting is not None:
-        search.quiescent = resting.states
-        for name, ended in resting.counterexamples(search.path):
-            found[name] = min(ended, found.get(name, ended), key=lambda run: run.length)
-    told = result(search, found, cycles, complete, interrupted, stopped)
-    return told if model.says_idle else restated(model, told, found, None if stays else LEAVES)
+    return result(search, model, cycles, complete, interrupted, stopped)
+
+
+def check_cycles(search: Search, model: Model, is_exhausted: bool) -> Cycles:
+    """Check liveness on the whole graph, or on the part that a network's search expanded."""
+    resting = search.resting
+    if not is_exhausted:
+        if resting is None or search.failed is not None or not has_liveness(model):
+            return no_cycles()
+        if search.first and (search.found or resting.found):
+            return no_cycles()
+    search.memory.make_room(search)
+    if resting is None:
+        return judge_cycles(search)
+    count = search.states if is_exhausted else resting.expanded
+    return Cycles(0, 0, check_expanded(search, model, count, is_bounded(search)))
+
+
+def is_bounded(search: Search) -> bool:
+    """Return whether the state constraint has pruned a step or an initial state."""
+    pruned_step = search.resting is not None and search.resting.bounded
+    return pruned_step or not all(map(search.model.is_within, search.model.initial_states))
 
 
 def in_every_state(model: Model) -> Model:
@@ -133,40 +139,7 @@ def in_every_state(model: Model) -> Model:
         for of in model.properties
         if of.scope in (Scope.EVERY_STATE, Scope.SOMETIMES)
     )
-    idle = (lambda slot, value: value == ()) if model.idle is not_said else model.idle
-    return replace(model, properties=asked, idle=idle, hints=False)
-
-
-def restated(
-    model: Model, told: Exploration, found: dict[str, Counterexample], why: str | None
-) -> Exploration:
-    """With a verdict on each property of the model; `why` nothing is known of runs, where it is
-    so.
-    """
-    known = {
-        name: verdict.counterexample
-        for name, verdict in told.verdicts.items()
-        if isinstance(verdict, Violated)
-    }
-    verdicts = judge(
-        model,
-        known | found,
-        told.counts,
-        told.complete,
-        told.failed,
-        bool(told.reductions),
-        NETWORK_KINDS,
-    )
-    rests, nowhere = told.counts.quiescent > 0, None if told.counts.states else NOWHERE
-    return replace(
-        told,
-        verdicts={
-            of.name: enabled.said_of(
-                of, verdicts[of.name], nowhere or (why if of.scope in EVERY_RUN else None), rests
-            )
-            for of in model.properties
-        },
-    )
+    return replace(model, properties=asked, idle=model.promises.seems_idle)
 
 
 @contextmanager
@@ -185,23 +158,32 @@ def uncollected() -> Iterator[None]:
 
 def result(
     search: Search,
-    lassos: dict[str, Counterexample],
-    cycles: tuple[int, int],
+    model: Model,
+    cycles: Cycles,
     complete: bool,
     interrupted: bool,
     stopped: str | None,
 ) -> Exploration:
     """What is known now."""
-    model, depth = search.model, search.farthest()
     failed = None if search.failed is None else search.failure()
-    counts = Counts(search.states, int(search.fired.sum()), depth, search.quiescent, *cycles)
-    found = {model.properties[of].name: search.counterexample(of) for of in search.found}
-    for name, lasso in lassos.items():
-        if name not in found or lasso.length < found[name].length:
-            found[name] = lasso
-    longer: frozenset[str] = frozenset()
-    if search.reduction is not None and failed is None and not interrupted:
-        shortest, longer = shorten(search, found)
+    resting, liveness = search.resting, cycles.liveness
+    quiescent = search.quiescent if resting is None else resting.states
+    counts = Counts(
+        search.states,
+        int(search.fired.sum()),
+        search.farthest(),
+        quiescent,
+        cycles.unfair,
+        cycles.waiting,
+    )
+    found = {search.model.properties[of].name: search.counterexample(of) for of in search.found}
+    found.update(() if resting is None else resting.counterexamples(search.path))
+    longer = liveness.merge_into(found)
+    if search.reduction is not None and (failed is not None or interrupted):
+        longer = frozenset(found)
+    elif search.reduction is not None:
+        shortest, unproved = shorten(search, found)
+        longer |= unproved
         found.update(shortest)
 
     unfired = tuple(np.flatnonzero(search.fired == 0).tolist())
@@ -212,7 +194,17 @@ def result(
     reductions = () if search.reduction is None else ("partial-order",)
     by_action, verdicts = (
         by_actions(model, search.fired.tolist()),
-        judge(model, found, counts, complete, failed, bool(reductions)),
+        judge(
+            model,
+            found,
+            counts,
+            complete,
+            failed,
+            bool(reductions),
+            BASIC_KINDS if resting is None else NETWORK_KINDS,
+            liveness.vacuous,
+            liveness.has_fair_execution,
+        ),
     )
     return Exploration(
         counts,
@@ -228,6 +220,7 @@ def result(
         reductions,
         longer,
         growth(search),
+        is_bounded(search),
     )
 
 

@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING
 from roamcheck.checker.verdict import AGAIN, Exploration, Progress
 from roamcheck.model.interface import Model
 
-from . import enabled, plain
+from . import plain
+from .growth import fastest_growing, with_growth_note
 
 if TYPE_CHECKING:
     from roamcheck.checker.engines.tabled.checkpoint import Checkpoint
@@ -44,21 +45,24 @@ def explore(
     compiled loops do all of it.  Raises EngineSetupError.
     """
     began, grows, known = monotonic(), "", 0
+    search: plain.Search | None
+    may_diverge = not model.declares_quiescence
     # the compiled loops do not know what comes again and again
     only_plain = any(of.scope in AGAIN for of in model.properties)
     if (max_memory is None and checkpoint is None and not debug) or only_plain:
-        kind = plain.Search if model.says_idle else enabled.Plain
-        search = kind(model, max_states, max_depth, first)
+        search = plain.Search(model, max_states, max_depth, first)
         if not only_plain and (max_states is None or max_states > FEW):
             search.hand_over(FEW)
+        if may_diverge:
+            observe = with_growth_note(
+                observe, lambda: fastest_growing(search) if search else grows
+            )
         found = search.explore(observe)
-        if not search.full or len(search.states) == max_states:
-            return found
-        grows = search.growing() if isinstance(search, enabled.Plain) else ""
-        if grows:
-            observe = enabled.noting(observe, began, lambda: grows)
+        grows = fastest_growing(search) if may_diverge and not found.complete else ""
+        if not search.full or len(search.states) == max_states or search.liveness.counterexamples:
+            return with_diagnosis(found, grows) if may_diverge else found
         known = len(search.states)
-        del search
+        search = None  # frees its states
     from . import compiled  # takes half a second to load
 
     found = compiled.explore(
@@ -75,7 +79,14 @@ def explore(
         debug=debug,
         whole=FEW if known < FEW else 0,
     )
-    if not found.complete and not model.says_idle and found.stopped is None:
-        why = f": {grows}" if grows else ""
-        found = replace(found, stopped=f"the search did not come to its end{why}")
+    found = with_diagnosis(found, grows) if may_diverge else found
     return replace(found, seconds=monotonic() - began)
+
+
+def with_diagnosis(exploration: Exploration, growth: str) -> Exploration:
+    """Add to an unfinished search what keeps growing, unless something else stopped it."""
+    if exploration.complete or exploration.failed or exploration.stopped:
+        return exploration
+    return replace(
+        exploration, stopped=f"the search did not come to its end{growth and f': {growth}'}"
+    )

@@ -19,7 +19,7 @@ from roamcheck.checker.verdict import AGAIN, Exploration, Progress
 from roamcheck.model.interface import Model
 from roamcheck.spec.errors import UsageError
 
-from . import default, enabled, reference
+from . import default, reference
 
 LOG = logging.getLogger("roamcheck")
 Observer: TypeAlias = Callable[[Progress], None]
@@ -38,11 +38,11 @@ def explore(
         first=options.first,
         observe=progress,
     )
-    return tested.explored(engine, model) if model.says_idle else engine(model)
+    return tested.explored(engine, model) if model.declares_quiescence else engine(model)
 
 
 def reference_engine(system: System, model: Model, options: EngineOptions) -> Engine:
-    return reference.explore if model.says_idle else partial(enabled.explore, by_definition=True)
+    return reference.explore
 
 
 def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engine:
@@ -71,7 +71,7 @@ def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engin
 
 
 def spark_engine(system: System, model: Model, options: EngineOptions) -> Engine:
-    if not model.says_idle:
+    if not model.declares_quiescence:
         raise UsageError("--engine spark applies only to TOML scenarios; use `roamcheck sweep`")
     from . import spark
 

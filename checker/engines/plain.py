@@ -13,17 +13,16 @@ from typing import Any
 from roamcheck.checker.verdict import Exploration, Growth, StepFailed
 from roamcheck.model.interface import (
     Model,
-    Property,
-    Scope,
+    Predicate,
     Step,
     fire,
 )
 from roamcheck.spec.breach import Breach
 
 from . import reference
+from .reference import EVERYWHERE
 from .rows import Question, Row, Rows, question
 
-EVERYWHERE = {Scope.EVERY_STATE, Scope.SOMETIMES}
 NEW = 5  # one transition in so many at least sees what none has seen
 # Of the states that are found, the share that wait to be explored, where there will be many more
 # by far; and when that is asked, as a share of the states with which it would end otherwise.
@@ -41,14 +40,13 @@ class Search(Rows, reference.Search):
         self.most = max_states  # it may go on up to there
         self.few = 0  # beyond so many states others are quicker
         self.asked = self.taken = 0  # reactions and transitions when `goes_on` was asked last
-        self.questions = {
-            of.name: [question(predicate.reads, predicate.check) for predicate in of.predicates]
-            for of in model.properties
-        }
+        predicates = [*model.within, *(p for prop in model.properties for p in prop.predicates)]
+        self.memoized = {id(p): question(p.reads, p.check) for p in predicates}
         # by slot: what is asked of every state, and looks there
         self.asked_at: list[list[tuple[str, Question]]] = [[] for _ in self.numbers]
         for of in model.properties:
-            for one in self.questions[of.name] if of.scope in EVERYWHERE else ():
+            for predicate in of.predicates if of.scope in EVERYWHERE else ():
+                one = self.memoized[id(predicate)]
                 for slot in set(one.reads):
                     self.asked_at[slot].append((of.name, one))
 
@@ -109,16 +107,13 @@ class Search(Rows, reference.Search):
             for name, question in asked
         )
 
-    def breach(self, of: Property, row: Row) -> Breach | None:
-        """What the first of the property's predicates that fails in a state says."""
-        return next(
-            (
-                breach
-                for question in self.questions[of.name]
-                if (breach := self.answer(question, row)) is not None
-            ),
-            None,
-        )
+    def evaluate(self, predicate: Predicate, row: Row, /) -> Breach | None:
+        violation: Breach | None = self.answer(self.memoized[id(predicate)], row)
+        return violation
+
+    def is_at_limit(self) -> bool:
+        hands_over = self.full and self.max_states != self.most
+        return super().is_at_limit() and (self.first or not hands_over)
 
     def busy(self, i: int) -> frozenset[int]:
         """The slots that are not idle in state i."""

@@ -11,30 +11,36 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_right
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
-from functools import cache
 from time import monotonic
 
+from roamcheck.checker.liveness.graph import PRUNED, Adjacency, ListGraph, cyclic_sccs
+from roamcheck.checker.liveness.properties import (
+    LIVENESS,
+    LivenessResult,
+    check_liveness,
+)
+from roamcheck.checker.liveness.recurrence import check_recurrence
 from roamcheck.checker.verdict import (
     AGAIN,
     BASIC_KINDS,
+    EVERY_RUN,
+    NETWORK_KINDS,
     Counterexample,
     Counts,
     Exploration,
     Progress,
     StepFailed,
     by_actions,
-    goes_on_for_ever,
     judge,
 )
-from roamcheck.model.interface import Disabled, Kind, Model, Property, Scope, State, fire
+from roamcheck.model.interface import Disabled, Kind, Model, Predicate, Property, Scope, State, fire
 from roamcheck.spec.breach import Breach
 
-from . import recurring
-from .cycles import ProtocolGraph, find_cycles, shortest_turn
 from .room import LITTLE, available
 
+EVERYWHERE = {Scope.EVERY_STATE, Scope.SOMETIMES}
 OFTEN = 0.1  # seconds between two reports of progress
 
 
@@ -79,7 +85,14 @@ class Search:
         self.arrival = array("I")  # the step that it was found by
         self.levels = [0]  # the first state of each depth
         self.fired = [0] * len(model.steps)
-        self.graph = ProtocolGraph([step.serves for step in model.steps])
+        self.graph = Adjacency(array("Q", [0]))
+        self.declared = model.declares_quiescence
+        self.keeps_edges = self.declared or any(p.scope in EVERY_RUN for p in model.properties)
+        self.is_node_step = [step.kind.of_nodes for step in model.steps]
+        self.is_owed = [step.kind.owed for step in model.steps]
+        self.needs_effect = [step.needs_effect for step in model.steps]
+        self.pruned: set[State] = set()  # by the state constraint
+        self.liveness = LivenessResult()
         self.unfair_cycles = self.waiting_cycles = 0
         self.full = False  # there are more states than were asked for
         self.found: dict[str, Counterexample] = {}
@@ -87,9 +100,12 @@ class Search:
     def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
         """As the function of that name."""
         try:
-            self.run(observe)
-        except Enough:
-            return self.result(complete=False, interrupted=False)
+            try:
+                self.run(observe)
+            except Enough:
+                if not self.declared and self.is_at_limit():
+                    self.check_liveness(range(len(self.graph.out) - 1))
+                return self.result(complete=False, interrupted=False)
         except KeyboardInterrupt:
             return self.result(complete=False, interrupted=True)
         except MemoryError:
@@ -121,33 +137,50 @@ class Search:
                 self.expand(i)
         self.judge_cycles()
 
-    def supports(self) -> frozenset[Scope]:
-        """Return the property kinds that this search evaluates."""
-        return BASIC_KINDS.union(AGAIN)
+    def is_at_limit(self) -> bool:
+        """Return whether a limit stopped the search, so that its states are all there will be."""
+        return not (self.first and self.found)
 
     def admits(self, state: State) -> bool:
-        """A run may begin there."""
-        return True
+        """Return whether a new state satisfies the state constraint."""
+        if state not in self.pruned and not any(self.evaluate(p, state) for p in self.model.within):
+            return True
+        self.pruned.add(state)
+        return False
+
+    def state(self, row: State, /) -> State:
+        """Return the state vector; the inverse of `known_as`."""
+        return row
+
+    def evaluate(self, predicate: Predicate, row: State, /) -> Breach | None:
+        return predicate.check(tuple(row[slot] for slot in predicate.reads))
 
     def known_as(self, state: State) -> State:
         """What stands for a state in this search."""
         return state
 
     def expand(self, i: int) -> None:
-        """Fire all that is enabled in state i."""
-        graph = self.graph
-        graph.out.append(len(graph.targets))
-        graph.stirred.append(False)
+        """Fire every enabled step in state i, and record the edges."""
+        steps, targets = [], []
         for step, state in self.successors(i):
             self.fired[step] += 1
-            if state not in self.number:
+            target = self.number.get(state, PRUNED)
+            if target == PRUNED and (not self.model.within or self.admits(state)):
+                target = len(self.states)
                 self.add(state, i, step)
-            target, kind = self.number[state], self.model.steps[step].kind
-            if kind is Kind.PROTOCOL:
-                graph.targets.append(target)
-                graph.steps.append(step)
-            elif kind is Kind.ENVIRONMENT:
-                graph.stirred[i] = True
+            if target != i or not self.needs_effect[step]:
+                steps.append(step)
+                targets.append(target)
+        if self.keeps_edges:
+            self.graph.steps.extend(steps)
+            self.graph.targets.extend(targets)
+            self.graph.out.append(len(self.graph.steps))
+        if not self.declared:
+            self.quiescent[i] = not any(map(self.is_node_step.__getitem__, steps))
+            if self.quiescent[i]:
+                self.ask_of(i, {Scope.QUIESCENT})
+                if not any(map(self.is_owed.__getitem__, steps)):
+                    self.ask_of(i, {Scope.RUN})
 
     def successors(self, i: int) -> Iterator[tuple[int, State]]:
         """Each step that is enabled in state i, and where it leads."""
@@ -170,12 +203,12 @@ class Search:
         self.states.append(state)
         self.origin.append(origin)
         self.arrival.append(arrival)
-        self.quiescent.append(self.is_quiescent(state))
+        self.quiescent.append(self.declared and self.is_quiescent(state))
         self.ask(i)
 
     def ask(self, i: int) -> None:
         """Ask of state i what the properties ask there."""
-        asked = {Scope.EVERY_STATE}
+        asked = {*EVERYWHERE}
         if self.quiescent[i]:
             asked |= {Scope.QUIESCENT, Scope.RUN} if self.spent(i) else {Scope.QUIESCENT}
         self.ask_of(i, asked)
@@ -195,10 +228,7 @@ class Search:
 
     def breach(self, of: Property, state: State) -> Breach | None:
         """What the first of the property's predicates that fails in a state says."""
-        answers = (
-            predicate.check(tuple(state[slot] for slot in predicate.reads))
-            for predicate in of.predicates
-        )
+        answers = (self.evaluate(predicate, state) for predicate in of.predicates)
         return next((breach for breach in answers if breach is not None), None)
 
     def is_quiescent(self, state: State) -> bool:
@@ -228,23 +258,37 @@ class Search:
         return -1 - self.origin[i], tuple(reversed(steps))
 
     def judge_cycles(self) -> None:
-        """A run that goes on for ever violates every property of runs,
-        unless something shorter does.
-        """
-        self.graph.out.append(len(self.graph.targets))
-        busy = cache(lambda i: self.busy(i) - self.model.patient)
-        cycles = find_cycles(self.graph, self.spent, busy)
-        asked = [of for of in self.model.properties if of.scope is Scope.RUN]
-        if asked and cycles.fair:
-            turn = shortest_turn(self.graph, cycles.fair, busy, self.depth)
-            initial, stem = self.path(turn.start)
-            breach = goes_on_for_ever(self.model.steps[step] for step in turn.steps)
-            lasso = Counterexample(initial, stem + turn.steps, len(stem), breach)
-            for of in asked:
-                if of.name not in self.found or lasso.length < self.found[of.name].length:
-                    self.found[of.name] = lasso
-        self.unfair_cycles, self.waiting_cycles = cycles.unfair, cycles.waiting
-        recurring.judge(self)
+        """Check the liveness and recurrence properties on the complete graph."""
+        self.check_liveness(self.count_cycles() if self.declared else range(len(self.states)))
+        if self.declared:
+            self.found |= check_recurrence(self)
+
+    def check_liveness(self, states: Collection[int]) -> None:
+        if states and any(prop.scope in LIVENESS for prop in self.model.properties):
+            self.liveness = check_liveness(ListGraph(self, states), bool(self.pruned))
+
+    def count_cycles(self) -> list[int]:
+        """Count the protocol's cycles for `Counts`; return their states where no move remains."""
+        edges, steps, is_protocol = self.graph.edges, self.model.steps, self.is_node_step
+        spent, result = [*map(self.spent, range(len(self.states)))], list[int]()
+
+        def successors(i: int) -> list[int]:
+            return [
+                j for step, j in edges(i) if is_protocol[step] and j >= 0 and spent[j] == spent[i]
+            ]
+
+        for scc in cyclic_sccs(range(len(spent)), successors):
+            served = {
+                steps[s].serves for i in scc for s, j in edges(i) if j in scc and is_protocol[s]
+            }
+            starves = frozenset.intersection(*map(self.busy, scc)) - served - self.model.patient
+            if spent[min(scc)]:
+                result += scc
+                self.unfair_cycles += bool(starves)
+            elif not starves:
+                kinds = {steps[step].kind for i in scc for step, _ in edges(i)}
+                self.waiting_cycles += Kind.ENVIRONMENT not in kinds
+        return result
 
     def result(
         self, complete: bool, interrupted: bool, failed: StepFailed | None = None
@@ -260,9 +304,22 @@ class Search:
             self.waiting_cycles,
         )
         by_action = by_actions(self.model, self.fired)
-        verdicts = judge(self.model, self.found, counts, complete, failed, supports=self.supports())
+        liveness, longer = self.liveness, self.liveness.merge_into(self.found)
+        supports = BASIC_KINDS.union(AGAIN, EVERYWHERE) if self.declared else NETWORK_KINDS
+        verdicts = judge(
+            self.model,
+            self.found,
+            counts,
+            complete,
+            failed,
+            False,
+            supports,
+            liveness.vacuous,
+            liveness.has_fair_execution,
+        )
         unfired = tuple(i for i, times in enumerate(self.fired) if not times)
         seconds = monotonic() - self.began
-        return Exploration(
+        result = Exploration(
             counts, verdicts, complete, interrupted, seconds, by_action, unfired, failed
         )
+        return replace(result, longer=longer, bounded=bool(self.pruned))

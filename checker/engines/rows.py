@@ -132,7 +132,7 @@ class Rows:
 
     def met(self, slot: Slot, value: Value) -> None:
         """A value is new."""
-        self.is_busy.append(self.model.says_idle and not self.model.idle(slot, value))
+        self.is_busy.append(self.model.declares_quiescence and not self.model.idle(slot, value))
 
     def is_quiescent(self, row: Row) -> bool:
         """No slot is busy."""

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from roamcheck.checker.engines.tabled.lasso import Cycles, no_cycles
 from roamcheck.checker.engines.tabled.search import Enough
 from roamcheck.checker.engines.tabled.store import StoreError
 from roamcheck.checker.extras import install_hint
@@ -19,7 +20,6 @@ from roamcheck.checker.interrupts import held_back
 from roamcheck.checker.scratch import scratch
 from roamcheck.checker.verdict import (
     AGAIN,
-    Counterexample,
     Counts,
     Exploration,
     Progress,
@@ -117,12 +117,11 @@ def attempt(search: Frontier, observe: Callable[[Progress], None] | None) -> Exp
 
     complete = interrupted = False
     stopped: str | None = None
-    cycles = (0, 0)
-    found: dict[str, Counterexample] = {}
+    cycles = no_cycles()
     try:
         with held_back():
             search.explore(observe)
-            cycles = judge_cycles(search, found)
+            cycles = judge_cycles(search)
         complete = True
     except Enough:
         pass
@@ -130,13 +129,12 @@ def attempt(search: Frontier, observe: Callable[[Progress], None] | None) -> Exp
         stopped = str(error)
     except KeyboardInterrupt:
         interrupted = True
-    return result(search, found, cycles, complete, interrupted, stopped)
+    return result(search, cycles, complete, interrupted, stopped)
 
 
 def result(
     search: Frontier,
-    lassos: Mapping[str, Counterexample],
-    cycles: tuple[int, int],
+    cycles: Cycles,
     complete: bool,
     interrupted: bool,
     stopped: str | None,
@@ -144,11 +142,16 @@ def result(
     """What is known now."""
     model = search.model
     failed = None if search.failed is None else search.failure()
-    counts = Counts(search.states, int(search.fired.sum()), search.depth, search.quiescent, *cycles)
+    counts = Counts(
+        search.states,
+        int(search.fired.sum()),
+        search.depth,
+        search.quiescent,
+        cycles.unfair,
+        cycles.waiting,
+    )
     found = {model.properties[of].name: search.counterexample(of) for of in search.found}
-    for name, lasso in lassos.items():
-        if name not in found or lasso.length < found[name].length:
-            found[name] = lasso
+    longer = cycles.liveness.merge_into(found)
     verdicts = judge(model, found, counts, complete, failed)
     unfired = tuple(np.flatnonzero(search.fired == 0).tolist())
     return Exploration(
@@ -162,4 +165,5 @@ def result(
         failed,
         stopped,
         collision_bound(search.states, 64),
+        longer=longer,
     )

@@ -91,7 +91,7 @@ class Matcher:
             number
             for number, step in enumerate(model.steps)
             if step.kind is Kind.ENVIRONMENT
-            and (not model.says_idle or "move" in dict(step.arguments))
+            and (not model.declares_quiescence or "move" in dict(step.arguments))
         ]
         self.plain = set[int]()  # steps that change no links, so that others may come before
         self.lose = {

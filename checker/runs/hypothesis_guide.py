@@ -129,7 +129,7 @@ def runs(sampler: Sampler, interrupts: Interrupts) -> st.SearchStrategy[Run]:
         initial = one_of(draw, range(len(sampler.model.initial_states)))
         groups = weight_groups(sampler.model, partial(one_of, draw))
         liking: dict[Hashable, int] = {}
-        if sampler.model.says_idle:  # stored examples of scenarios draw all weights first
+        if sampler.model.declares_quiescence:  # stored examples of scenarios draw all weights first
             kinds = dict.fromkeys(groups, 1)
             liking = {kind: one_of(draw, LIKINGS) for kind in kinds} if len(kinds) > 1 else kinds
 

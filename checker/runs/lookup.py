@@ -92,9 +92,12 @@ class Graph(StateSpace[Node]):
             node.out = [(step, self.node(after)) for step, after in ways]
         return node.out
 
+    def is_step(self, node: Node, step: int, target: Node) -> bool:
+        return not self.model.steps[step].needs_effect or target.row != node.row
+
     def enabled(self, node: Node) -> list[int]:
         try:
-            return [step for step, target in self.out(node) if target.row != node.row]
+            return [step for step, target in self.out(node) if self.is_step(node, step, target)]
         except Raised:
             return [*ReferenceSpace(self.model).enabled(self.state(node))]
 
@@ -102,10 +105,14 @@ class Graph(StateSpace[Node]):
         return self.breach((predicate,), node.row)
 
     def is_quiescent(self, node: Node) -> bool:
-        return node.quiescent if self.model.says_idle else super().is_quiescent(node)
+        return node.quiescent if self.model.declares_quiescence else super().is_quiescent(node)
 
     def is_terminal(self, node: Node) -> bool:
-        return node.quiescent and node.spent if self.model.says_idle else super().is_terminal(node)
+        return (
+            node.quiescent and node.spent
+            if self.model.declares_quiescence
+            else super().is_terminal(node)
+        )
 
     def is_within(self, node: Node) -> bool:
         """Return whether the state satisfies the model's state constraint."""
@@ -113,9 +120,11 @@ class Graph(StateSpace[Node]):
 
     def choices(self, node: Node) -> list[tuple[int, Node]]:
         """Return the transitions that an exhaustive search would follow. Raises Raised."""
-        if self.model.says_idle:
+        if self.model.declares_quiescence:
             return self.out(node)
-        return [(s, to) for s, to in self.out(node) if to.row != node.row and self.is_within(to)]
+        return [
+            (s, to) for s, to in self.out(node) if self.is_step(node, s, to) and self.is_within(to)
+        ]
 
     def is_checked(self, prop: Property, node: Node) -> bool:
         """Return whether the state alone can violate the property."""

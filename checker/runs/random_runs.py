@@ -52,7 +52,7 @@ def weight_groups(model: Model, choose: Callable[[Sequence[bool]], bool]) -> Seq
     Scenarios group steps by action. Most runs of a network weight each step separately, which
     makes single links and timers slow or fast; `choose` decides that for each run.
     """
-    if model.says_idle or not choose((True, True, True, False)):
+    if model.declares_quiescence or not choose((True, True, True, False)):
         return [step.action for step in model.steps]
     return range(len(model.steps))
 

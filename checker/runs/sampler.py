@@ -11,6 +11,9 @@ from typing import TypeVar
 
 from roamcheck.checker.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.interrupts import heed
+from roamcheck.checker.liveness.properties import (
+    LIVENESS,
+)
 from roamcheck.checker.traces.violations import find_violations
 from roamcheck.checker.verdict import (
     EVERY_RUN,
@@ -20,14 +23,13 @@ from roamcheck.checker.verdict import (
     Verdict,
     Violated,
 )
-from roamcheck.model.interface import Kind, Measure, Model, Scope
+from roamcheck.model.interface import Measure, Model, Scope
 from roamcheck.spec.breach import Breach
 
 from .lookup import Graph, Node, Raised
 
 Choices = list[tuple[int, Node]]  # enabled steps in the model's order, and where they lead
 EXCEPTION = -1  # the index of the built-in property no_exception
-LIVENESS = (Scope.RUN, Scope.LAST, Scope.RESTS, Scope.LEADS_TO)
 T = TypeVar("T")
 OFTEN = 0.2  # seconds between two reports of progress
 
@@ -70,7 +72,7 @@ class Run:
     def take(self, step: int, target: Node) -> None:
         """Append a step, and evaluate the properties in the new state."""
         model = self.graph.model
-        if model.says_idle and model.steps[step].kind is not Kind.PROTOCOL:
+        if model.declares_quiescence and not self.graph.fairness.is_internal[step]:
             self._since.clear()
         self.steps.append(step)
         self.nodes.append(target)

@@ -45,7 +45,7 @@ def shrink(graph: Graph, of: int, found: Counterexample, around: int = AROUND) -
         ):
             pass
     except _Weary:
-        if not graph.model.says_idle:
+        if not graph.model.declares_quiescence:
             with suppress(_Weary):
                 shrinker.wander()
     return shrinker.best.counterexample(of)

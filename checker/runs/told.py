@@ -20,7 +20,7 @@ def told(graph: Graph, run: Sequence[Node]) -> dict[str, tuple[int, Breach]]:
     """By property, the first state in which the run shows what is wrong, or what was wanted."""
     found = {}
     for number, of in enumerate(graph.model.properties):
-        if graph.model.says_idle:
+        if graph.model.declares_quiescence:
             first = of_scenario(graph, number, of, run)
         else:
             first = of_network(graph, of, run)

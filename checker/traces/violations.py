@@ -11,6 +11,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from typing import Generic, TypeVar
 
 from roamcheck.checker.failures import is_handler_failure
+from roamcheck.checker.liveness.fairness import Fairness
 from roamcheck.checker.verdict import AGAIN, goes_on_for_ever
 from roamcheck.model.interface import (
     Disabled,
@@ -33,7 +34,7 @@ class StateSpace(ABC, Generic[S]):
     """A model's states in some representation `S`, with quiescence and fairness defined on it."""
 
     def __init__(self, model: Model) -> None:
-        self.model = model
+        self.model, self.fairness = model, Fairness(model)
         self.fairness_classes: dict[tuple[S, int], Hashable] = {}
 
     @abstractmethod
@@ -42,7 +43,7 @@ class StateSpace(ABC, Generic[S]):
 
     @abstractmethod
     def enabled(self, node: S) -> Iterable[int]:
-        """Return the steps that change the state or whose handler raises."""
+        """Return the enabled steps, including those whose handler raises."""
 
     @abstractmethod
     def evaluate(self, predicate: Predicate, node: S) -> Breach | None:
@@ -55,25 +56,32 @@ class StateSpace(ABC, Generic[S]):
 
     def is_quiescent(self, node: S) -> bool:
         """Return whether the nodes have nothing to do; moves may remain."""
-        if self.model.says_idle:
+        if self.model.declares_quiescence:
             return self.model.quiescent(self.state(node))
         return not any(self.model.steps[step].kind.of_nodes for step in self.enabled(node))
 
     def is_terminal(self, node: S) -> bool:
         """Return whether no fair step is enabled, so that an execution may end here."""
-        if self.model.says_idle:
+        if self.model.declares_quiescence:
             return self.is_quiescent(node) and is_budget_spent(self.model, self.state(node))
         return not any(self.model.steps[step].kind.owed for step in self.enabled(node))
 
+    def may_stay(self, node: S) -> bool:
+        """Return whether a finite trace may end here."""
+        return self.is_terminal(node)
+
     def fairness_class(self, node: S, index: int) -> Hashable:
         """Return the fairness obligation that an enabled step discharges."""
+        if index not in self.fairness.dynamic:
+            return self.fairness.static[index]
         if (node, index) not in self.fairness_classes:
-            step = self.model.steps[index]
             try:
-                key = index if step.due is None else step.due(seen(step, self.state(node)))
+                number = self.fairness.dynamic_class(
+                    index, seen(self.model.steps[index], self.state(node))
+                )
             except HandlerError:
-                key = index
-            self.fairness_classes[node, index] = key
+                number = index
+            self.fairness_classes[node, index] = number
         return self.fairness_classes[node, index]
 
 
@@ -92,8 +100,18 @@ class ReferenceSpace(StateSpace[State]):
                     raise
                 yield index
             else:
-                if not isinstance(after, Disabled) and after != node:
+                if not isinstance(after, Disabled) and (after != node or not step.needs_effect):
                     yield index
+
+    def may_stay(self, node: State) -> bool:
+        # Release 0.1 left out a final cycle whose steps all lead back to the same state.
+        if self.model.declares_quiescence:
+            return self.is_terminal(node)
+        steps = (self.model.steps[index] for index in self.enabled(node))
+        try:
+            return all(fire(self.model, step, node) == node for step in steps if step.kind.owed)
+        except HandlerError:
+            return False
 
     def evaluate(self, predicate: Predicate, node: State) -> Breach | None:
         return predicate.check(tuple(node[slot] for slot in predicate.reads))
@@ -124,7 +142,7 @@ def finite_violations(
     last, scope = states[-1], prop.scope
     if scope in (Scope.QUIESCENT, Scope.RUN, Scope.AGAIN) and not space.is_quiescent(last):
         return f"the last state is not quiescent, and {prop.name} is checked in {scope.value}"
-    if scope in (Scope.RUN, Scope.LAST, Scope.LEADS_TO) and not space.is_terminal(last):
+    if scope in (Scope.RUN, Scope.LAST, Scope.LEADS_TO) and not space.may_stay(last):
         return "the execution cannot end in the last state: a move or a fair step remains"
     if scope is Scope.LEADS_TO:
         unmet = has_unmet_premise(space, prop, states, len(states) - 1)
@@ -149,15 +167,18 @@ def lasso_violations(
         case Scope.LEADS_TO:
             is_violated = has_unmet_premise(space, prop, states, loop)
         case Scope.RESTS | Scope.RUN:
-            if any(step.kind in (Kind.ENVIRONMENT, Kind.MAY) for step in cycle):
-                return "the cycle has a step that the environment need not take"
-            is_violated = not all(map(space.is_terminal, states[loop:])) or space.model.says_idle
+            if not all(space.fairness.is_internal[step] for step in steps[loop:]):
+                return "the cycle has a step that the environment or the radio need not take"
+            if not is_budget_spent(space.model, space.state(states[-1])):
+                return "the environment's budget is not spent in the cycle"
+            is_violated = any(step.kind.owed for step in cycle) or not all(
+                map(space.is_terminal, states[loop:])
+            )
         case _:
             return f"{prop.name} is not a liveness property, so a cycle cannot violate it"
     if not is_violated:
         return []
-    unfairness = unserved_slot if space.model.says_idle else starved_step
-    return unfairness(space, steps[loop:], states[loop:-1]) or [goes_on_for_ever(cycle)]
+    return why_unfair(space, steps[loop:], states[loop:-1]) or [goes_on_for_ever(cycle)]
 
 
 def has_unmet_premise(space: StateSpace[S], prop: Property, states: Sequence[S], loop: int) -> bool:
@@ -174,37 +195,25 @@ def has_unmet_premise(space: StateSpace[S], prop: Property, states: Sequence[S],
     return False
 
 
-def starved_step(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) -> str | None:
-    """Return why a cycle breaks weak or strong fairness, or None if it is fair."""
-    all_steps = space.model.steps
-    taken = set(map(space.fairness_class, states, steps))
-    pending = [
-        {
-            space.fairness_class(state, index): all_steps[index]
-            for index in space.enabled(state)
-            if all_steps[index].kind.owed
+def why_unfair(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) -> str | None:
+    """Return how a cycle breaks weak fairness or fair loss, or None if it is fair."""
+    fairness, all_steps = space.fairness, space.model.steps
+    edges = [*zip(steps, map(space.fairness_class, states, steps), strict=True)]
+    taken = {number for step, number in edges if fairness.is_fair[step]}
+    for step, number in edges:
+        if fairness.is_loss[step] and number not in taken:
+            return f"the cycle is not fair: {all_steps[step]} loses every copy of a message"
+    starved: dict[Hashable, int] | None = None
+    for state in states:
+        enabled = {
+            space.fairness_class(state, s): s for s in space.enabled(state) if fairness.is_fair[s]
         }
-        for state in states
-    ]
-    for obligations in pending:
-        for key, step in obligations.items():
-            if key not in taken and (step.kind is Kind.REPEATED or all(key in p for p in pending)):
-                return f"the cycle is not fair: {step} is enabled but never taken"
-    return None
-
-
-def unserved_slot(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) -> str | None:
-    """As `starved_step`, for a model that declares its idle slots."""
-    model, vectors = space.model, [space.state(state) for state in states]
-    if any(model.steps[step].kind is not Kind.PROTOCOL for step in steps):
-        return "the cycle has a step that the environment or the radio need not take"
-    if not is_budget_spent(model, vectors[0]):
-        return "the environment's budget is not spent in the cycle"
-    served = {model.steps[step].serves for step in steps}
-    for slot, spec in enumerate(model.layout.slots):
-        if slot not in served and all(model.owes(slot, vector[slot]) for vector in vectors):
-            return f"the cycle is not fair: {spec.name} always holds something and is never served"
-    return None
+        starved = {n: s for n, s in enabled.items() if n not in taken and n in (starved or enabled)}
+        if not starved:
+            return None
+    assert starved
+    step = all_steps[min(starved.values())]
+    return f"the cycle is not fair: {step} stays enabled and is never taken"
 
 
 def is_recurrent(model: Model, prop: Property, states: Sequence[State]) -> bool:

@@ -24,7 +24,7 @@ from roamcheck import (
 from roamcheck.checker.engines import reference
 from roamcheck.checker.networks import model_of
 from roamcheck.checker.traces.folder import TraceFolder
-from roamcheck.checker.verdict import Unknown
+from roamcheck.checker.verdict import Violated
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
@@ -129,8 +129,8 @@ def test_checkpoint_survives_the_discovery_of_more_branches(tmp_path):
     assert check(system, checkpoint=tmp_path, reduce=False, resume=True).stats.states == 288
 
 
-def test_engine_does_not_claim_a_property_that_it_cannot_evaluate():
-    assert isinstance(reference.explore(model_of(call())).verdicts["rings_once"], Unknown)
+def test_reference_engine_checks_liveness_of_a_network():
+    assert isinstance(reference.explore(model_of(call())).verdicts["rings_once"], Violated)
 
 
 def test_result_is_falsy_when_violated_and_escapes_html():

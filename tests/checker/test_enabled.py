@@ -12,9 +12,9 @@ import pytest
 from hypothesis import assume, given
 from hypothesis import strategies as st
 
-from roamcheck.checker.engines import compiled, enabled
-from roamcheck.checker.engines.fairness import Graph
+from roamcheck.checker.engines import compiled, default, reference
 from roamcheck.checker.engines.tabled import memory, workers
+from roamcheck.checker.liveness import properties
 from roamcheck.checker.verdict import (
     EVERY_RUN,
     Exploration,
@@ -92,7 +92,7 @@ def told(found: Exploration) -> tuple[Any, ...]:
 @examples(150)
 @given(models())
 def test_the_search_over_numbers_says_what_the_definition_says(model: Model) -> None:
-    one, other = (enabled.explore(model, by_definition=exact) for exact in (True, False))
+    one, other = reference.explore(model), default.explore(model)
     assert told(one) == told(other)
 
 
@@ -101,8 +101,8 @@ def test_the_search_over_numbers_says_what_the_definition_says(model: Model) -> 
 def test_the_compiled_loops_say_it_too(
     model: Model, threads: int, max_states: int | None, max_memory: int | None
 ) -> None:
-    """Whatever is in files; a run that goes on for ever may be another one."""
-    plain = enabled.explore(model, max_states=max_states)
+    """Counts, verdicts and trace lengths agree, also when states are spilled to disk."""
+    plain = default.explore(model, max_states=max_states)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(memory, "BATCH", 4)
         patch.setattr(workers, "FEW", 1)
@@ -116,10 +116,10 @@ def test_the_compiled_loops_say_it_too(
         assert type(other) is type(verdict), name
         if isinstance(verdict, Violated) and isinstance(other, Violated):
             one, two = verdict.counterexample, other.counterexample
-            assert one.length == two.length or one.loop is not None or two.loop is not None
+            assert one.length == two.length
 
 
-@pytest.mark.parametrize("engine", [enabled.explore, compiled.explore])
+@pytest.mark.parametrize("engine", [default.explore, compiled.explore])
 def test_nothing_is_known_where_no_run_begins(engine: Any) -> None:
     asked = tuple(Property(of.value, of, ()) for of in (Scope.EVERY_STATE, Scope.LAST, Scope.RESTS))
     nowhere = Predicate((), lambda _: Breach("beyond"))
@@ -149,14 +149,14 @@ def test_a_reduction_keeps_what_is_at_rest_and_every_verdict(model: Model, few: 
 
 
 def graph(model: Model) -> dict[State, list[tuple[int, State]]]:
-    """Every state, and the steps that change something there."""
+    """Return every state with its enabled steps."""
     found: dict[State, list[tuple[int, State]]] = {}
     todo = list(model.initial_states)
     while todo:
         state = todo.pop()
         if state not in found:
             after = [(n, fire(model, step, state)) for n, step in enumerate(model.steps)]
-            found[state] = [(n, s) for n, s in after if not isinstance(s, Disabled) and s != state]
+            found[state] = [(n, s) for n, s in after if not isinstance(s, Disabled)]
             todo += [s for _, s in found[state]]
     return found
 
@@ -192,14 +192,14 @@ def test_what_holds_at_last_is_what_a_naive_judge_says(model: Model) -> None:
     (predicate,) = of.predicates
     wrong = {s for s in edges if predicate.check(tuple(s[slot] for slot in predicate.reads))}
     violated = any(turn & wrong for turn in fair_turns(model, edges))
-    found = enabled.explore(model).verdicts[of.name]
+    found = default.explore(model).verdicts[of.name]
     assert isinstance(found, Violated) == violated
 
 
 @examples(100)
 @given(models())
 def test_a_run_that_goes_on_for_ever_comes_back_to_where_it_was(model: Model) -> None:
-    for verdict in enabled.explore(model).verdicts.values():
+    for verdict in default.explore(model).verdicts.values():
         if isinstance(verdict, Violated | Shown):
             run = verdict.counterexample if isinstance(verdict, Violated) else verdict.run
             states = [model.initial_states[run.initial]]
@@ -251,7 +251,7 @@ RECEIVE = Step("receive", (), Kind.PROTOCOL, takes, Footprint(1, (2,)))
 LOSE = Step("lose", (), Kind.LOSS, lambda at: None, Footprint(1))
 
 
-@pytest.mark.parametrize("by_definition", [False, True])
+@pytest.mark.parametrize("engine", [reference, default, compiled])
 @pytest.mark.parametrize(
     ("of", "holds"),
     [
@@ -291,8 +291,8 @@ LOSE = Step("lose", (), Kind.LOSS, lambda at: None, Footprint(1))
         ),
     ],
 )
-def test_nobody_declares_when_a_run_ends(of: Model, holds: bool, by_definition: bool) -> None:
-    verdict = enabled.explore(of, by_definition=by_definition).verdicts["done"]
+def test_nobody_declares_when_a_run_ends(of: Model, holds: bool, engine: Any) -> None:
+    verdict = engine.explore(of).verdicts["done"]
     assert isinstance(verdict, Holds) == holds
 
 
@@ -300,13 +300,13 @@ def test_ways_are_looked_for_once_however_many_ends_there_are(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """They were for each end, and thousands of these took minutes."""
-    looked, ways = [], Graph.ways
-    monkeypatch.setattr(Graph, "ways", lambda *asked: looked.append(asked) or ways(*asked))
+    looked, ways = [], properties.Stems
+    monkeypatch.setattr(properties, "Stems", lambda *asked: looked.append(asked) or ways(*asked))
     begun = Predicate((0,), lambda values: None if values == (0,) else Breach("not begun"))
     done = Predicate((0,), lambda values: Breach("not done"))
     star = digraph(
         [(0, end) for end in range(1, 9)], Property("ends", Scope.LEADS_TO, (begun, done))
     )
-    found = enabled.explore(replace(star, idle=not_said)).verdicts["ends"]
+    found = default.explore(replace(star, idle=not_said)).verdicts["ends"]
     assert isinstance(found, Violated)
     assert (found.counterexample.length, len(looked)) == (1, 1)

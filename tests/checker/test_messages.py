@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.engines import compiled, default, enabled
+from roamcheck.checker.engines import compiled, default, reference
 from roamcheck.checker.verdict import Exploration, path_of
 from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL, Crash, Network, Restart, Tell, Walk
@@ -91,7 +91,7 @@ def answers(net: Network, **limits: Any) -> list[tuple[Any, list[int | None]]]:
         return exploration
 
     told = []
-    for engine in (partial(enabled.explore, by_definition=True), enabled.explore, compiled.explore):
+    for engine in (reference.explore, default.explore, compiled.explore):
         found = load(net).with_model(partial(explore, engine))
         runs = map(path_of, found.verdicts.values())
         told.append((found.counts, [None if run is None else run.length for run in runs]))

@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.checker.engines import compiled, cycles, default, reference
-from roamcheck.checker.engines.cycles import ProtocolGraph
+from roamcheck.checker.engines import compiled, default, reference
+from roamcheck.checker.liveness.graph import cyclic_sccs
 from roamcheck.checker.verdict import Exploration
 from roamcheck.model.interface import Model, Scope
 from support import random_models
@@ -98,16 +98,10 @@ def test_what_is_small_is_never_reduced_and_a_reduction_that_does_not_pay_loses_
 def test_components_are_those_of_networkx(size: int, data: st.DataObject) -> None:
     states = st.integers(0, size - 1)
     edges = sorted(data.draw(st.sets(st.tuples(states, states))))
-    group = bytearray(data.draw(st.lists(st.integers(1, 2), min_size=size, max_size=size)))
-    graph = ProtocolGraph([None])
-    for state in range(size):
-        graph.out.append(len(graph.targets))
-        graph.targets.extend(target for source, target in edges if source == state)
-    graph.out.append(len(edges))
-    inside = nx.DiGraph([edge for edge in edges if group[edge[0]] == group[edge[1]]])
+    inside = nx.DiGraph(edges)
     expected = [
         frozenset(some)
         for some in nx.strongly_connected_components(inside)
         if len(some) > 1 or inside.has_edge(*2 * [*some])
     ]
-    assert cycles.components(graph, group) == sorted(expected, key=min)
+    assert cyclic_sccs(inside, lambda state: [*inside[state]]) == sorted(expected, key=min)

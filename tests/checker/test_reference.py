@@ -5,7 +5,6 @@ early ends; on toy models, and against a naive search.
 import os
 import subprocess
 import sys
-from array import array
 from dataclasses import replace
 from functools import partial
 from itertools import count, pairwise
@@ -18,8 +17,8 @@ from hypothesis import given
 
 from roamcheck.checker import verdict as verdicts
 from roamcheck.checker.engines import reference
-from roamcheck.checker.engines.cycles import ProtocolGraph, shortest_turn
 from roamcheck.checker.engines.reference import explore
+from roamcheck.checker.liveness import lasso
 from roamcheck.checker.verdict import (
     Counterexample,
     Exploration,
@@ -81,7 +80,9 @@ def violation(model: Model, name: str, exploration: Exploration | None = None) -
     if found.loop is not None:
         assert run[found.loop] == run[-1]
         assert found.loop < found.length
-        assert naive.fair(model, frozenset(run[found.loop :]), frozenset(found.steps[found.loop :]))
+        assert naive.is_weakly_fair(
+            model, naive.explore(model), run[found.loop :], found.steps[found.loop :]
+        )
     else:
         (asked,) = (of for of in model.properties if of.name == name)
         breaches = [
@@ -227,6 +228,12 @@ def test_a_step_that_waits_for_silence_fires_in_quiescent_states_alone() -> None
     ("model", "steps", "loop"),
     [
         pytest.param(ping_pong(ENDLESS), (0, 1), 0, id="to and fro"),
+        pytest.param(
+            digraph([(0, 0)], ENDLESS, raised={0: frozenset({1})}),
+            (0,),
+            0,
+            id="pending work whose step is disabled",
+        ),
         pytest.param(digraph([(0, 1), (1, 1)], ENDLESS), (0, 1), 1, id="a step to the same state"),
         pytest.param(
             digraph([(0, 1), Edge(1, 1, serves=1)], ENDLESS, raised={1: frozenset({1})}),
@@ -242,7 +249,7 @@ def test_a_step_that_waits_for_silence_fires_in_quiescent_states_alone() -> None
         ),
         pytest.param(
             digraph(
-                [(0, 1), (1, 0), (1, 2), Edge(2, 0, serves=1)],
+                [(0, 1), (1, 0), (1, 2), Edge(2, 0, serves=1), Edge(0, 3, 1), Edge(1, 3, 1)],
                 ENDLESS,
                 raised=dict.fromkeys(range(3), frozenset({1})),
             ),
@@ -252,7 +259,7 @@ def test_a_step_that_waits_for_silence_fires_in_quiescent_states_alone() -> None
         ),
         pytest.param(
             digraph(
-                [Edge(0, 1, 1), (1, 0), Edge(0, 2, 2), (2, 0)],
+                [Edge(0, 1, 1), (1, 0), Edge(0, 2, 2), (2, 0), Edge(1, 3, 2), Edge(2, 3, 1)],
                 ENDLESS,
                 raised=dict.fromkeys(range(3), frozenset({1, 2})),
             ),
@@ -310,7 +317,7 @@ def test_a_fair_cycle_violates_with_the_shortest_stem_and_turn(
     [
         pytest.param(ping_pong(ENDLESS, whistle=True), 1, 0, id="the whistle must be heard"),
         pytest.param(
-            digraph([(0, 1), (1, 1)], ENDLESS, raised={1: frozenset({1})}),
+            digraph([(0, 1), (1, 1), Edge(1, 2, 1)], ENDLESS, raised={1: frozenset({1})}),
             1,
             0,
             id="a step to the same state",
@@ -496,7 +503,7 @@ def test_an_interrupt_among_the_cycles_claims_nothing_of_runs(
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(reference, "find_cycles", interrupt)
+    monkeypatch.setattr(reference, "cyclic_sccs", interrupt)
     exploration = explore(counter(3, ENDLESS))
     assert exploration.interrupted
     assert isinstance(rest(exploration, ENDLESS.name)[0], Unknown)
@@ -588,16 +595,14 @@ print(replace(explore(two_phase.model(no_commit)), seconds=0))
 
 def test_a_turn_of_thousands_of_steps_is_found_by_looking_at_each_state_once() -> None:
     size, looked = 20_000, []
-    ring = ProtocolGraph([None], array("Q", range(size + 1)))
-    ring.targets.extend((i + 1) % size for i in range(size))
-    ring.steps.extend([0] * size)
 
     def busy(state: int) -> frozenset[int]:
         looked.append(state)
         return frozenset()
 
-    turn = shortest_turn(ring, (frozenset(range(size)),), busy, lambda state: state)
-    assert (turn.start, len(turn.steps)) == (0, size)
+    ring = lasso.FairRegion([range(size)], lambda state: [lasso.Edge(0, (state + 1) % size)], busy)
+    found = lasso.shortest_lasso(ring, lambda state: state)
+    assert (found.start, len(found.cycle), found.lower_bound) == (0, size, size)
     assert len(looked) < 5 * size
 
 
@@ -618,4 +623,4 @@ def test_the_answer_does_not_depend_on_how_python_hashes() -> None:
 
 
 def test_it_stays_small() -> None:
-    assert len(Path(reference.__file__).read_text(encoding="utf-8").splitlines()) < 270
+    assert len(Path(reference.__file__).read_text(encoding="utf-8").splitlines()) < 330

@@ -272,7 +272,7 @@ def test_a_budget_that_is_left_over_is_found_out() -> None:
 def test_a_turn_needs_a_spent_budget_and_steps_that_are_owed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    header, model = lasso().header, lasso().header.question().model()
+    model = lasso().header.question().model()
     unspent = replace(model, spent=lambda _: False)
     assert "the environment's budget is not spent in the cycle" in refused_with(
         monkeypatch, unspent
@@ -282,12 +282,6 @@ def test_a_turn_needs_a_spent_budget_and_steps_that_are_owed(
         for step in model.steps
     )
     assert "need not take" in refused_with(monkeypatch, replace(model, steps=steps))
-    idle = model.layout.index("b2→b1")
-    assert header.loop == 7
-    assert "the cycle is not fair: b2→b1 always holds something" in refused_with(
-        monkeypatch,
-        replace(model, idle=lambda slot, value: slot != idle and model.idle(slot, value)),
-    )
 
 
 def refused_with(monkeypatch: pytest.MonkeyPatch, model: Model) -> str:
@@ -395,7 +389,7 @@ def test_a_turn_that_starves_a_channel_is_no_turn() -> None:
     names.insert(7, "publish(p1, e2, t2-0)")
     run, breach = Execution(tuple(index[name] for name in names)), lasso().header.breach
     trace = build_trace(scenario_system(asked), model, run, engine="by hand")
-    assert "the cycle is not fair: p1→b1" in refusal(
+    assert "the cycle is not fair: deliver(p1, b1) stays enabled" in refusal(
         record(asked, replace(trace, property=FOR_EVER, violation=breach, loop_start=8))
     )
 

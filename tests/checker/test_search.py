@@ -330,7 +330,7 @@ def test_a_counterexample_that_is_none_is_refused() -> None:
     with pytest.raises(ReplayMismatch, match="does not lead back"):
         confirm(model, ENDLESS, replace(loop, steps=loop.steps[:1]))
     unfair = ping_pong(ENDLESS, whistle=True)
-    with pytest.raises(ReplayMismatch, match="is not fair: mail"):
+    with pytest.raises(ReplayMismatch, match="is not fair: hear"):
         confirm(unfair, ENDLESS, loop)
     committed = two_phase()
     found = searched(committed, "random").found["never committed"].counterexample

@@ -67,18 +67,15 @@ def cycles(model: Model, seen: Naive) -> tuple[int, int, int]:
     is_fair = is_unfair = waiting = 0
     for component in components(model, seen):
         spent = is_spent(model, next(iter(component)))
-        stays = fair(
-            model,
-            component,
-            frozenset(
-                step for source, step, target in owed(model, seen) if {source, target} <= component
-            ),
+        steps = frozenset(
+            step for source, step, target in owed(model, seen) if {source, target} <= component
         )
+        stays = serves_busy_slots(model, component, steps)
         stirred = any(
             source in component and model.steps[step].kind is Kind.ENVIRONMENT
             for source, step, _ in seen.edges
         )
-        is_fair += spent and stays
+        is_fair += spent and is_weakly_fair(model, seen, component, steps)
         is_unfair += spent and not stays
         waiting += not spent and stays and not stirred
     return is_fair, is_unfair, waiting
@@ -103,7 +100,7 @@ def shortest_lasso(model: Model, seen: Naive) -> int | None:
                 if source == at
             }
             length += 1
-            if any(at == start and fair(model, saw, did) for at, saw, did in walks):
+            if any(at == start and is_weakly_fair(model, seen, saw, did) for at, saw, did in walks):
                 lengths.append(length)
                 break
     return min(lengths, default=None)
@@ -140,7 +137,17 @@ def is_spent(model: Model, state: State) -> bool:
     return model.spent(tuple(state[slot] for slot in model.budget))
 
 
-def fair(model: Model, states: frozenset[State], steps: frozenset[int]) -> bool:
+def is_weakly_fair(model, seen, states, steps):
+    """Return whether `steps` serve every slot that has an enabled step in all `states`."""
+    enabled = {state: set() for state in states}
+    for source, step, _ in seen.edges:
+        if source in states and model.steps[step].kind is Kind.PROTOCOL:
+            enabled[source].add(model.steps[step].serves)
+    required = set.intersection(*enabled.values()) - {None, *model.patient}
+    return required <= {model.steps[step].serves for step in steps}
+
+
+def serves_busy_slots(model: Model, states: frozenset[State], steps: frozenset[int]) -> bool:
     """Every slot that is busy in all of the states, and may not stay so
     for ever, is served by one of the steps.
     """

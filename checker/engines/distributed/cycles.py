@@ -7,7 +7,7 @@ no cycle, and the few steps that make another one are all the edges that have to
 from __future__ import annotations
 
 from collections.abc import Collection
-from functools import reduce
+from functools import partial, reduce
 from operator import xor
 from typing import TYPE_CHECKING, Any
 
@@ -15,11 +15,17 @@ import numpy as np
 import pyarrow.parquet as pq
 
 from roamcheck.checker.engines.tabled import returning, trimming
-from roamcheck.checker.engines.tabled.lasso import Edges, budget_spent, sort_out
+from roamcheck.checker.engines.tabled.lasso import (
+    Cycles,
+    Edges,
+    budget_spent,
+    enabled_steps,
+    no_cycles,
+    sort_out,
+)
 from roamcheck.checker.engines.tabled.returning import Changes
 from roamcheck.checker.engines.tabled.search import Search
 from roamcheck.checker.engines.tabled.store import Chunk, StoreError
-from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import Kind
 
 from .files import BLOCK, Change, read_frontier
@@ -33,15 +39,11 @@ FEW = 1 << 6  # changes that are looked for in a row before its steps are
 ON_DRIVER = 20_000_000  # edges; more are trimmed by Spark first
 
 
-def judge_cycles(search: Frontier, found: dict[str, Counterexample]) -> tuple[int, int]:
-    """Put the shortest run that goes on for ever into `found`, under each property of runs; how
-    many cycles are unfair, and how many wait.
-
-    Raises Damaged, StoreError.
-    """
+def judge_cycles(search: Frontier) -> Cycles:
+    """Find the cycles of protocol steps, and check termination on them."""
     changes = may_return(search.changes.values())
     if not changes:
-        return 0, 0
+        return no_cycles()
     prints = sorted(
         {reduce(xor, (before ^ after for _, before, after in change), 0) for change in changes}
     )
@@ -59,7 +61,7 @@ def judge_cycles(search: Frontier, found: dict[str, Counterexample]) -> tuple[in
     prints, depths, labels = turning(search, files, sum(report["count"] for report in reports))
     search.manifest.sweep(search.listed())
     if not len(prints):
-        return 0, 0
+        return no_cycles()
     order = np.lexsort((labels, depths))
     prints, depths, labels = prints[order], depths[order], labels[order]
     rows = rows_of(search, prints, depths, labels)
@@ -73,7 +75,6 @@ def judge_cycles(search: Frontier, found: dict[str, Counterexample]) -> tuple[in
         busy,
         lambda i: int(depths[i]),
         lambda i: search.path(int(depths[i]), int(labels[i])),
-        found,
     )
 
 
@@ -155,25 +156,19 @@ def rows_of(search: Frontier, prints: Any, depths: Any, labels: Any) -> Any:
 
 
 def protocol_edges(search: Search, rows: Any, prints: Any) -> Edges:
-    """The protocol steps among states on cycles, and of each state whether
-    an environment step is enabled in it.
-    """
+    """Return the protocol steps among the states on cycles."""
     owed = np.array([step.kind is Kind.PROTOCOL for step in search.model.steps])
-    moves = np.array([step.kind is Kind.ENVIRONMENT for step in search.model.steps])
     order = np.argsort(prints)
-    stirred, found = np.zeros(len(rows), bool), []
+    busy = search.tables.busy.array[rows].sum(axis=1, dtype=np.uint16)
+    states, found = Chunk(rows, prints.reshape(-1, 1), busy, 0), []
     for lo in range(0, len(rows), BLOCK):
-        some = rows[lo : lo + BLOCK]
-        n, busy = len(some), search.tables.busy.array[some].sum(axis=1, dtype=np.uint16)
-        search.expand(
-            Chunk(some, prints[lo : lo + n].reshape(-1, 1), busy, 0), np.ones(n, np.uint8)
-        )
+        n = len(batch := states.part(lo, lo + BLOCK))
+        search.expand(batch, np.ones(n, np.uint8))
         c = search.candidates
         row, at = c.by_row(n)
         row, step, leads = lo + row, c.step[at], c.prints[at, 0]
-        stirred[row[moves[step]]] = True
         place = order[np.minimum(np.searchsorted(prints[order], leads), len(prints) - 1)]
         inside = owed[step] & (prints[place] == leads)
         found.append((row[inside], place[inside], step[inside]))
     source, target, by = (np.concatenate(some) for some in zip(*found, strict=True))
-    return Edges(source, target, by, lambda of: stirred[of])
+    return Edges(source, target, by, partial(enabled_steps, search, states))

@@ -44,7 +44,7 @@ KEYS = 11
 TAKES, CHANGES, APPENDS, CHECKS = 0, 1, 3, 5
 HELD = 64
 # What is enabled in a row and changes something there: steps of nodes, and steps that are owed.
-BY_NODES, IS_OWED = 1, 2
+BY_NODES, IS_OWED, NEEDS_EFFECT = 1, 2, 4
 LINE = 16  # words of 64 bits that processors fetch together
 SPREAD = np.uint64(0x9E3779B97F4A7C15)
 THIRTY_TWO = np.int64(32)
@@ -81,7 +81,7 @@ class Arrays(NamedTuple):
     # [step] U16: waits for silence, if not 0; from 2 on, but for that in slot silent - 2
     silent: Any
     owed: Any  # [step] U8: is a protocol step
-    kind: Any  # [step] U8: BY_NODES, IS_OWED, both or neither
+    kind: Any  # [step] U8: the flags BY_NODES, IS_OWED and NEEDS_EFFECT
     takes: Any  # [move] I32: the channel it takes from, or -1
     start: Any  # [move] I32: the node at which its look-up starts
     reads: Any  # [move, 2] I32: a range of
@@ -244,8 +244,7 @@ def expand(
     scratch: Scratch,
 ) -> tuple[int, int, int, int]:
     """Write a candidate for each step that is enabled in the rows `todo`, from place `base` on:
-    those of row r from start[r] on, size[r] of them; moves[r] tells what those do that change
-    something.
+    those of row r from start[r] on, size[r] of them; moves[r] is the union of their kinds.
 
     Answers: the place after the last candidate, how many rows must be done again (written to
     `again`), the number of misses, and row * steps + step of the first failed reaction (or -1).  A
@@ -408,7 +407,7 @@ def expand(
                 print_out[n, 0] = x
                 if wide:
                     print_out[n, 1] = y
-                if x != prints[r, 0]:
+                if x != prints[r, 0] or not t.kind[s] & NEEDS_EFFECT:
                     moves[r] |= t.kind[s]
                 step_out[n] = s
                 reactionout[n] = reaction

@@ -23,6 +23,8 @@ def turn_back(search: Expanding, batch: Chunk) -> None:
     for lo in range(0, len(places), search.memory.batch):
         rows, at = origin[lo : lo + search.memory.batch], places[lo : lo + search.memory.batch]
         out = beyond(search, written(search, batch, rows, at).rows)
+        if len(out) and search.resting is not None:
+            search.resting.bounded = True
         c.prints[at[out]] = batch.prints[rows[out]]
 
 

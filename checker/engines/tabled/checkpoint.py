@@ -90,6 +90,7 @@ class Checkpoint(Manifest):
         )
         if search.resting is not None:
             search.resting.states, search.resting.found = manifest["at rest"]
+            search.resting.expanded, search.resting.bounded = manifest["extent"]
         for of, hit in manifest["found"]:
             search.found[of] = (hit[0], hit[1])
             search.active[of] = 0
@@ -116,6 +117,7 @@ class Checkpoint(Manifest):
             "initial": search.initial,
             "fired": search.fired.tolist(),
             "found": sorted(search.found.items()),
+            "extent": search.resting and (search.resting.expanded, search.resting.bounded),
             "at rest": None if at_rest is None else [at_rest.states, at_rest.found],
             "besides": [(source.tolist(), target.tolist()) for source, target in search.besides],
             "logs": {name: (len(log), log.checksum) for name, log in search.logs.items()},

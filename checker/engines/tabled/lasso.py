@@ -1,19 +1,25 @@
-"""Runs that go on for ever, on the tabled graph: the components of what lies on cycles, told apart
-in arrays as `roamcheck.checker.engines.cycles` tells them apart one by one.
+"""Termination of a model that declares its quiescent states: a fast path for the compiled engine.
+
+Only the states on cycles of protocol steps are rebuilt and passed to the liveness checker.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
 
-from roamcheck.checker.engines.cycles import Component, ProtocolGraph, shortest_turn
 from roamcheck.checker.engines.loops.graph import among_these, debts, number_anew
 from roamcheck.checker.engines.loops.visited import UNTOLD
-from roamcheck.checker.verdict import Counterexample, goes_on_for_ever
+from roamcheck.checker.liveness.arrays import ArrayGraph
+from roamcheck.checker.liveness.properties import (
+    LivenessResult,
+    Path,
+    check_liveness,
+)
 from roamcheck.model.interface import Kind, Model, Scope
 
 from . import returning, trimming
@@ -21,24 +27,30 @@ from .expanding import Expanding
 from .refiring import chosen, rebuild, successors
 from .store import Chunk
 
-Path = tuple[int, tuple[int, ...]]  # a run: the number of an initial state, and steps
-
 
 class Edges(NamedTuple):
-    """Protocol steps among some states, in the order of the states; and what tells of some
-    of these whether an environment step is enabled there.
-    """
+    """The protocol steps among some states, sorted by source."""
 
     source: Any
     target: Any
     step: Any
-    stirred: Callable[[Any], Any]
+    enabled: Callable[[Any], tuple[Any, Any]]  # the state and step of all steps of some states
 
 
-def judge_cycles(search: Expanding, found: dict[str, Counterexample]) -> tuple[int, int]:
-    """Put the shortest run that goes on for ever into `found`, under each property of
-    runs; how many cycles are unfair, and how many wait.
-    """
+class Cycles(NamedTuple):
+    """The counts of `Counts`, and the result of the liveness check."""
+
+    unfair: int
+    waiting: int
+    liveness: LivenessResult
+
+
+def no_cycles() -> Cycles:
+    return Cycles(0, 0, LivenessResult())
+
+
+def judge_cycles(search: Expanding) -> Cycles:
+    """Find the cycles of protocol steps, and check termination on them."""
     model, tables, alive = search.model, search.tables, np.ones(len(search.degree), np.uint8)
     known = returning.returning(search) if search.reduction is None else None
     turning = (
@@ -47,7 +59,7 @@ def judge_cycles(search: Expanding, found: dict[str, Counterexample]) -> tuple[i
         else trimming.cyclic(known.source, known.target, alive).states
     )
     if not len(turning):
-        return 0, 0
+        return no_cycles()
     rebuilt = rebuild(search, turning)
     rows = rebuilt.rows
     told = known is not None and not (known.reaction == UNTOLD).any()
@@ -65,7 +77,6 @@ def judge_cycles(search: Expanding, found: dict[str, Counterexample]) -> tuple[i
         busy,
         lambda i: search.depth(int(turning[i])),
         lambda i: search.path(int(turning[i])),
-        found,
     )
 
 
@@ -77,8 +88,7 @@ def sort_out(
     busy: Any,
     depth: Callable[[int], int],
     path: Callable[[int], Path],
-    found: dict[str, Counterexample],
-) -> tuple[int, int]:
+) -> Cycles:
     """As `judge_cycles`, of states that lie on cycles: of each whether its budget is spent, its
     row, how far it is, and a shortest run to it.
 
@@ -97,56 +107,36 @@ def sort_out(
         label, edges.source, edges.target, edges.step, serves, rows, busy, owed, served, first, fair
     )
     is_spent = spent[first]
-    asked = [of for of in model.properties if of.scope is Scope.RUN]
-    if asked and (fair & is_spent).any():
-        chosen = np.flatnonzero(fair & is_spent).tolist()
-        homes = tuple(
-            frozenset(np.flatnonzero(label == component).tolist()) for component in chosen
-        )
-        found.update(
-            dict.fromkeys(
-                (of.name for of in asked), lasso(model, homes, edges, rows, busy, depth, path)
-            )
-        )
+    liveness, on_cycle = LivenessResult(), label >= 0
+    if any(prop.scope is Scope.RUN for prop in model.properties) and (on_cycle & spent).any():
+        liveness = check_liveness(subgraph(model, edges, on_cycle & spent, rows, depth, path))
     waits = ~is_spent & fair
-    asked_of = np.flatnonzero((label >= 0) & waits[label]) if count else np.empty(0, np.int64)
-    waits[label[asked_of[edges.stirred(asked_of)]]] = False
-    return int(np.count_nonzero(is_spent & ~fair)), int(np.count_nonzero(waits))
+    state, step = edges.enabled(np.flatnonzero(on_cycle)[waits[label[on_cycle]]])
+    is_move = np.array([step.kind is Kind.ENVIRONMENT for step in model.steps])
+    waits[label[state[is_move[step]]]] = False
+    return Cycles(int(np.count_nonzero(is_spent & ~fair)), int(np.count_nonzero(waits)), liveness)
 
 
-def lasso(
+def subgraph(
     model: Model,
-    fair: tuple[Component, ...],
     edges: Edges,
+    kept: Any,
     rows: Any,
-    busy: Any,
     depth: Callable[[int], int],
     path: Callable[[int], Path],
-) -> Counterexample:
-    """The shortest run into one of these components and once round it, fairly."""
-    graph = ProtocolGraph([step.serves for step in model.steps])
-    graph.out.frombytes(
-        np.searchsorted(edges.source, np.arange(len(rows) + 1)).astype(np.uint64).tobytes()
+) -> ArrayGraph:
+    """Return the graph of the states `kept`. Each enabled step is also an edge that leads out."""
+    inside = kept[edges.source] & kept[edges.target]
+    state, step = edges.enabled(np.flatnonzero(kept))
+    columns = [
+        np.concatenate([column[inside], extra], dtype=np.int32, casting="unsafe")
+        for column, extra in zip(edges[:3], (state, np.full(len(state), -1), step), strict=True)
+    ]
+    order = np.argsort(columns[0], kind="stable")
+    termination = replace(
+        model, properties=tuple(p for p in model.properties if p.scope is Scope.RUN)
     )
-    graph.targets.frombytes(edges.target.astype(np.uint32).tobytes())
-    graph.steps.frombytes(edges.step.astype(np.uint32).tobytes())
-    known: dict[bytes, frozenset[int]] = {}
-
-    def owing(i: int) -> frozenset[int]:
-        here = busy[rows[i]]
-        key = here.tobytes()
-        if key not in known:
-            known[key] = frozenset(np.flatnonzero(here).tolist())
-        return known[key]
-
-    turn = shortest_turn(graph, fair, owing, depth)
-    initial, stem = path(turn.start)
-    return Counterexample(
-        initial,
-        stem + turn.steps,
-        len(stem),
-        goes_on_for_ever(model.steps[step] for step in turn.steps),
-    )
+    return ArrayGraph(termination, [], rows, [column[order] for column in columns], depth, path)
 
 
 def edges_known(search: Expanding, states: Any, rebuilt: Chunk, known: returning.Edges) -> Edges:
@@ -161,7 +151,9 @@ def edges_known(search: Expanding, states: Any, rebuilt: Chunk, known: returning
     source, target, which = trimming.inside(known.source, known.target, place)
     for reaction, (step, _, _) in search.tables.operands.items():
         steps[reaction] = step
-    return Edges(source, target, steps[known.reaction[which]], partial(stirred, search, rebuilt))
+    return Edges(
+        source, target, steps[known.reaction[which]], partial(enabled_steps, search, rebuilt)
+    )
 
 
 def protocol_edges(search: Expanding, states: Any, rebuilt: Chunk) -> Edges:
@@ -180,21 +172,19 @@ def protocol_edges(search: Expanding, states: Any, rebuilt: Chunk) -> Edges:
         n = among_these(row, step, target, owed, place, *edges)
         found.append([some[:n] for some in edges])
     source, target, by = (np.concatenate(some) for some in zip(*found, strict=True))
-    return Edges(source, target, by, partial(stirred, search, rebuilt))
+    return Edges(source, target, by, partial(enabled_steps, search, rebuilt))
 
 
-def stirred(search: Expanding, rebuilt: Chunk, of: Any) -> Any:
-    """Of each of these states, whether an environment step is enabled in it."""
-    moves, moved = (
-        np.array([step.kind is Kind.ENVIRONMENT for step in search.model.steps]),
-        np.zeros(len(of), bool),
-    )
-    for lo in range(0, len(of), search.memory.batch):
-        here = of[lo : lo + search.memory.batch]
-        search.expand(chosen(rebuilt, here), np.ones(len(here), np.uint8))
-        row, at = search.candidates.by_row(len(here))
-        moved[lo + row[moves[search.candidates.step[at]]]] = True
-    return moved
+def enabled_steps(search: Expanding, rebuilt: Chunk, states: Any) -> tuple[Any, Any]:
+    """Return the state and the step of each step that is enabled in `states`."""
+    sources, steps = [states[:0]], [np.empty(0, np.uint16)]
+    for first in range(0, len(states), search.memory.batch):
+        batch = states[first : first + search.memory.batch]
+        search.expand(chosen(rebuilt, batch), np.ones(len(batch), np.uint8))
+        row, at = search.candidates.by_row(len(batch))
+        sources.append(batch[row])
+        steps.append(search.candidates.step[at])
+    return np.concatenate(sources), np.concatenate(steps)
 
 
 def budget_spent(search: Expanding, rows: Any) -> Any:

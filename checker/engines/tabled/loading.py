@@ -59,7 +59,7 @@ def load() -> None:
         )
         for told in (True, False):
             search.told = told
-            judge_cycles(search, {})
+            judge_cycles(search)
 
 
 def _turn(at: At) -> None:

@@ -1,6 +1,6 @@
 """What is asked where everything is at rest, of a model that does not say which slots are idle.
 
-Whether a state is at rest is known once it was expanded: no step of a node changes anything.
+Whether a state is at rest is known once it was expanded: no step of a node is enabled.
 """
 
 from __future__ import annotations
@@ -11,14 +11,15 @@ from typing import Any
 import numpy as np
 
 from roamcheck.checker.engines.loops.kernels import BY_NODES, IS_OWED
+from roamcheck.checker.liveness.properties import (
+    Path,
+    finite_counterexample,
+)
 from roamcheck.checker.verdict import Counterexample
-from roamcheck.model.interface import Model, Predicate, Scope, State, state_after
-from roamcheck.spec.breach import Breach
+from roamcheck.model.interface import Model, Scope
 
 from .alike import failing
 from .store import Chunk
-
-Path = tuple[int, tuple[int, ...]]  # the number of an initial state, and steps
 
 
 class Resting:
@@ -26,15 +27,18 @@ class Resting:
 
     def __init__(self, model: Model) -> None:
         self.model, self.states = model, 0
+        self.expanded = 0  # states whose successors are all known
+        self.bounded = False  # whether the state constraint has pruned a step
         # by property: the state
         self.found: dict[str, int] = {}
 
     def ask(self, values: list[Any], batch: Chunk, moves: Any) -> bool:
         """Whether a property that decides fails there for the first time; `moves` tells of each
-        state which steps change something.
+        state which kinds of step are enabled.
         """
         at_rest = np.flatnonzero(moves & BY_NODES == 0)
         ended = at_rest[moves[at_rest] & IS_OWED == 0]
+        self.expanded += len(batch)
         self.states += len(at_rest)
         decided = False
         for of in self.model.properties:
@@ -52,15 +56,5 @@ class Resting:
         """By property, the run to the breach, fired by definition; `path` leads to a state."""
         for of in self.model.properties:
             if of.name in self.found:
-                initial, steps = path(self.found[of.name])
-                breach = said(of.predicates, state_after(self.model, initial, steps))
-                yield of.name, Counterexample(initial, steps, None, breach)
-
-
-def said(predicates: tuple[Predicate, ...], state: State) -> Breach:
-    """What the first of these that fails says of a state."""
-    for predicate in predicates:
-        breach = predicate.check(tuple(state[slot] for slot in predicate.reads))
-        if breach is not None:
-            return breach
-    return Breach("the run ends here")
+                steps = path(self.found[of.name])
+                yield of.name, finite_counterexample(self.model, steps, of.predicates)

@@ -16,7 +16,6 @@ from typing import Any
 
 import numpy as np
 
-from roamcheck.checker.engines.enabled import is_beyond
 from roamcheck.checker.engines.loops import visited
 from roamcheck.checker.interrupts import heed
 from roamcheck.checker.verdict import Progress
@@ -128,7 +127,7 @@ class Search(Expanding):
         seen = set()
         for i, initial in enumerate(self.model.initial_states):
             row = self.tables.row(initial)
-            if tuple(row) not in seen and not is_beyond(self.model, initial):
+            if tuple(row) not in seen and self.model.is_within(initial):
                 seen.add(tuple(row))
                 self.initial.append(i)
                 rows.append(row)

@@ -25,6 +25,7 @@ from roamcheck.checker.engines.loops.kernels import (
     GONE,
     HELD,
     IS_OWED,
+    NEEDS_EFFECT,
     Arrays,
 )
 from roamcheck.model.interface import (
@@ -278,7 +279,11 @@ class Tables:
         but = 1 if step.serves is None else step.serves + 2
         self.silent.append(but if step.only_when_quiescent else 0)
         self.owed.append(step.kind is Kind.PROTOCOL)
-        self.kind.append(BY_NODES * step.kind.of_nodes | IS_OWED * step.kind.owed)
+        self.kind.append(
+            BY_NODES * step.kind.of_nodes
+            | IS_OWED * step.kind.owed
+            | NEEDS_EFFECT * step.needs_effect
+        )
 
     def _move(self, index: int, footprint: Footprint) -> int:
         """The number of a step with one of its footprints."""

@@ -1,0 +1,65 @@
+"""Diagnose a search that does not end: which part of the state keeps taking new values."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from dataclasses import fields, is_dataclass
+from itertools import islice
+from time import monotonic
+from typing import Any
+
+from roamcheck.checker.verdict import Progress
+from roamcheck.model.left import Left
+
+from .rows import Rows
+
+LOG = logging.getLogger("roamcheck")
+SECONDS_BEFORE_NOTE = 10
+MAX_VALUE_WIDTH = 60
+
+
+def fastest_growing(rows: Rows) -> str:
+    """Name the slot or node field with the most recently seen values, with three examples."""
+    recent = len(rows.values) // 2  # values are numbered in the order of discovery
+    best, description = (-1, -1), ""
+    for spec, interned in zip(rows.model.layout.slots, rows.numbers, strict=True):
+        parts: dict[str, dict[Any, int]] = {}
+        for number in interned.values():
+            value = rows.values[number]
+            if is_dataclass(node := getattr(value, "node", None)):
+                for field in filter(lambda field: field.compare, fields(node)):
+                    values = parts.setdefault(f"field {field.name} of {spec.name}", {})
+                    values.setdefault(getattr(node, field.name), number)
+            elif not isinstance(value, Left):
+                parts.setdefault(spec.name, {})[value] = number
+        for name, values in parts.items():
+            growth = sum(number > recent for number in values.values()), len(values)
+            if growth > best:
+                examples = ", ".join(abbreviate(str(value)) for value in islice(values, 3))
+                best, description = (
+                    growth,
+                    f"{name} has had {len(values):,} values, such as {examples}",
+                )
+    return description
+
+
+def abbreviate(text: str) -> str:
+    return text if len(text) < MAX_VALUE_WIDTH else f"{text[: MAX_VALUE_WIDTH - 3]}..."
+
+
+def with_growth_note(
+    observe: Callable[[Progress], None] | None, diagnose: Callable[[], str]
+) -> Callable[[Progress], None]:
+    """Return a progress callback that also logs the diagnosis once, if the search takes long."""
+    deadline: float | None = monotonic() + SECONDS_BEFORE_NOTE
+
+    def callback(progress: Progress) -> None:
+        nonlocal deadline
+        if deadline is not None and monotonic() > deadline:
+            deadline = None
+            LOG.warning("note: still searching: %s", diagnose())
+        if observe is not None:
+            observe(progress)
+
+    return callback

@@ -1,0 +1,55 @@
+"""The definition of a fair cycle.
+
+Steps are grouped into fairness classes, such as the deliveries on one channel.
+
+* Weak fairness: a class that is enabled in every state of a cycle must be taken in it.
+* Fair loss: a cycle that loses a message must also deliver it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+
+from roamcheck.model.interface import At, Kind, Model
+
+from .lasso import Edge
+
+NO_CLASS = -1
+
+
+class Fairness:
+    """The role of each step of a model. Classes are numbered from 0."""
+
+    def __init__(self, model: Model) -> None:
+        self.model, steps = model, model.steps
+        self.is_loss = [step.is_fair_loss for step in steps]
+        if model.declares_quiescence:  # one class per slot; the environment may stop at any time
+            slots = [s.serves if s.kind is Kind.PROTOCOL else None for s in steps]
+            self.static = [NO_CLASS if s is None or s in model.patient else s for s in slots]
+            self.is_internal = [step.kind is Kind.PROTOCOL for step in steps]
+        else:
+            self.static = [i if step.kind.owed else NO_CLASS for i, step in enumerate(steps)]
+            self.is_internal = [step.kind not in (Kind.ENVIRONMENT, Kind.MAY) for step in steps]
+        self.is_fair = [number != NO_CLASS for number in self.static]
+        # The steps whose class depends on the state, with the slots that decide it.
+        self.dynamic = {
+            i: (*(() if step.touches.takes is None else (step.touches.takes,)), *step.touches.reads)
+            for i, step in enumerate(steps)
+            if step.due and not model.declares_quiescence and (self.is_fair[i] or self.is_loss[i])
+        }
+        self.numbers: dict[Hashable, int] = {}
+
+    def dynamic_class(self, index: int, context: At) -> int:
+        """Return the class of an enabled step of `dynamic`. A loss has that of the delivery."""
+        due = self.model.steps[index].due
+        assert due is not None
+        return self.numbers.setdefault(due(context), len(self.static) + len(self.numbers))
+
+    def edge(self, step: int, target: int, number: int) -> Edge:
+        """Return the edge for a step whose class is `number`."""
+        return Edge(
+            step,
+            target,
+            number if self.is_fair[step] else None,
+            number if self.is_loss[step] else None,
+        )

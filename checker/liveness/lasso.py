@@ -1,0 +1,206 @@
+"""Find a shortest lasso: a path into a fair SCC, then a fair cycle in it.
+
+The exact search is breadth first over pairs of a state and the obligations still pending. That is
+exponential at worst, so it has a work limit. Beyond it, or if fair loss rules the result out, a
+greedy cycle is used and the lasso is marked as not known to be the shortest.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from math import inf
+from typing import NamedTuple, TypeVar
+
+MAX_WORK = 1_000_000  # search nodes, and states of the SCCs that are prepared for the search
+Node = TypeVar("Node")
+
+
+class Edge(NamedTuple):
+    step: int
+    target: int
+    taken: int | None = None  # the fairness class that it discharges
+    lost: int | None = None  # the class that a cycle with this edge must also take
+
+
+@dataclass(frozen=True, slots=True)
+class FairRegion:
+    """Fair SCCs. Each has a fair cycle through all of its states and edges."""
+
+    sccs: Sequence[Collection[int]]
+    edges: Callable[[int], Sequence[Edge]]  # those that stay in the state's SCC
+    pending: Callable[[int], frozenset[int]]  # the classes that are enabled in a state
+
+
+@dataclass(frozen=True, slots=True)
+class Lasso:
+    start: int
+    cycle: tuple[Edge, ...]
+    length: int  # of the stem and the cycle
+    lower_bound: int  # on the length of any lasso in the region
+
+
+class WorkLimitExceeded(Exception):
+    pass
+
+
+def shortest_lasso(
+    region: FairRegion, distance: Callable[[int], int], bound: float = inf
+) -> Lasso | None:
+    """Return the shortest lasso, or None if it is known that none is shorter than `bound`.
+
+    `distance` is the length of the stem to a state. Ties go to the nearest start.
+    """
+    starts = [min((distance(state), state) for state in scc) for scc in region.sccs]
+    if not starts or min(starts)[0] + 1 >= bound:
+        return None
+    depth, start = min(starts)
+    cycle = greedy_cycle(region, start)
+    best = Lasso(start, cycle, depth + len(cycle), depth + 1)
+    bound = min(bound, best.length + 1)
+    near = [scc for scc, (first, _) in zip(region.sccs, starts, strict=True) if first + 1 < bound]
+    if sum(map(len, near)) > MAX_WORK // 4:
+        return best
+    search = CycleSearch(replace(region, sccs=near))
+    shortest = min(bound, best.length)  # of all weakly fair lassos seen
+    for depth, start in sorted((distance(state), state) for state in search.edges):
+        if depth + 1 >= bound:
+            break
+        if start in search.edges and depth + search.min_length[start] < bound:
+            try:
+                cycle = search.shortest_cycle(start, bound - depth)
+            except WorkLimitExceeded:
+                return replace(best, lower_bound=int(min(shortest, depth + 1)))
+            if cycle:
+                shortest = min(shortest, depth + len(cycle))
+                if not undelivered(cycle):
+                    bound = depth + len(cycle)
+                    best = Lasso(start, cycle, bound, 0)
+        search.remove(start)
+    return replace(best, lower_bound=int(shortest))
+
+
+def undelivered(cycle: Sequence[Edge]) -> set[int | None]:
+    """Return the classes whose message the cycle loses and never delivers."""
+    return {edge.lost for edge in cycle} - {None, *(edge.taken for edge in cycle)}
+
+
+def greedy_cycle(region: FairRegion, start: int) -> tuple[Edge, ...]:
+    """Return a fair cycle, built by always going to the nearest edge that helps."""
+
+    def helps(pending: frozenset[int], lost: Collection[int | None], edge: Edge) -> bool:
+        if not pending and not lost:
+            return edge.target == start
+        return (
+            edge.taken in pending
+            or edge.taken in lost
+            or not pending <= region.pending(edge.target)
+        )
+
+    cycle, state, pending = list[Edge](), start, region.pending(start)
+    while not cycle or state != start or pending or undelivered(cycle):
+        for edge in path_to(region, state, partial(helps, pending, undelivered(cycle))):
+            cycle.append(edge)
+            state, pending = edge.target, (pending & region.pending(edge.target)) - {edge.taken}
+    return tuple(cycle)
+
+
+def path_to(region: FairRegion, start: int, is_goal: Callable[[Edge], bool]) -> tuple[Edge, ...]:
+    parents: dict[int, tuple[int, Edge]] = {}
+    queue = deque([start])
+    while True:
+        state = queue.popleft()
+        for edge in region.edges(state):
+            if is_goal(edge):
+                return (*unwind(parents, state), edge)
+            if edge.target != start and edge.target not in parents:
+                parents[edge.target] = state, edge
+                queue.append(edge.target)
+
+
+def unwind(parents: Mapping[Node, tuple[Node, Edge]], node: Node) -> list[Edge]:
+    edges = []
+    while node in parents:
+        node, edge = parents[node]
+        edges.append(edge)
+    return edges[::-1]
+
+
+class CycleSearch:
+    """Shortest weakly fair cycles among the states that have not been tried as a start."""
+
+    def __init__(self, region: FairRegion) -> None:
+        self.work = 0
+        self.edges = {state: region.edges(state) for scc in region.sccs for state in scc}
+        self.pending = {state: region.pending(state) for state in self.edges}
+        self.successors = {s: [edge.target for edge in edges] for s, edges in self.edges.items()}
+        self.predecessors: dict[int, list[int]] = {state: [] for state in self.edges}
+        for state, targets in self.successors.items():
+            for target in targets:
+                self.predecessors[target].append(state)
+        self.out_degree = {state: len(targets) for state, targets in self.successors.items()}
+        self.in_degree = {state: len(sources) for state, sources in self.predecessors.items()}
+        self.min_length = dict.fromkeys(self.edges, 1)  # of a fair cycle through each state
+        for scc in region.sccs:
+            for required in frozenset.intersection(*(self.pending[state] for state in scc)):
+                pairs = [(s, e.target) for s in scc for e in self.edges[s] if e.taken == required]
+                there = distances((source for source, _ in pairs), self.predecessors)
+                back = distances((target for _, target in pairs), self.successors)
+                for state in scc:
+                    self.min_length[state] = max(
+                        self.min_length[state], there[state] + 1 + back[state]
+                    )
+
+    def remove(self, state: int) -> None:
+        """Remove a state, and every state that is left without a way in or out."""
+        stack = [state]
+        while stack:
+            if self.edges.pop(state := stack.pop(), None) is None:
+                continue
+            for degree, neighbours in (
+                (self.out_degree, self.predecessors),
+                (self.in_degree, self.successors),
+            ):
+                for neighbour in neighbours[state]:
+                    degree[neighbour] -= 1
+                    if not degree[neighbour]:
+                        stack.append(neighbour)
+
+    def shortest_cycle(self, start: int, bound: float) -> tuple[Edge, ...]:
+        """Return the shortest cycle through `start` if it is shorter than `bound`, else ()."""
+        parents: dict[tuple[int, frozenset[int]], tuple[tuple[int, frozenset[int]], Edge]] = {}
+        seen = {start: [self.pending[start]]}
+        layer, length = [(start, self.pending[start])], 1
+        while layer and length < bound:
+            next_layer = []
+            for node in layer:
+                for edge in self.edges[node[0]]:
+                    if (target := edge.target) not in self.edges:
+                        continue
+                    pending = (node[1] & self.pending[target]) - {edge.taken}
+                    if target == start and not pending:
+                        return (*unwind(parents, node), edge)
+                    earlier = seen.setdefault(target, [])
+                    self.work += 1 + len(earlier) // 16
+                    if not any(known <= pending for known in earlier):
+                        earlier.append(pending)
+                        parents[target, pending] = node, edge
+                        next_layer.append((target, pending))
+                if self.work > MAX_WORK:
+                    raise WorkLimitExceeded
+            layer, length = next_layer, length + 1
+        return ()
+
+
+def distances(sources: Iterable[int], neighbours: Mapping[int, Iterable[int]]) -> dict[int, int]:
+    """Return each state's distance from the nearest source."""
+    result = dict.fromkeys(sources, 0)
+    queue = [*result]
+    for state in queue:  # the queue grows during the loop
+        for neighbour in neighbours[state]:
+            if neighbour not in result:
+                result[neighbour] = result[state] + 1
+                queue.append(neighbour)
+    return result

@@ -1,0 +1,193 @@
+"""Reduce each kind of liveness property to terminal states and fair SCCs."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cache, partial
+from heapq import heapify, heappop, heappush
+from math import inf
+from typing import Any, TypeAlias
+
+from roamcheck.checker.verdict import Counterexample, goes_on_for_ever
+from roamcheck.model.interface import Model, Predicate, Property, Scope, state_after
+from roamcheck.spec.breach import Breach
+
+from .fairness import Fairness
+from .lasso import FairRegion, shortest_lasso
+
+States: TypeAlias = Any  # a set or a boolean array; both support &, | and ^
+Path: TypeAlias = tuple[int, tuple[int, ...]]  # an initial state's index, and steps
+LIVENESS = (Scope.RUN, Scope.RESTS, Scope.LAST, Scope.LEADS_TO)
+VISIT = -2  # a pseudo class, pending until the cycle visits a wanted state
+
+
+class ExploredGraph(ABC):
+    """Fully expanded states, numbered in breadth-first order. Edges may lead out of them."""
+
+    model: Model
+    fairness: Fairness
+    states: States  # all of them
+    terminal: States  # those in which no fair step is enabled
+    depth: Callable[[int], int]
+    path: Callable[[int], Path]
+
+    @abstractmethod
+    def failing(self, predicate: Predicate) -> States: ...
+
+    @abstractmethod
+    def members(self, states: States) -> Sequence[int]:
+        """Return the states in ascending order."""
+
+    @abstractmethod
+    def contains(self, states: States, state: int) -> bool: ...
+
+    @abstractmethod
+    def successors(self, state: int) -> Iterable[tuple[int, int]]:
+        """Return the step and target of each edge that stays in the graph."""
+
+    @abstractmethod
+    def fair_region(self, among: States, wanted: States, internal: bool = False) -> FairRegion:
+        """Return the maximal fair SCCs within `among` that contain a `wanted` state.
+
+        With `internal`, they use no step of the environment.
+        """
+
+
+@dataclass(slots=True)
+class LivenessResult:
+    counterexamples: dict[str, Counterexample] = field(default_factory=dict)
+    lower_bounds: dict[str, float] = field(default_factory=dict)  # on any counterexample's length
+    vacuous: set[str] = field(default_factory=set)  # `leads_to` whose premise never holds
+    has_fair_execution: bool = True
+
+    def merge_into(self, found: dict[str, Counterexample]) -> frozenset[str]:
+        """Add the new or shorter counterexamples; return the names of those not proved shortest."""
+        for name, path in self.counterexamples.items():
+            if name not in found or path.length < found[name].length:
+                found[name] = path
+        return frozenset(n for n in self.counterexamples if self.lower_bounds[n] < found[n].length)
+
+
+def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> LivenessResult:
+    """Check the model's liveness properties. `is_constrained`: a state constraint pruned a step."""
+    result, nontermination = LivenessResult(), cache(lambda: Refutation(graph).never_terminates())
+    for prop in graph.model.properties:
+        if prop.scope in (Scope.RUN, Scope.RESTS):
+            refutation = nontermination()
+        elif prop.scope is Scope.LAST:
+            refutation = Refutation(graph).fails_forever(prop)
+        elif prop.scope is Scope.LEADS_TO:
+            refutation = Refutation(graph)
+            pairs = zip(prop.predicates[::2], prop.predicates[1::2], strict=True)
+            if not sum(refutation.misses_goal(*pair) for pair in pairs):
+                result.vacuous.add(prop.name)
+        else:
+            continue
+        if refutation.best is not None:
+            result.counterexamples[prop.name] = refutation.best
+            result.lower_bounds[prop.name] = refutation.lower_bound
+    if is_constrained and not result.counterexamples and not graph.members(graph.terminal):
+        result.has_fair_execution = bool(graph.fair_region(graph.states, graph.states).sccs)
+    return result
+
+
+class Refutation:
+    """The shortest counterexample to one property so far."""
+
+    def __init__(self, graph: ExploredGraph) -> None:
+        self.graph = graph
+        self.best: Counterexample | None = None
+        self.lower_bound = inf
+
+    def never_terminates(self) -> Refutation:
+        graph = self.graph
+        active = graph.states ^ graph.terminal
+        self.add_lasso(graph.fair_region(graph.states, active, internal=True), active)
+        return self
+
+    def fails_forever(self, prop: Property) -> Refutation:
+        """Refute ◇□P by a terminal state or a fair cycle in which P is false."""
+        graph = self.graph
+        failing = graph.states ^ graph.states
+        for predicate in prop.predicates:
+            failing = failing | graph.failing(predicate)
+        for state in graph.members(failing & graph.terminal)[:1]:
+            self.add(finite_counterexample(graph.model, graph.path(state), prop.predicates))
+        self.add_lasso(graph.fair_region(graph.states, failing), failing)
+        return self
+
+    def misses_goal(self, premise: Predicate, goal: Predicate) -> bool:
+        """Refute `premise` leads to `goal`, and return whether the premise holds anywhere."""
+        graph = self.graph
+        triggered, waiting = graph.states ^ graph.failing(premise), graph.failing(goal)
+        region, ends = graph.fair_region(waiting, waiting), graph.members(waiting & graph.terminal)
+        if region.sccs or ends:
+            stems = Stems(graph, triggered & waiting, waiting)
+            if reached := [(stems.length[end], end) for end in ends if end in stems.length]:
+                self.add(finite_counterexample(graph.model, stems.path(min(reached)[1]), ()))
+            after = [scc for scc in region.sccs if next(iter(scc)) in stems.length]
+            self.add_lasso(replace(region, sccs=after), waiting, stems)
+            # The premise may also hold for the first time inside the cycle.
+            inside = [scc for scc in after if any(map(partial(graph.contains, triggered), scc))]
+            self.add_lasso(replace(region, sccs=inside), triggered)
+        return bool(graph.members(triggered))
+
+    def add_lasso(self, region: FairRegion, wanted: States, stems: Stems | None = None) -> None:
+        """Consider the shortest lasso whose cycle visits a `wanted` state."""
+        graph = self.graph
+
+        @cache
+        def pending(state: int) -> frozenset[int]:
+            classes = region.pending(state)
+            return classes if graph.contains(wanted, state) else classes | {VISIT}
+
+        distance = graph.depth if stems is None else stems.length.__getitem__
+        bound = inf if self.best is None else self.best.length
+        if lasso := shortest_lasso(replace(region, pending=pending), distance, bound):
+            initial, stem = (stems or graph).path(lasso.start)
+            cycle = tuple(edge.step for edge in lasso.cycle)
+            violation = goes_on_for_ever(graph.model.steps[step] for step in cycle)
+            self.add(Counterexample(initial, stem + cycle, len(stem), violation))
+            self.lower_bound = min(self.lower_bound, lasso.lower_bound)
+
+    def add(self, path: Counterexample) -> None:
+        if self.best is None or path.length < self.best.length:
+            self.best = path
+
+
+class Stems:
+    """Shortest paths that pass one of `sources` and stay in `among` from there (Dijkstra)."""
+
+    def __init__(self, graph: ExploredGraph, sources: States, among: States) -> None:
+        self.graph = graph
+        self.length: dict[int, int] = {}
+        self.parents: dict[int, tuple[int, int]] = {}
+        queue = [(graph.depth(state), state, -1, -1) for state in graph.members(sources)]
+        heapify(queue)
+        while queue:
+            length, state, parent, step = heappop(queue)
+            if state in self.length:
+                continue
+            self.length[state], self.parents[state] = length, (parent, step)
+            for step, target in graph.successors(state):
+                if target not in self.length and graph.contains(among, target):
+                    heappush(queue, (length + 1, target, state, step))
+
+    def path(self, state: int) -> Path:
+        steps = []
+        while self.parents[state][0] >= 0:
+            state, step = self.parents[state]
+            steps.append(step)
+        initial, prefix = self.graph.path(state)
+        return initial, (*prefix, *reversed(steps))
+
+
+def finite_counterexample(
+    model: Model, path: Path, predicates: Iterable[Predicate]
+) -> Counterexample:
+    """Return `path` with the violation of the first predicate that is false at its end."""
+    state = state_after(model, *path)
+    violations = (p.check(tuple(state[slot] for slot in p.reads)) for p in predicates)
+    return Counterexample(*path, None, next(filter(None, violations), Breach("the run ends here")))

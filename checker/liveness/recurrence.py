@@ -1,0 +1,45 @@
+"""Properties of the states that recur as heartbeat periods pass."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from roamcheck.checker.verdict import AGAIN, Counterexample
+from roamcheck.model.interface import Kind, Property, Scope
+from roamcheck.spec.breach import Breach
+
+from .graph import Search, cyclic_sccs
+
+
+def check_recurrence(search: Search) -> dict[str, Counterexample]:
+    """Return the counterexamples to the recurrence properties of a complete search."""
+    properties = [prop for prop in search.model.properties if prop.scope in AGAIN]
+    if not properties:
+        return {}
+    repeats = [step.kind in (Kind.PROTOCOL, Kind.MAY) for step in search.model.steps]
+
+    def edges(state: int) -> list[tuple[int, int]]:
+        return [(step, to) for step, to in search.graph.edges(state) if repeats[step] and to >= 0]
+
+    sccs = cyclic_sccs(range(len(search.states)), lambda state: [to for _, to in edges(state)])
+    scc_of = {state: scc for scc in sccs for state in scc}
+
+    def evaluate(prop: Property, state: int) -> Breach | None:
+        results = (search.evaluate(p, search.states[state]) for p in prop.predicates)
+        return next(filter(None, results), None)
+
+    def counterexamples(prop: Property) -> Iterator[Counterexample]:
+        for state in sorted(scc_of):
+            before = evaluate(prop, state)
+            if prop.scope is Scope.AGAIN and before is not None and search.quiescent[state]:
+                yield Counterexample(*search.path(state), None, before)
+            for step, target in edges(state) if prop.scope is Scope.SAME else ():
+                if (
+                    target in scc_of[state]
+                    and (after := evaluate(prop, target))
+                    and after != before
+                ):
+                    initial, steps = search.path(state)
+                    yield Counterexample(initial, (*steps, step), None, after)
+
+    return {p.name: path for p in properties if (path := next(counterexamples(p), None))}

@@ -15,7 +15,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from types import FrameType
 
-REQUESTS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+REQUESTS = tuple(
+    getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)
+)
 PATIENCE = 8  # seconds
 _came = threading.Event()
 
@@ -43,7 +45,7 @@ def held_back() -> Iterator[None]:
         yield
         heed()
     finally:
-        signal.alarm(0)
+        _set_alarm(0)
         for number in mine:
             signal.signal(number, signal.default_int_handler)
         _came.clear()
@@ -52,12 +54,19 @@ def held_back() -> Iterator[None]:
 def heed() -> None:
     """Raises KeyboardInterrupt if one was noted."""
     if _came.is_set():
-        signal.alarm(0)
+        _set_alarm(0)
         raise KeyboardInterrupt
 
 
 def _note(signum: int, frame: FrameType | None) -> None:
     heed()
     _came.set()
-    signal.signal(signal.SIGALRM, _note)
-    signal.alarm(PATIENCE)
+    _set_alarm(PATIENCE)
+
+
+def _set_alarm(seconds: int) -> None:
+    """Repeat the interrupt after `seconds`, or cancel that with 0. Windows has no alarms."""
+    if hasattr(signal, "SIGALRM") and hasattr(signal, "alarm"):
+        if seconds:
+            signal.signal(signal.SIGALRM, _note)
+        signal.alarm(seconds)

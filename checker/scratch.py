@@ -7,8 +7,12 @@ import shutil
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from fcntl import LOCK_EX, LOCK_NB, flock
 from pathlib import Path
+
+try:
+    import fcntl
+except ImportError:  # Windows
+    fcntl = None  # type: ignore[assignment]
 
 NAME, UNLOCKED = "roamcheck-scratch-", "roamcheck-new-"
 
@@ -19,6 +23,10 @@ def scratch() -> Iterator[Path]:
 
     Folders of processes that were killed are removed first: nobody holds their lock.
     """
+    if fcntl is None:  # without locks, an abandoned folder cannot be told from one in use
+        with tempfile.TemporaryDirectory(prefix=UNLOCKED, ignore_cleanup_errors=True) as folder:
+            yield Path(folder)
+        return
     for left in Path(tempfile.gettempdir()).glob(f"{NAME}*"):
         with suppress(OSError):
             os.close(lock(left))
@@ -40,7 +48,7 @@ def lock(folder: Path) -> int:
     """
     handle = os.open(folder, os.O_RDONLY)
     try:
-        flock(handle, LOCK_EX | LOCK_NB)
+        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError:
         os.close(handle)
         raise

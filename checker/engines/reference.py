@@ -33,7 +33,7 @@ from roamcheck.spec.breach import Breach
 
 from . import recurring
 from .cycles import ProtocolGraph, find_cycles, shortest_turn
-from .room import LITTLE, available
+from .room import LITTLE, OUT_OF_MEMORY, available
 
 OFTEN = 0.1  # seconds between two reports of progress
 
@@ -94,7 +94,7 @@ class Search:
             return self.result(complete=False, interrupted=True)
         except MemoryError:
             self.number.clear()  # so that there is some for the result
-            return replace(self.result(False, False), stopped="no memory is left")
+            return replace(self.result(False, False), stopped=OUT_OF_MEMORY)
         except StepFailed as failed:
             return self.result(complete=False, interrupted=False, failed=failed)
         return self.result(complete=True, interrupted=False)

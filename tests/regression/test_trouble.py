@@ -127,7 +127,7 @@ def test_search_without_memory_ends_with_what_was_found(told, monkeypatch):
 
     monkeypatch.setattr(store.Part, "grow", fail)
     found = compiled.explore(question(load_scenario("peers-c")).model())
-    assert found.stopped == "no memory is left: --max-memory SIZE goes on in files"
+    assert found.stopped == f"{room.OUT_OF_MEMORY}: --max-memory SIZE goes on in files"
     assert found.counts.states > 1000
     assert isinstance(found.verdicts["hop-count-exact"], Violated)
 
@@ -137,7 +137,7 @@ def test_files_that_are_kept_in_memory_take_none(tmp_path):
     told = {"max": "1000", "current": "990", "stat": "inactive_file 100\nactive_file 800\n"}
     for name, text in told.items():
         (tmp_path / f"memory.{name}").write_text(text)
-    assert room.available(tmp_path) == 910
+    assert room.free(tmp_path) == 910
 
 
 @pytest.mark.parametrize("engine", [reference, default])
@@ -147,7 +147,7 @@ def test_neither_do_the_small_engines_lose_it(engine, monkeypatch):
     monkeypatch.setattr(reference, "OFTEN", 0)
     monkeypatch.setattr(reference, "available", lambda: next(left))
     found = engine.explore(question(load_scenario("client-migration")).model())
-    assert (found.stopped, found.complete) == ("no memory is left", False)
+    assert (found.stopped, found.complete) == (room.OUT_OF_MEMORY, False)
     assert found.counts.states > 1
 
 

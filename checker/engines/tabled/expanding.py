@@ -18,6 +18,7 @@ from .workers import FEW, QUICK
 
 NO_STEPS = np.empty(0, np.uint16)
 # numbers have 32 bits, and a batch needs some more than it has states
+MEMORY_CHECK_INTERVAL = 256  # evaluated steps
 MOST_STATES = (1 << 32) - (1 << 28)
 
 
@@ -36,7 +37,9 @@ class Expanding(Explored):
     ) -> None:
         super().__init__(model, workers, wide, reduce, folder, known)
         self.max_states, self.first = MOST_STATES, False  # where it ends
-        self.memory = Memory(max_memory, workers)
+        # Searches that share their interned values also share the limit on them.
+        shared = known.memory if isinstance(known, Expanding) and known.memory.limit else None
+        self.memory: Memory = shared or Memory(max_memory, workers)
         self.candidates = Candidates(1 << 9, 1 << 12, self.width)
         self.fired_by = np.zeros((1, len(model.steps)), np.int64)  # of each share of the last batch
         self.view = 0  # of the tables: that of the thread that settles
@@ -144,6 +147,8 @@ class Expanding(Explored):
             if key in told:
                 continue
             told.add(key)
+            if not len(told) % MEMORY_CHECK_INTERVAL:  # one batch may intern many large values
+                self.memory.require_room()
             if s < len(self.model.steps):
                 self.tables.learn_step(row, s)
             elif self.reduction is not None:

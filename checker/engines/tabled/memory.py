@@ -5,13 +5,11 @@ logs, then states to be explored, then the visited set.
 from __future__ import annotations
 
 import ctypes
-import resource
-import sys
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from roamcheck.checker.engines.room import available
+from roamcheck.checker.engines.room import LITTLE, OUT_OF_MEMORY, available, free, resident
 from roamcheck.spec.errors import (
     EngineSetupError,
 )
@@ -21,6 +19,7 @@ from .store import Chunk, Distant, StoreError, nameless
 
 BATCH = 1 << 15  # rows for each worker
 SPARE = 96 << 20  # what the tables of a model may grow to, and what is only passing
+HEADROOM = 8 << 20  # bytes by which the interned values may grow between two measurements
 MANY_EDGES = 64 << 20  # bytes
 SMALL = 1 << 20  # states that leave room enough
 # times the memory of a part of the visited set: one is fetched and grows, or two grow at once
@@ -28,7 +27,7 @@ GROWING = 3
 ROOM = 1 << 10  # bytes of room that a row of a batch takes, with its candidates
 
 
-NO_MEMORY = "no memory is left: --max-memory SIZE goes on in files"
+NO_MEMORY = f"{OUT_OF_MEMORY}: --max-memory SIZE goes on in files"
 
 MMAP_THRESHOLD, TRIM_THRESHOLD = -3, -1  # of glibc
 
@@ -42,11 +41,15 @@ class Memory:
 
     def __init__(self, limit: int | None, workers: int) -> None:
         self.limit, self.batch, self.taken, self.no_disk = limit, BATCH * workers, 0, False
+        self.movable = 0  # bytes in memory that can move to files, as of the last batch
+        self.pinned = 0  # all other bytes: interned values, memoized steps and the interpreter
         if limit is None:
             keep_at_hand()
             return
         give_back_at_once()
         self.taken = resident()
+        if not self.taken:
+            raise EngineSetupError("--max-memory cannot measure memory here; use --max-states")
         least = self.taken + SPARE + ROOM * (self.batch // 8)
         if limit < least:
             raise TooLittleMemory(
@@ -60,7 +63,23 @@ class Memory:
     @property
     def room(self) -> int:
         """For all that can be moved to files."""
-        return (self.limit or 0) - self.taken - SPARE - ROOM * self.batch
+        reserved = max(self.taken + SPARE + ROOM * self.batch, self.pinned + HEADROOM)
+        return (self.limit or 0) - reserved
+
+    def require_room(self, needed: int = LITTLE) -> None:
+        """Raise StoreError if the search must stop, because moving data to files cannot help."""
+        if self.limit is None:
+            if available() < needed:
+                raise StoreError(NO_MEMORY)
+            return
+        self.pinned = resident() - self.movable
+        if self.pinned + HEADROOM > self.limit:
+            raise StoreError(
+                f"--max-memory {self.limit >> 20}M is used up by node and message values, which"
+                " cannot move to files; raise the limit or bound the model"
+            )
+        if free() < HEADROOM:
+            raise StoreError("no memory is left: a lower --max-memory moves states to files sooner")
 
     def put_edges_away(self, search: Explored) -> None:
         """Move to files where steps lead, which is read at the end alone.  Raises StoreError."""
@@ -72,18 +91,17 @@ class Memory:
         """Move to files what does not fit any more.  Raises StoreError."""
         growing = GROWING * max(part.size for part in search.visited.parts)
         if self.limit is None:
-            if available() < growing + ROOM * self.batch:  # the system would kill the process
-                raise StoreError(NO_MEMORY)
+            self.require_room(growing + ROOM * self.batch)
             return
-        room = self.room - growing
+        self.movable = movable_bytes(search)
+        self.require_room()
+        if self.movable > self.room - growing:
+            self._spill(search, self.room - growing)
+            self.movable = movable_bytes(search)
+
+    def _spill(self, search: Explored, room: int) -> None:
+        """Move data to files until at most `room` bytes of it remain in memory."""
         logs = [*search.logs.values(), search.reacted]
-        if (
-            sum(log.bytes for log in logs)
-            + sum(part.bytes for part in search.visited.parts)
-            + sum(chunk.bytes for chunk in search.frontier)
-            <= room
-        ):
-            return
         for log in logs:
             log.put_away()
         room -= sum(log.bytes for log in logs) + sum(part.bytes for part in search.visited.parts)
@@ -135,22 +153,20 @@ class Memory:
                 part.put_away()
 
 
-def resident() -> int:
-    """Bytes of memory that the process has now."""
-    try:
-        with open("/proc/self/statm", encoding="ascii") as file:
-            return int(file.read().split()[1]) * resource.getpagesize()
-    except OSError:  # not Linux: what it had at most
-        return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (
-            1 if sys.platform == "darwin" else 1024
-        )
+def movable_bytes(search: Explored) -> int:
+    """Return the memory taken by the logs, the visited set and the next BFS level."""
+    return (
+        sum(log.bytes for log in (*search.logs.values(), search.reacted))
+        + sum(part.bytes for part in search.visited.parts)
+        + sum(chunk.bytes for chunk in search.frontier)
+    )
 
 
 def give_back_at_once() -> None:
     """Have the C library give large arrays back to the system when they
     are let go; without it they count on.
     """
-    with suppress(OSError, AttributeError):
+    with suppress(OSError, AttributeError, TypeError):
         ctypes.CDLL(None).mallopt(MMAP_THRESHOLD, 1 << 16)
 
 
@@ -158,7 +174,7 @@ def keep_at_hand() -> None:
     """Have the C library keep what is let go for the next arrays: pages that come from
     the system are cleared first, one thread at a time.
     """
-    with suppress(OSError, AttributeError):
+    with suppress(OSError, AttributeError, TypeError):
         library = ctypes.CDLL(None)
         library.mallopt(MMAP_THRESHOLD, 1 << 25)
         library.mallopt(TRIM_THRESHOLD, 1 << 28)

@@ -10,6 +10,7 @@ from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import Scope
 
 from .search import Enough, Search
+from .store import StoreError
 
 MOST_STATES = 100_000  # that are looked at for it
 
@@ -41,7 +42,7 @@ def shorten(
         ):
             search.max_depth = len(search.levels)
             complete = deeper(search)
-    except Enough:
+    except (Enough, StoreError):  # out of memory: keep the longer counterexamples
         pass
     shortest = {sought[of]: search.counterexample(of) for of in search.found}
     # Breaches are asked for where a state is found, so those at the depth that was reached last are

@@ -17,6 +17,7 @@ from .files import FileError
 LOG = logging.getLogger("roamcheck")
 ARCHIVE_PREFIX = "previous-"
 MAX_VALUE_WIDTH = 80
+SOURCES = "source SHA-256"  # the key of the hashes of a model's modules
 
 
 def reuse_or_archive(
@@ -50,6 +51,11 @@ def reuse_or_archive(
         )
         return False
     if difference := _first_difference(stored, current):
+        if difference.startswith(SOURCES) and (edits := _describe_edits(stored, current)):
+            raise FileError(
+                f"{folder}: {edits} since this {kind} was saved, so it cannot be resumed; undo the"
+                " edit or name another folder"
+            )
         raise FileError(f"{folder}: holds another {kind} ({difference}); name another folder")
     if not resume:
         raise FileError(
@@ -86,6 +92,20 @@ def _archive(folder: Path, files: Sequence[str]) -> Path:
             f" {error.strerror}; name another folder"
         ) from None
     return target
+
+
+def _describe_edits(stored: Mapping[str, object], current: Mapping[str, object]) -> str:
+    """Return which modules of the model have changed, been added or been removed."""
+    old, new = stored.get(SOURCES), current.get(SOURCES)
+    if not isinstance(old, dict) or not isinstance(new, dict):
+        return ""
+    edits = []
+    for name in sorted(old | new):
+        if old.get(name) != new.get(name):
+            verb = "been added" if name not in old else "changed" if name in new else "been removed"
+            subject = "the scenario" if current.get("scenario") else f"module {name}"
+            edits.append(f"{subject} has {verb}")
+    return " and ".join(edits)
 
 
 def _first_difference(stored: Mapping[str, object], current: Mapping[str, object]) -> str | None:

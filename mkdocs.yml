@@ -35,6 +35,8 @@ nav:
       - Python API: docs/reference/api.md
       - Commands: docs/reference/commands.md
       - Files: docs/reference/files.md
+      - State identity: docs/reference/state.md
+      - Limits: docs/reference/limits.md
       - Compatibility: docs/reference/compatibility.md
       - Semantics: docs/semantics.md
       - Readings: docs/reference/readings.md

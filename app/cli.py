@@ -19,6 +19,7 @@ from roamcheck import __version__
 from roamcheck.app.output import Output, Unwritable
 from roamcheck.checker.exit_code import ExitCode
 from roamcheck.checker.interrupts import like_ctrl_c
+from roamcheck.checker.text import escape_controls
 from roamcheck.spec.errors import (
     RoamcheckError,
 )
@@ -97,7 +98,7 @@ def main() -> None:
 
 def leave(code: ExitCode, text: str) -> NoReturn:
     """Say why, and exit."""
-    print(f"roamcheck: {text}", file=sys.stderr)
+    print("roamcheck:", escape_controls(text, keep="\n\t"), file=sys.stderr)
     sys.exit(code)
 
 

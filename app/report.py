@@ -5,9 +5,7 @@ Standard output carries the answer, standard error progress and warnings.
 
 from __future__ import annotations
 
-import json
 import os
-import resource
 import shutil
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -20,9 +18,11 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from roamcheck.app.output import Output
+from roamcheck.checker.engines.room import resident
 from roamcheck.checker.files import writable_file, write_text
+from roamcheck.checker.jsonlines import encode_line
 from roamcheck.checker.stats import Stats
-from roamcheck.checker.text import format_table
+from roamcheck.checker.text import escape_controls, format_table
 from roamcheck.checker.verdict import (
     Progress,
 )
@@ -48,23 +48,26 @@ def out() -> Console:
     from rich.console import Console  # takes a while to load, and is not needed for JSON
 
     return Console(
-        width=None if sys.stdout.isatty() else PIPE_WIDTH, highlight=False, soft_wrap=True
+        width=None if sys.stdout.isatty() else PIPE_WIDTH,
+        highlight=False,
+        emoji=False,
+        soft_wrap=True,
     )
 
 
 def say(text: str, *, at_once: bool = False) -> None:
     """Plain text on standard output; `at_once`: whoever reads it need not wait for more."""
-    print(text, flush=at_once)
+    print(escape_controls(text, keep="\n\t"), flush=at_once)
 
 
 def warn(text: str) -> None:
     """One line on standard error."""
-    print(f"roamcheck: {text}", file=sys.stderr)
+    print("roamcheck:", escape_controls(text, keep="\n\t"), file=sys.stderr)
 
 
 def as_json(value: Any) -> str:
     """One line of JSON, keys in their order."""
-    return json.dumps(value, ensure_ascii=False)
+    return encode_line(value)
 
 
 def aside() -> AbstractContextManager[Any]:
@@ -120,20 +123,18 @@ def status(what: str = "") -> Iterator[Callable[[str], None]]:
         yield lambda _: None
         return
     from rich.console import Console
+    from rich.text import Text
 
     began = monotonic()
-    with Console(stderr=True).status("") as line:
+    with Console(stderr=True, emoji=False).status("") as line:
         line.stop()
 
         def show(text: str) -> None:
             seconds = monotonic() - began
             if seconds >= 2:
                 line.start()
-                line.update(
-                    escape(
-                        f"{what}: {text}, {seconds:,.0f} s" if what else f"{text}, {seconds:,.0f} s"
-                    )
-                )
+                prefix = f"{what}: " if what else ""
+                line.update(Text(escape_controls(f"{prefix}{text}, {seconds:,.0f} s")))
 
         yield show
 
@@ -146,7 +147,7 @@ def progress(what: str) -> Iterator[Callable[[Progress], None]]:
         def observe(now: Progress) -> None:
             seconds, memory = (
                 max(now.seconds, 0.001),
-                resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024,
+                resident() >> 20,
             )
             learnt = (
                 f", {now.values:,} local values, {now.answers:,} table entries"
@@ -237,7 +238,7 @@ def width() -> int:
 
 def paragraphs(lines: Iterable[str]) -> None:
     """Print lines of prose; on a terminal, wrap them between words."""
-    for line in lines:
+    for line in map(escape_controls, lines):
         wrapped = fill(
             line, width(), subsequent_indent="  ", break_on_hyphens=False, break_long_words=False
         )
@@ -258,7 +259,7 @@ def property_table(
 
     notes = {index: str(path) for index, path in enumerate(paths) if path is not None}
     for line in format_table(columns, rows, width(), notes, style):
-        say(line)
+        print(line)  # the cells are escaped already, and the colours must stay
 
 
 def explored(found: Stats) -> None:
@@ -304,7 +305,7 @@ def print_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
 
     shown = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
     for column in columns:
-        shown.add_column(column, overflow="fold")
+        shown.add_column(escape(column), overflow="fold")
     for row in rows:
         shown.add_row(*row)
     out().print(shown)
@@ -314,4 +315,4 @@ def escape(text: str) -> str:
     """Text in which rich finds no markup."""
     from rich.markup import escape
 
-    return escape(text)
+    return escape(escape_controls(text))

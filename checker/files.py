@@ -4,6 +4,7 @@ and files that appear whole or not at all.
 
 from __future__ import annotations
 
+import codecs
 import difflib
 import os
 import stat
@@ -69,8 +70,17 @@ def exists(name: str) -> bool:
         return False
 
 
+def detect_encoding(path: Path) -> str:
+    """Return "utf-16" for a file with that byte-order mark, as PowerShell writes, else "utf-8"."""
+    with path.open("rb") as file:
+        return "utf-16" if file.read(2) in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE) else "utf-8"
+
+
 def read_text(name: str, limit: int = 16 << 20) -> str:
-    """The text of a regular file of at most `limit` bytes, in UTF-8.  Raises FileError."""
+    """Return the text of a regular file of at most `limit` bytes. Raises FileError.
+
+    A byte-order mark is removed, and all line endings become LF.
+    """
     where, path = printable(name), Path(name)
     try:
         if path.is_dir():
@@ -81,7 +91,7 @@ def read_text(name: str, limit: int = 16 << 20) -> str:
             )
         if path.stat().st_size > limit:
             raise FileError(f"{where}: {path.stat().st_size:,} bytes; at most {limit:,} are read")
-        return path.read_text(encoding="utf-8")
+        return path.read_text(encoding=detect_encoding(path)).removeprefix("\ufeff")
     except UnicodeDecodeError as error:
         raise FileError(f"{where}: not UTF-8 text (byte {error.start})") from None
     except (OSError, ValueError) as error:
@@ -123,7 +133,7 @@ def write_text(path: Path, text: str) -> None:
     """
     try:
         if path.exists() and not path.is_file() and not path.is_dir():
-            with path.open("w", encoding="utf-8") as pipe:
+            with path.open("w", encoding="utf-8", errors="backslashreplace") as pipe:
                 pipe.write(text)
             return
         path = path.resolve()
@@ -131,7 +141,7 @@ def write_text(path: Path, text: str) -> None:
         mode = stat.S_IMODE(path.stat().st_mode) if path.exists() else 0o666 & ~_umask()
         handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name[:40]}.")
         try:
-            with os.fdopen(handle, "w", encoding="utf-8") as file:
+            with os.fdopen(handle, "w", encoding="utf-8", errors="backslashreplace") as file:
                 file.write(text)
             Path(temporary).chmod(mode)
             Path(temporary).replace(path)

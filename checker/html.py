@@ -2,10 +2,17 @@
 
 from __future__ import annotations
 
+import html
 from collections.abc import Iterable, Sequence
-from html import escape
+
+from .text import escape_controls
 
 STYLE = "text-align:left;vertical-align:top;white-space:pre-wrap;padding:2px 8px"
+
+
+def escape(text: str) -> str:
+    """Return text for HTML or SVG, without markup and with visible control characters."""
+    return html.escape(escape_controls(text, keep="\n\t"))
 
 
 def html_table(
@@ -28,6 +35,6 @@ def html_table(
     return f"<div>{paragraph(heading)}{table}{paragraph(footer)}</div>"
 
 
-def html_details(summary: str, html: str) -> str:
-    """Return `html` in a collapsed section."""
-    return f"<details><summary>{escape(summary)}</summary>{html}</details>"
+def html_details(summary: str, content: str) -> str:
+    """Return `content` in a collapsed section."""
+    return f"<details><summary>{escape(summary)}</summary>{content}</details>"

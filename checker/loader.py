@@ -207,7 +207,7 @@ def load_network(target: Any, params: Mapping[str, object], recorded: str = "") 
 
 
 def is_trace(target: str) -> bool:
-    return target.endswith(".jsonl")
+    return target.lower().endswith(".jsonl")
 
 
 def load_recording(path: str, target: Target | None = None) -> tuple[System, Recording]:

@@ -22,7 +22,7 @@ from roamcheck.checker.loader import absolute_target
 from roamcheck.checker.sweeps import grid
 from roamcheck.model import formats
 from roamcheck.model.scenario import WORLDS
-from roamcheck.spec.errors import RoamcheckError, UsageError
+from roamcheck.spec.errors import RoamcheckError
 
 SCENARIO_OPTIONS = (
     "protocols",
@@ -54,8 +54,6 @@ def sweep_grid(
     )
     warn_unused([*SAMPLING_OPTIONS, "yes"], "on a sweep of a Python model; see `roamcheck search`")
     combinations, conf = grid.grid(params), pairs(options["conf"], "--conf")
-    if not combinations:
-        raise UsageError("--set has an empty range; write the smaller number first, such as 1..3")
     with report.aside():
         system = api.load(target, params=as_params(combinations[0])).select(options["properties"])
         if system.selected:

@@ -6,8 +6,8 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Sequence
-from html import escape
 
+from roamcheck.checker.html import escape
 from roamcheck.checker.traces.fates import FATES, GONE, LOST, RETURNED, TAKEN
 
 from .picture import Arrow, Picture, Row, cut

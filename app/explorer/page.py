@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import base64
+import html
 import json
 import re
 from collections.abc import Iterator, Sequence
-from html import escape
 from importlib.resources import files
 from typing import Any
 
+from roamcheck.checker.html import escape
+from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces.fates import FATES
 
 from .chart import ARROWS, Chart, row_height
@@ -102,7 +104,7 @@ def heads(picture: Picture) -> Iterator[str]:
     for name in picture.lanes:
         kind, half = picture.kinds[name], most // 2
         shown = name if len(name) <= most else f"{name[:half]}…{name[-half + 1 :]}"
-        said = f'data-node="{escape(name)}" title="{escape(name)}"'
+        said = f'data-node="{html.escape(name)}" title="{escape(name)}"'
         yield f'<button class="{kind}" {said}>{escape(shown)}</button>'
 
 
@@ -128,7 +130,8 @@ def steps(picture: Picture) -> Iterator[str]:
 
 def as_json(data: Any) -> str:
     """Data that ends no script, whatever it holds."""
-    return json.dumps(data, ensure_ascii=False, separators=(",", ":")).replace("<", "\\u003c")
+    text = json.dumps(data, ensure_ascii=False, separators=(",", ":"))
+    return escape_controls(text).replace("<", "\\u003c")
 
 
 def known(picture: Picture) -> dict[str, Any]:

@@ -1,35 +1,50 @@
-"""A run for ShiViz: each event with its vector clock.
+"""Export a trace as a file for ShiViz: each event with its vector clock.
 
-ShiViz reads it by its default expression, `(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})`.
+ShiViz takes the first line of an uploaded file as the parser's regular expression, and the second
+as the delimiter between executions, which is empty here.
 """
 
 from __future__ import annotations
 
 import json
+import re
 from collections import defaultdict
+from urllib.parse import quote
 
+from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces.fates import TAKEN
 
 from .picture import Picture
 
+PARSER = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})"
+
+
+def host_name(node: str) -> str:
+    """Return a distinct name without white space, which the parser does not allow in a host."""
+    return escape_controls(re.sub(r"[\s%\\\ufeff]", lambda match: quote(match[0]), node)) or "%"
+
+
+def event_text(text: str) -> str:
+    """Return one line that the parser cannot mistake for a host and its clock."""
+    return re.sub(r"^(\S*) \{", r"\1  {", escape_controls(text))
+
 
 def log(picture: Picture) -> str:
-    """Two lines for each step that a node takes."""
+    """Return the two header lines, then two lines for each step of a node."""
     clocks: dict[str, dict[str, int]] = defaultdict(dict)
     sent: dict[tuple[str, int], dict[str, int]] = {}  # the clock of a sender at a step
-    lines = []
+    lines = [PARSER, ""]
     for number, row in enumerate(picture.rows):
         ended = [a.message for a in picture.arrows if a.message.ended == number]
         arriving = [message for message in ended if message.fate == TAKEN]
         sending = [a.message.sender for a in picture.arrows if a.message.sent == number]
         for who in dict.fromkeys([*filter(None, [row.who]), *sending]):
-            clock = clocks[who]
+            clock, host = clocks[who], host_name(who)
             for message in arriving:
                 if message.receiver == who:
                     for name, count in sent.get((message.sender, message.sent), {}).items():
                         clock[name] = max(clock.get(name, 0), count)
-            clock[who] = clock.get(who, 0) + 1
+            clock[host] = clock.get(host, 0) + 1
             sent[who, number] = dict(clock)
-            host = "".join(who.split()) or "?"
-            lines += [" ".join(row.say.split()), f"{host} {json.dumps(clock, ensure_ascii=False)}"]
+            lines += [event_text(row.say), f"{host} {json.dumps(clock, ensure_ascii=False)}"]
     return "\n".join(lines)

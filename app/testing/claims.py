@@ -16,6 +16,7 @@ from typing import Any, NoReturn, Self, TypeVar
 import pytest
 
 from roamcheck.app import api
+from roamcheck.checker.filenames import safe_stem
 from roamcheck.checker.files import write_text
 from roamcheck.checker.manifests import NewerVersionError
 from roamcheck.checker.result import PropertyName, Result, property_name
@@ -134,7 +135,7 @@ class Claim:
         """Yield the possible files for this test's counterexample; none without a trace folder."""
         folder = self._item.config.option.roamcheck_traces
         stem = re.sub(r"[^\w.+-]+", "-", self._item.nodeid).strip("-")
-        stem = stem if stem.endswith(name) else f"{stem}.{name.replace('/', '-')}"
+        stem = stem if stem.endswith(name) else f"{stem}.{safe_stem(name)}"
         if len(stem) >= MAX_STEM_LENGTH:
             stem = f"{stem[:60]}-{sha256(stem.encode()).hexdigest()[:8]}-{stem[-60:]}"
         if folder is not None and self.system.trace_stem is not None:

@@ -6,9 +6,10 @@ without one is version 1.
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 
+from roamcheck.checker.files import detect_encoding
+from roamcheck.checker.jsonlines import is_comment, parse_object
 from roamcheck.checker.manifests import reject_newer
 from roamcheck.model import formats
 
@@ -21,7 +22,7 @@ def add_marker(log: str) -> str:
         return log
     marker = f'"{KEY}":"{formats.LOG}"'
     first, _, rest = log.partition("\n")
-    if first == '{"do":"end"}':  # readers compare this line literally
+    if first == '{"do":"end"}':  # earlier releases compare this line literally
         return f"{{{marker}}}\n{log}"
     return f"{first.removesuffix('}')},{marker}}}\n{rest}"
 
@@ -31,9 +32,11 @@ def reject_newer_log(path: Path) -> None:
     if not path.is_file():
         return
     try:
-        with path.open("rb") as file:
-            first = json.loads(file.readline())
-    except (OSError, ValueError, RecursionError):
-        return  # the log's reader reports these
-    if isinstance(first, dict):
-        reject_newer(path, first.get(KEY, first.get("format")))
+        with path.open(encoding=detect_encoding(path), errors="replace") as file:
+            for line in filter(None, (line.removeprefix("\ufeff").strip() for line in file)):
+                data = parse_object(line) or {}
+                reject_newer(path, data.get(KEY, data.get("format")))
+                if not is_comment(line):
+                    return
+    except OSError:
+        return  # the log's reader reports it

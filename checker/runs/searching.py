@@ -14,6 +14,7 @@ from roamcheck.checker.check import failure_of, make_result, shortest_traces
 from roamcheck.checker.engines import default
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.failures import NO_EXCEPTION
+from roamcheck.checker.filenames import safe_stem
 from roamcheck.checker.files import writable
 from roamcheck.checker.interrupts import held_back
 from roamcheck.checker.manifests import read_manifest, write_manifest
@@ -21,7 +22,6 @@ from roamcheck.checker.options import SamplingOptions
 from roamcheck.checker.result import Discovery, Result
 from roamcheck.checker.stats import Stats
 from roamcheck.checker.system import System
-from roamcheck.checker.traces.folder import safe_stem
 from roamcheck.checker.verdict import Violated, path_of
 from roamcheck.model import formats
 from roamcheck.model.interface import Model

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Callable, Iterator, Mapping
 from itertools import product
+from math import prod
 from pathlib import Path
 from typing import Any
 
 from roamcheck.checker.files import FileError, read_text
+from roamcheck.checker.jsonlines import content_lines, encode_line, parse_object
 from roamcheck.checker.manifests import read_manifest, write_manifest
 from roamcheck.checker.resume import reuse_or_archive
 from roamcheck.checker.sources import version
@@ -17,29 +18,49 @@ from roamcheck.checker.spark.failures import reason
 from roamcheck.checker.spark.session import spark_session
 from roamcheck.spec.errors import (
     EngineSetupError,
+    UsageError,
 )
 
 RESULTS = "grid.jsonl"
 MANIFEST = "grid.json"
 RUNS = "runs.parquet"  # an evaluation's results as one table
-RANGE = re.compile(r"(-?\d+)\.\.(-?\d+)")
+RANGE = re.compile(r"\s*([-+]?\d+(?:_\d+)*)\s*\.\.\s*([-+]?\d+(?:_\d+)*)\s*")
+MAX_COMBINATIONS = 100_000
+MAX_RANGE_LENGTH = 100  # characters
+MAX_RESULT_BYTES = 1 << 30
 Point = dict[str, str]  # by parameter, its value as it was written
 Answer = Callable[[Point], dict[str, Any]]
 
 
-def grid(given: Mapping[str, str]) -> list[Point]:
-    """Every combination of values such as 1..4 and a,b."""
-    return [
-        dict(zip(given, values, strict=True)) for values in product(*map(several, given.values()))
-    ]
+def grid(params: Mapping[str, str]) -> list[Point]:
+    """Return every combination of values such as 1..4 and a,b. Raises UsageError."""
+    axes = [parse_axis(name, text) for name, text in params.items()]
+    if (size := prod(map(len, axes))) > MAX_COMBINATIONS:
+        raise UsageError(
+            f"the values of {', '.join(params)} give {size:,} combinations; at most"
+            f" {MAX_COMBINATIONS:,} are allowed"
+        )
+    return [dict(zip(params, values, strict=True)) for values in product(*axes)]
 
 
-def several(text: str) -> list[str]:
-    """The values that are meant: 1..4, or a,b,c, or one."""
-    found = RANGE.fullmatch(text)
-    if found is not None:
-        return [str(n) for n in range(int(found[1]), int(found[2]) + 1)]
-    return text.split(",") if "(" not in text else [text]
+def parse_axis(name: str, text: str) -> list[str]:
+    """Return the values of a comma-separated list of values and ranges. Raises UsageError."""
+    values: list[str] = []
+    for item in text.split(",") if "(" not in text else [text]:
+        if (match := RANGE.fullmatch(item)) is None:
+            values.append(item)
+            continue
+        if len(item) > MAX_RANGE_LENGTH:
+            raise UsageError(f"--set {name}: a range has at most {MAX_RANGE_LENGTH} characters")
+        first, last = int(match[1]), int(match[2])
+        if first > last:
+            raise UsageError(f"--set {name}={item} is an empty range; write {last}..{first}")
+        if (size := len(values) + last - first + 1) > MAX_COMBINATIONS:
+            raise UsageError(
+                f"--set {name}={text} has {size:,} values; at most {MAX_COMBINATIONS:,} are allowed"
+            )
+        values += map(str, range(first, last + 1))
+    return values
 
 
 def answers(
@@ -57,13 +78,15 @@ def answers(
     file = out / RESULTS
     try:
         out.mkdir(parents=True, exist_ok=True)
-        torn = file.is_file() and not read_text(str(file)).endswith("\n")  # by a kill
+        torn = file.is_file() and not read_text(str(file), MAX_RESULT_BYTES).endswith(
+            "\n"
+        )  # by a kill
         with file.open("a", encoding="utf-8") as lines:
             lines.write("\n" * torn)
             for record in (
                 by_spark(answer, points, master, conf or {}) if spark else map(answer, points)
             ):
-                lines.write(json.dumps(record, ensure_ascii=False) + "\n")
+                lines.write(encode_line(record) + "\n")
                 lines.flush()
                 yield record
     except OSError as error:
@@ -101,10 +124,5 @@ def open_folder(
 def done(out: Path) -> list[dict[str, Any]]:
     """What is in the folder already.  A line that was cut off by a kill does not count."""
     file = out / RESULTS
-    found = []
-    for line in read_text(str(file)).splitlines() if file.is_file() else ():
-        try:
-            found.append(json.loads(line))
-        except ValueError:
-            continue
-    return found
+    lines = content_lines(read_text(str(file), MAX_RESULT_BYTES) if file.is_file() else "")
+    return [row for _, line in lines if (row := parse_object(line))]

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import json
 import re
 from dataclasses import fields, is_dataclass
 from typing import Any
 
 from roamcheck.checker.failures import INDENT
+from roamcheck.checker.jsonlines import encode_line
+from roamcheck.checker.text import escape_controls
 from roamcheck.model.encoding import MAPS, to_data
 from roamcheck.model.interface import State
 from roamcheck.model.pubsub.claims import Budget
@@ -78,7 +79,7 @@ def one_step(trace: Trace, number: int) -> str:
                 values += [(f"{name} before", before), (f"{name} after", after)]
     for label, value in values:
         lines += [INDENT + label, *(f"{INDENT}  {line}" for line in presenter.slot_lines(value))]
-    return "\n".join(lines)
+    return "\n".join(map(escape_controls, lines))
 
 
 def step_records(trace: Trace) -> list[dict[str, Any]]:
@@ -145,7 +146,8 @@ def mermaid(trace: Trace) -> str:
 
 def escaped(text: str) -> str:
     """Return text without the characters that Mermaid would read as syntax or markup."""
-    return re.sub(r"[#<>%&\x00-\x1f]", lambda match: f"#{ord(match[0])};", text.replace(";", ","))
+    text = escape_controls(text, keep="\n").replace(";", ",")
+    return re.sub(r"[#<>%&\n]", lambda match: f"#{ord(match[0])};", text)
 
 
 def actors(step: TraceStep) -> list[str]:
@@ -181,7 +183,7 @@ def itf(trace: Trace) -> str:
     if trace.loop_start is not None:
         states[-1]["#meta"]["back"] = states.pop()["#meta"]["action"]
         data["loop"] = trace.loop_start
-    return json.dumps(data, ensure_ascii=False)
+    return encode_line(data)
 
 
 def itf_state(names: list[str], state: State) -> dict[str, Any]:

@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-import json
-import re
-from hashlib import sha256
 from itertools import count
 from pathlib import Path
 from typing import Any
 
+from roamcheck.checker.filenames import safe_stem
 from roamcheck.checker.files import FileError, read_text, write_text
+from roamcheck.checker.jsonlines import content_lines, parse_object
 from roamcheck.model.formats import newer_version_problem
 
 from .trace import Trace
 
-MAX_STEM_BYTES = 200
 # The header fields, in either format, that say which model and property a trace belongs to.
 IDENTITY = (
     *("format", "property", "scenario", "protocol", "readings", "assumptions"),
@@ -23,20 +21,9 @@ IDENTITY = (
 
 
 def read_header(text: str) -> dict[str, Any]:
-    """Return the first line of a trace file as an object, or {} if it is none."""
-    try:
-        header = json.loads(text.removeprefix("\ufeff").lstrip().partition("\n")[0])
-    except (ValueError, RecursionError):
-        return {}
-    return header if isinstance(header, dict) else {}
-
-
-def safe_stem(name: str) -> str:
-    """Return `name` as one path component of limited length."""
-    stem = re.sub(r"[\s/\\\x00-\x1f\x7f]", "-", name).lstrip(".")
-    if len(stem.encode()) <= MAX_STEM_BYTES:
-        return stem
-    return f"{stem[:40]}-{sha256(stem.encode()).hexdigest()[:8]}"
+    """Return the header of a trace file, or {} if it has none."""
+    _, line = next(content_lines(text), (1, ""))
+    return parse_object(line) or {}
 
 
 class TraceFolder:

@@ -6,10 +6,17 @@ from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from typing import Any
 
-from roamcheck.model.interface import State
+from roamcheck.model.interface import Model, State
 from roamcheck.spec.breach import Breach
 
 from .trace import TraceStep
+
+
+def is_same_violation(first: Breach | None, second: Breach | None) -> bool:
+    """Compare two violations regardless of the order of their values, which JSON does not keep."""
+    if first is None or second is None:
+        return first is second
+    return first.conjunct == second.conjunct and dict(first.values) == dict(second.values)
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +56,13 @@ class Recording(ABC):
     def digest(self, state: State) -> str:
         """Return the digest that the file's writer would have stored for `state`."""
 
+    def has_state(self, number: int, state: State) -> bool:
+        """Return whether `state` is the recorded one after `number` steps."""
+        return self.digest(state) == self.stored_digest(number)
+
+    def stored_digest(self, number: int) -> str:
+        return self.steps[number - 1].digest if number else self.header.digest
+
     def has_message(self, step: TraceStep) -> bool:
         """Return whether an executed step consumed the recorded message."""
         return True
@@ -56,6 +70,10 @@ class Recording(ABC):
     def has_violation(self, violation: Breach | None) -> bool:
         """Return whether `violation` is acceptable in place of the recorded one."""
         return True
+
+    def namesakes(self, model: Model, recorded: RecordedStep) -> list[int]:
+        """Return the indices of the steps that earlier releases all recorded under this label."""
+        return []
 
     def correction(self, step: TraceStep) -> str | None:
         """Return the later correction of the semantics that changes this step's effect, if any."""

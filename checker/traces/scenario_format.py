@@ -14,6 +14,7 @@ from typing import Any, Final, NoReturn
 
 from roamcheck import __version__
 from roamcheck.checker.failures import NO_EXCEPTION
+from roamcheck.checker.jsonlines import content_lines, encode_line, without_comments
 from roamcheck.checker.question import KNOWN_READINGS, Question
 from roamcheck.model import formats
 from roamcheck.model.encoding import DIGEST, NoMessage, digest, message_from_data, to_data
@@ -42,7 +43,7 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import ALL_READINGS, PRINTED, Readings
 
 from .migration import find_correction, legacy_value, upgrade_message
-from .recording import RecordedHeader, RecordedStep, Recording
+from .recording import RecordedHeader, RecordedStep, Recording, is_same_violation
 from .trace import Trace, TraceStep
 
 FORMAT: Final = formats.TRACE
@@ -163,7 +164,7 @@ class ScenarioRecording(Recording):
         return bool(self.as_recorded(step.message) == self.as_recorded(recorded))
 
     def has_violation(self, violation: Breach | None) -> bool:
-        return violation == self.header.breach
+        return is_same_violation(violation, self.header.breach)
 
     def correction(self, step: TraceStep) -> str | None:
         header = self.header
@@ -200,7 +201,7 @@ def record(config: Question, trace: Trace) -> ScenarioRecording:
 def dumps(trace: ScenarioRecording) -> str:
     """The file: the same, byte for byte, for the same trace."""
     lines = [_header_data(trace.header), *map(_step_data, trace.steps)]
-    return "".join(json.dumps(line, ensure_ascii=False, allow_nan=False) + "\n" for line in lines)
+    return "".join(encode_line(line) + "\n" for line in lines)
 
 
 def assumptions_data(assume: Assumptions) -> dict[str, JSON]:
@@ -262,17 +263,19 @@ def loads(text: str, where: str) -> ScenarioRecording:
     size = len(text.encode("utf-8", "surrogatepass"))
     if size > MAX_BYTES:
         raise TraceError(where, 1, f"{size} bytes are too many", f"a trace has at most {MAX_BYTES}")
-    lines, number = text.removeprefix("\ufeff").removesuffix("\n").split("\n"), 1
+    (number, line), *lines = [*content_lines(text)] or [(1, "")]
     try:
-        header = _read_header(_object(lines[0]))
-        steps = []
-        for number, line in enumerate(lines[1 : header.length + 1], 2):
-            steps.append(_read_step(_object(line), number - 1, header.is_legacy))
-        number = len(steps) + 2
+        header = _read_header(_object(line))
+        steps: list[RecordedStep] = []
+        for entry in lines[: header.length]:
+            number, line = entry
+            steps.append(_read_step(_object(line), len(steps) + 1, header.is_legacy))
+        number += 1
         if len(steps) < header.length:
             problem = f"the trace is truncated: it ends after {len(steps)} of {header.length} steps"
             raise Problem((), None, problem, "restore the rest, or record the run again")
-        if number <= len(lines):
+        if len(lines) > header.length:
+            number, _ = lines[header.length]
             raise Problem(
                 (),
                 None,
@@ -332,7 +335,7 @@ def _object(line: str) -> dict[str, object]:
         raise Problem(
             (), show(data), "not an object", 'a line of a trace is an object, {"step": 1, ...}'
         )
-    return data
+    return without_comments(data)
 
 
 def _read_header(data: dict[str, object]) -> Header:

@@ -18,6 +18,7 @@ from typing import Any, Protocol
 from roamcheck.checker.failures import INDENT, summarize, user_frames
 from roamcheck.checker.files import write_text
 from roamcheck.checker.html import html_table
+from roamcheck.checker.text import escape_controls
 from roamcheck.model.interface import Model, Scope, State, Step, Value
 from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import HandlerError
@@ -236,4 +237,4 @@ class Presenter(ABC):
                 cycle = f"steps {position + 1}–{trace.length}"
                 lines.append(f"     ---- from here on, {cycle} repeat for ever ----")
             lines += step_lines
-        return "\n".join([*lines, *trace.conclusion()])
+        return "\n".join(map(escape_controls, [*lines, *trace.conclusion()]))

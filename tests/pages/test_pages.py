@@ -224,10 +224,10 @@ def test_hostile_names_are_text() -> None:
 
 def test_shiviz_reads_each_event_with_its_clock() -> None:
     trace = hostile()
-    lines = shiviz.log(own.picture(trace)).splitlines()
+    lines = shiviz.log(own.picture(trace)).splitlines()[2:]
     clocks = [json.loads(re.fullmatch(r"\S* (\{.*\})", line)[1]) for line in lines[1::2]]  # type: ignore[index]
     assert len(lines) == 2 * trace.length
-    assert clocks[-1] == {HOSTILE: 1, "b": 1}
+    assert clocks[-1] == {shiviz.host_name(HOSTILE): 1, "b": 1}
 
 
 # ---- conditions ----------------------------------------------------------------------------------

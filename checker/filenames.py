@@ -1,0 +1,30 @@
+"""Turn the names of nodes, models and properties into file names that stay in their folder."""
+
+from __future__ import annotations
+
+import re
+from hashlib import sha256
+
+MAX_STEM_BYTES = 200
+LOG_SUFFIX = ".ndjson"
+UNSAFE = r'/\\:*?"<>|\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff'  # on POSIX or Windows
+
+
+def safe_stem(name: str) -> str:
+    """Return `name` as one readable path component. Different names may give the same one."""
+    return _shorten(re.sub(rf"[\s{UNSAFE}]", "-", name).lstrip(".") or "-")
+
+
+def log_file_name(node: str) -> str:
+    """Return the file name of a node's log. Percent-encoding keeps different nodes apart."""
+
+    def encode(match: re.Match[str]) -> str:
+        return "".join(f"%{byte:02X}" for byte in match[0].encode(errors="surrogatepass"))
+
+    return _shorten(re.sub(rf"^\.|[%{UNSAFE}]", encode, node)) + LOG_SUFFIX
+
+
+def _shorten(stem: str) -> str:
+    if len(stem.encode()) <= MAX_STEM_BYTES:
+        return stem
+    return f"{stem[:40]}-{sha256(stem.encode()).hexdigest()[:8]}"

@@ -10,25 +10,26 @@ from math import sqrt
 from pathlib import Path
 from typing import Any
 
-from roamcheck.checker.failures import NO_EXCEPTION, summarize
+from roamcheck.checker.failures import NO_EXCEPTION, is_handler_failure, summarize
 from roamcheck.checker.html import html_table
 from roamcheck.checker.interrupts import heed, held_back
 from roamcheck.checker.options import require_choice, require_integer
 from roamcheck.checker.result import PropertyName, property_name
-from roamcheck.checker.runs.lookup import Graph, Raised
+from roamcheck.checker.runs.lookup import Graph, Node, Raised
 from roamcheck.checker.runs.sampler import EXCEPTION
 from roamcheck.checker.runs.shrinking import shrink
-from roamcheck.checker.runs.told import told
+from roamcheck.checker.runs.told import Finding, Monitor, final_cycle
 from roamcheck.checker.system import System
 from roamcheck.checker.text import format_table
 from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.verdict import RESTLESS, Counterexample, ExitCode
-from roamcheck.model.interface import Model, Scope
+from roamcheck.checker.verdict import Counterexample, ExitCode
+from roamcheck.model.interface import Disabled, Model, Scope, fire
+from roamcheck.model.places import Places
 from roamcheck.simulator.clocks import Clocks
 from roamcheck.simulator.pace import Timing
 from roamcheck.spec.breach import Breach
-from roamcheck.spec.errors import UsageError
+from roamcheck.spec.errors import ModelError, UsageError
 
 COLUMNS = ("property", "runs", "95% interval", "first seen")
 Z_95 = 1.96
@@ -44,6 +45,7 @@ class Occurrences:
     first_run: int | None = None  # from 1
     first_time: float | None = None  # simulated seconds into that run
     path: Counterexample | None = field(default=None, repr=False)
+    undecided: int = 0  # runs that were cut off before they decided the property
 
 
 @dataclass(repr=False)
@@ -73,15 +75,18 @@ class SimulationResult:
         """The exit code of `roamcheck simulate`."""
         if self.interrupted:
             return ExitCode.INTERRUPTED
-        violated = [
-            name for name, seen in self.properties.items() if seen.runs and not seen.is_goal
+        required = [
+            seen
+            for name, seen in self.properties.items()
+            if not seen.is_goal and (self.system.is_required(name) or name in self.system.selected)
         ]
-        counts = any(self.system.is_required(n) or n in self.system.selected for n in violated)
-        return ExitCode.VIOLATED if counts else ExitCode.HOLDS
+        if any(seen.runs for seen in required):
+            return ExitCode.VIOLATED
+        return ExitCode.UNDECIDED if any(seen.undecided for seen in required) else ExitCode.HOLDS
 
     @property
     def ok(self) -> bool:
-        """Whether no run violated a required property. This proves nothing about other runs."""
+        """Whether every run satisfied the required properties. Other runs may not."""
         return self.exit_code is ExitCode.HOLDS
 
     def __bool__(self) -> bool:
@@ -97,22 +102,23 @@ class SimulationResult:
         return None
 
     def interval(self, name: PropertyName) -> tuple[float, float]:
-        """Return the 95% Wilson interval for the share of runs that violate the property."""
-        runs = max(1, self.runs)
-        share, scale = self[name].runs / runs, 1 + Z_95**2 / runs
-        centre = (share + Z_95**2 / (2 * runs)) / scale
-        radius = Z_95 * sqrt(share * (1 - share) / runs + Z_95**2 / (4 * runs**2)) / scale
-        return max(0.0, centre - radius), min(1.0, centre + radius)
+        """Return the 95% Wilson interval for the share of runs that violate the property.
+
+        Undecided runs count as satisfying it for the lower bound, and as violating it for the
+        upper.
+        """
+        seen, runs = self[name], max(1, self.runs)
+        return wilson(seen.runs, runs)[0], wilson(seen.runs + seen.undecided, runs)[1]
 
     @cached_property
     def traces(self) -> dict[str, Trace]:
-        """The first run that violates each property, shrunk. A cut-off run is a plain execution."""
+        """The first run that violates each property, shrunk."""
         indices = {prop.name: index for index, prop in enumerate(self.model.properties)}
         traces, graph = {}, Graph(self.model)
         with self.system.imports():
             for name, seen in self.properties.items():
-                if seen.path is not None and seen.path.breach == RESTLESS:
-                    traces[name] = self.trace_of(seen.path)
+                if seen.path is not None and seen.path.loop is not None:
+                    traces[name] = self.trace_of(seen.path, name)
                 elif seen.path is not None:
                     path = shrink(graph, indices.get(name, EXCEPTION), seen.path)
                     traces[name] = self.trace_of(path, name)
@@ -133,6 +139,7 @@ class SimulationResult:
         properties = {
             name: {
                 "runs": seen.runs,
+                "undecided": seen.undecided,
                 "likely_share": [round(bound, 6) for bound in self.interval(name)],
                 "first": seen.first_run,
                 "after": seen.first_time,
@@ -156,7 +163,8 @@ class SimulationResult:
         return [
             (
                 self.system.label(name),
-                f"{'reached' if seen.is_goal else 'violated'} in {seen.runs:,} of {self.runs:,}",
+                f"{'reached' if seen.is_goal else 'violated'} in {seen.runs:,} of {self.runs:,}"
+                + (f", undecided in {seen.undecided:,}" if seen.undecided else ""),
                 "{:.1%}–{:.1%}".format(*self.interval(name)),
                 f"run {seen.first_run}, {seen.first_time:.2f} seconds in" if seen.runs else "",
             )
@@ -164,7 +172,14 @@ class SimulationResult:
         ]
 
     def footer(self) -> list[str]:
-        return [f"{self.runs:,} runs of at most {self.timing.most:g} s, {self.steps:,} steps"]
+        limit = f"at most {self.timing.most:g} s after the last move"
+        lines = [f"{self.runs:,} runs of {limit}, {self.steps:,} steps"]
+        if any(seen.undecided for seen in self.properties.values()):
+            lines.append(
+                "undecided: the run was cut off by --seconds, `within` or an exception;"
+                " `check` decides runs that never end"
+            )
+        return lines
 
     def __repr__(self) -> str:
         return "\n".join(
@@ -173,6 +188,14 @@ class SimulationResult:
 
     def _repr_html_(self) -> str:
         return html_table(self.system.heading(), COLUMNS, self.rows(), self.footer())
+
+
+def wilson(count: int, runs: int) -> tuple[float, float]:
+    """Return the 95% Wilson score interval for a proportion."""
+    share, scale = count / runs, 1 + Z_95**2 / runs
+    centre = (share + Z_95**2 / (2 * runs)) / scale
+    radius = Z_95 * sqrt(share * (1 - share) / runs + Z_95**2 / (4 * runs**2)) / scale
+    return max(0.0, centre - radius), min(1.0, centre + radius)
 
 
 def simulate_system(
@@ -188,12 +211,16 @@ def simulate_system(
     if not isinstance(timing, Timing):
         raise UsageError(f"timing must be a roamcheck.Timing, got {timing!r}")
 
-    def simulate_model(model: Model) -> SimulationResult:
+    def simulate_model(model: Model, layout: Places) -> SimulationResult:
         properties = {p.name: Occurrences(p.scope is Scope.SOMETIMES) for p in model.properties}
         result, graph = SimulationResult(system, model, seed, timing, properties), Graph(model)
+        starts = [i for i, s in enumerate(model.initial_states) if graph.is_within(graph.of(s))]
+        if not starts:
+            raise ModelError("no initial state satisfies the `within` constraint")
         with suppress(KeyboardInterrupt), held_back():
             for number in range(1, runs + 1):
-                execution = add_run(result, graph, Clocks(model, timing, f"{seed} {number}"))
+                clocks = Clocks(model, layout, timing, f"{seed} {number}")
+                execution = add_run(result, graph, clocks, clocks.draw.choice(starts))
                 if keep_runs:
                     result.executions.append(execution)
                 if progress is not None:
@@ -202,40 +229,50 @@ def simulate_system(
         result.interrupted = result.runs < runs
         return result
 
-    return system.with_model(simulate_model)
+    return system.with_layout(simulate_model)
 
 
-def add_run(result: SimulationResult, graph: Graph, clocks: Clocks) -> Execution:
-    """Simulate one run and add it to the counts. It ends once a handler could raise."""
-    initial = clocks.draw.randrange(len(graph.model.initial_states))
-    nodes, steps, times, failure = [graph.initial(initial)], list[int](), [0.0], None
-    try:
-        while True:
-            successors = dict(graph.out(nodes[-1]))
-            step = clocks.choose(graph.state(nodes[-1]), [*successors])
-            if step is None:
-                break
-            nodes.append(successors[step])
-            steps.append(step)
-            times.append(clocks.now)
-            if not len(steps) % STEPS_PER_INTERRUPT_CHECK:
-                heed()
-    except Raised as raised:
-        failure = Counterexample(
-            initial, (*steps, raised.step), None, Breach(summarize(raised.cause))
-        )
-    violations = {
-        name: (times[length], Counterexample(initial, tuple(steps[:length]), None, violation))
-        for name, (length, violation) in told(graph, nodes).items()
-        if failure is None or violation != RESTLESS
-    }
-    if failure is not None:
-        violations[NO_EXCEPTION] = times[-1], failure
+def add_run(result: SimulationResult, graph: Graph, clocks: Clocks, initial: int) -> Execution:
+    """Simulate one run and add it to the counts."""
+    node, monitor, steps, times = graph.initial(initial), Monitor(graph), list[int](), [0.0]
+    monitor.observe(node)
+    while (step := clocks.choose(graph.state(node), graph.enabled(node))) is not None:
+        target = successor(graph, node, step)
+        if isinstance(target, Node) and not graph.is_within(target):
+            break
+        steps.append(step)
+        times.append(clocks.now)
+        if isinstance(target, Exception):
+            monitor.findings[NO_EXCEPTION] = Finding(len(steps), Breach(summarize(target)))
+            break
+        monitor.observe(target)
+        if target is node and final_cycle(graph, node) == tuple(graph.enabled(node)):
+            break  # nothing can change any more
+        node = target
+        if not len(steps) % STEPS_PER_INTERRUPT_CHECK:
+            heed()
+    for name in monitor.finish(node):
+        result.properties[name] = replace(result[name], undecided=result[name].undecided + 1)
     result.runs += 1
     result.steps += len(steps)
-    for name, (time, path) in violations.items():
+    for name, finding in monitor.findings.items():
         seen = result[name]
         if not seen.runs:
-            seen = replace(seen, first_run=result.runs, first_time=time, path=path)
+            path = finding.path(initial, tuple(steps))
+            seen = replace(seen, first_run=result.runs, first_time=times[finding.length], path=path)
         result.properties[name] = replace(seen, runs=seen.runs + 1)
     return Execution(tuple(steps), initial)
+
+
+def successor(graph: Graph, node: Node, step: int) -> Node | Exception:
+    """Return the target of an enabled step, or the exception that its handler raises."""
+    with suppress(Raised):  # possibly by another step
+        return dict(graph.out(node))[step]
+    try:
+        after = fire(graph.model, graph.model.steps[step], graph.state(node))
+    except Exception as error:
+        if not is_handler_failure(graph.model, error):
+            raise
+        return error
+    assert not isinstance(after, Disabled)
+    return graph.of(after)

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from roamcheck.spec.errors import ModelError
+
 from .closing import Closing
 from .heard import Terms, line_of
 from .network import Change, Crash, Restart
-from .places import Name, Places
+from .places import ORIGIN, Name, Origin, Places
 from .scene import Scene
 
 Choose = Callable[[Sequence[Any]], Any]  # any of them
@@ -27,18 +29,28 @@ class Done(NamedTuple):
 class Alone:
     """The node, as it is now."""
 
-    def __init__(self, me: str, of: Places, terms: Terms | None, place: Any) -> None:
+    def __init__(
+        self, me: str, of: Places, terms: Terms | None, place: Any, origin: Origin | None = None
+    ) -> None:
         self.me, self.of, self.terms, self.place = me, of, terms, place
+        self.origin = origin
 
     def scene(self, under_way: UnderWay) -> Scene:
         """Where it is alone, with what is under way to others."""
-        at: dict[Name, Any] = {self.me: self.place}
+        at: dict[Name, Any] = {self.me: self.place, ORIGIN: self.origin}
         return Scene(self.of, at | {(self.me, v): tuple(some) for v, some in under_way.items()})
 
     def reacts(self, choose: Choose, event: str, *arguments: Any) -> Done | None:
         """Something happens to it; None if it does not take it now.  Of several answers any."""
+        if not self.place.up:  # a crashed node drops it
+            return Done({}, [], [], None)
         scenes = [*self.scene({}).reacts(self.me, event, *arguments)]
         return self.leaves(choose(scenes) if scenes[1:] else scenes[0]) if scenes else None
+
+    def ignores_timeout(self, name: str) -> bool:
+        """Return whether no alternative of the timeout handler has any effect."""
+        scenes = self.scene({}).reacts(self.me, "timeout", name)
+        return all(s.at[self.me] == self.place and not s.outcome().words for s in scenes)
 
     def notices(self, other: str, under_way: Sequence[Any]) -> Done:
         """A link has fallen, and this was under way on it."""
@@ -46,7 +58,7 @@ class Alone:
         scene.hang_up([(self.me, other)])
         return self.leaves(next(scene.settled()))
 
-    def takes_part(self, what: Any, under_way: UnderWay, moves: str) -> Done | None:
+    def takes_part(self, what: Any, under_way: UnderWay, moves: str, choose: Choose) -> Done | None:
         """It has a part in a move; None if it does not take what it is told."""
         scene = self.scene(under_way)
         if isinstance(what, Change):
@@ -55,8 +67,8 @@ class Alone:
             assert isinstance(self.of, Closing)
             assert isinstance(what, Crash | Restart)
             scenes = self.of.played(what, scene)
-        after = next(scenes, None)
-        return None if after is None else self.leaves(after, moves)
+        options = [*scenes]
+        return self.leaves(choose(options), moves) if options else None
 
     def leaves(self, scene: Scene, moves: str = "") -> Done:
         """The node is another now."""
@@ -78,3 +90,18 @@ class Alone:
             sends = {to: [*map(encode, words)] for to, words in done.sends.items()}
             line.update(sends=sends, changes=changes)
         return done._replace(line=line)
+
+
+def timer_durations(layout: Places, place: Any) -> dict[str, float]:
+    """Return a node's timers in seconds. Raises ModelError; only `check` ignores durations."""
+    durations = {}
+    for name, value in layout.timers(place).items():
+        try:
+            durations[name] = float(value)
+        except (TypeError, ValueError):
+            durations[name] = -1.0
+        if not durations[name] >= 0:
+            raise ModelError(
+                f"timer {name!r} needs a non-negative number of seconds, got {value!r}"
+            )
+    return durations

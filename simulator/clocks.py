@@ -1,98 +1,145 @@
-"""Which step comes next: each that can come has a clock, and the first one to run out decides.
+"""Discrete-event scheduling: every event has a deadline, and the earliest enabled one happens.
 
-A clock is set when its step becomes possible, and forgotten when that is over.  A message has one
-from its sending on, and does not overtake another on its link.
+A message on a FIFO channel gets its deadline when it is sent, a timer when `timers()` first lists
+it, and any other event when it becomes enabled. A handler's alternatives are steps of one event.
 """
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from random import Random
-from typing import Any
+from typing import Any, NamedTuple, TypeVar
 
-from roamcheck.model.interface import At, Kind, Model, Slot, State, Step
-from roamcheck.spec.node import Place
+from roamcheck.model.alone import timer_durations
+from roamcheck.model.interface import Kind, Model, Slot, State, Step, seen
+from roamcheck.model.places import Places
+from roamcheck.spec.errors import HandlerError
 
 from .pace import Timing, between
 
-Key = tuple[int, Hashable]  # a step, and what is due by it
+T = TypeVar("T")
+TIMEOUTS = ("timeout", "timeout too early")
+MAX_SIMULTANEOUS_STEPS = 10_000  # a run in which time stands still is cut off
+
+
+class Event(NamedTuple):
+    action: str
+    arguments: Hashable
+    subject: Any  # a timer's name, or a message of an unordered channel
 
 
 class Clocks:
-    """Those of one run."""
+    """The scheduler of one run."""
 
-    def __init__(self, model: Model, pace: Timing, seed: str) -> None:
-        self.model, self.pace, self.draw = model, pace, Random(seed)
-        self.now = 0.0
-        self.due: dict[Key, float] = {}
-        taken = {step.touches.takes for step in model.steps}
-        self.arrivals: dict[Slot, deque[float]] = {s: deque() for s in taken if s is not None}
-        # by (action, ends): what loses a message, instead of the step that takes it
-        self.losing = {
-            step.arguments[:2]: number
-            for number, step in reversed([*enumerate(model.steps)])
-            if step.action == "lose"
-        }
+    def __init__(self, model: Model, layout: Places, timing: Timing, seed: str) -> None:
+        self.model, self.layout, self.timing, self.draw = model, layout, timing, Random(seed)
+        self.now, self.end, self.simultaneous = 0.0, timing.most, 0
+        self.moves_made: set[Event] = set()
+        self.deadlines: dict[Event, float] = {}
+        self.arrivals: dict[Slot, deque[float]] = {}
+        self.timers: dict[str, dict[str, float]] = {}  # deadlines, by node and name
+        self.timer_owners: dict[int, str] = {}  # by step
+        self.losses: dict[Hashable, int] = {}  # the step that loses a message, by its position
+        for index, step in enumerate(model.steps):
+            if step.touches.takes is not None:
+                self.arrivals[step.touches.takes] = deque()
+            if step.action == "lose":
+                self.losses.setdefault(position(step), index)
+            if step.action in TIMEOUTS and "node" in dict(step.arguments):
+                self.timer_owners[index] = node = dict(step.arguments)["node"]
+                self.timers[node] = {}
 
     def choose(self, state: State, enabled: Sequence[int]) -> int | None:
-        """The step that comes next; None if none does in time."""
-        self.see(state)
-        steps, clocks = self.model.steps, dict[Key, float]()
-        for number in enabled:
-            step = steps[number]
-            if step.kind is not Kind.LOSS:
-                key, takes = (number, self.what(step, state)), step.touches.takes
-                known = self.arrivals[takes][0] if takes is not None else self.due.get(key)
-                clocks[key] = self.now + self.wait(step, key[1], state) if known is None else known
-        self.due = clocks
-        if not clocks:
+        """Advance the time and return the next step, or None if the run is over."""
+        self.track_messages(state)
+        self.track_timers(state)
+        events: dict[Event, list[int]] = {}
+        for index in enabled:
+            if self.model.steps[index].kind is not Kind.LOSS or index in self.timer_owners:
+                events.setdefault(self.event(index, state), []).append(index)
+        self.deadlines = {event: self.deadline(event, steps[0]) for event, steps in events.items()}
+        if not events:
             return None
-        first = min(clocks, key=lambda key: (clocks[key], key[0]))
-        if clocks[first] > self.pace.most:
-            self.now = self.pace.most
+        time = min(self.deadlines.values())
+        self.simultaneous = self.simultaneous + 1 if time <= self.now else 0
+        if time > self.end or self.simultaneous > MAX_SIMULTANEOUS_STEPS:
             return None
-        self.now = max(self.now, clocks.pop(first))
-        number = first[0]
-        lost = self.losing.get(steps[number].arguments[:2])
-        if steps[number].action == "deliver" and lost in enabled:
-            number = lost if self.draw.random() < self.pace.loss else number  # type: ignore[assignment]
-        if (takes := steps[first[0]].touches.takes) is not None:
-            self.arrivals[takes].popleft()
-        return number
+        self.now = max(self.now, time)
+        event = self.pick([event for event, due in self.deadlines.items() if due == time])
+        index = self.pick(events[event])
+        step = self.model.steps[index]
+        del self.deadlines[event]
+        if index in self.timer_owners:
+            self.timers[self.timer_owners[index]].pop(event.subject, None)
+        if step.touches.takes is not None:
+            self.arrivals[step.touches.takes].popleft()
+        if step.kind is Kind.ENVIRONMENT and event not in self.moves_made:
+            self.moves_made.add(event)
+            self.end = self.now + self.timing.most
+        loss = self.losses.get(position(step)) if step.action == "deliver" else None
+        return loss if loss in enabled and self.draw.random() < self.timing.loss else index
 
-    def see(self, state: State) -> None:
-        """Messages have been sent, or are gone with their link."""
+    def pick(self, options: Sequence[T]) -> T:
+        return self.draw.choice(options) if len(options) > 1 else options[0]
+
+    def track_messages(self, state: State) -> None:
+        """Schedule the new messages, and forget those that vanished with their link."""
         for slot, arrivals in self.arrivals.items():
-            there = len(state[slot])  # type: ignore[arg-type]
-            while len(arrivals) > there:
+            count = len(state[slot])  # type: ignore[arg-type]
+            while len(arrivals) > count:
                 arrivals.pop()
-            while len(arrivals) < there:
-                at = self.now + between(self.pace.latency, self.draw)
-                arrivals.append(max(at, arrivals[-1]) if arrivals else at)
+            while len(arrivals) < count:
+                time = self.now + between(self.timing.latency, self.draw)
+                arrivals.append(max(time, arrivals[-1]) if arrivals else time)
 
-    def what(self, step: Step, state: State) -> Hashable:
-        """What is due by a step that stands for several things: a message, or a timer."""
-        if step.due is None or step.touches.takes is not None:
-            return None
-        return step.due(At((slot, state[slot]) for slot in step.touches.reads))
+    def track_timers(self, state: State) -> None:
+        """Start the newly listed timers, and stop those that are no longer listed."""
+        for node, running in self.timers.items():
+            durations: Mapping[str, float]
+            try:
+                durations = timer_durations(self.layout, state[self.layout.slot[node]])
+            except HandlerError:  # the node's timeout step raises it, without delay
+                durations = {}
+            self.timers[node] = {n: running.get(n, self.now + s) for n, s in durations.items()}
 
-    def wait(self, step: Step, what: Any, state: State) -> float:
-        """How long it takes from now on."""
-        pace = self.pace
+    def event(self, index: int, state: State) -> Event:
+        """Return the event of an enabled step. It does not depend on how branches are numbered."""
+        step, subject = self.model.steps[index], None
+        has_subject = step.action == "deliver" or index in self.timer_owners
+        if has_subject and step.due is not None and step.touches.takes is None:
+            try:
+                subject = step.due(seen(step, state))[-1]  # type: ignore[index]
+            except HandlerError as error:
+                subject = error.call
+        arguments = tuple([pair for pair in step.arguments if pair[0] not in ("way", "which")])
+        return Event(step.action, arguments, subject)
+
+    def deadline(self, event: Event, index: int) -> float:
+        step = self.model.steps[index]
+        if step.touches.takes is not None:
+            return self.arrivals[step.touches.takes][0]
+        if index in self.timer_owners:
+            return self.timers[self.timer_owners[index]].get(event.subject, self.now)
+        return self.deadlines[event] if event in self.deadlines else self.now + self.delay(step)
+
+    def delay(self, step: Step) -> float:
+        """Draw the time from a step's becoming enabled until it happens."""
+        timing = self.timing
         match step.action:
             case "notice":
-                return between(pace.notice, self.draw)
-            case "timeout" if dict(step.arguments).get("node"):
-                place = state[self.model.layout.index(dict(step.arguments)["node"])]
-                assert isinstance(place, Place)
-                return float(place.node.timers()[what[2]])
+                return between(timing.notice, self.draw)
             case "timeout":
-                return pace.retry
+                return timing.retry
             case "period":
-                return pace.period
+                return timing.period
             case "half":
-                return pace.period / 2
+                return timing.period / 2
         if step.kind in (Kind.ENVIRONMENT, Kind.MAY):
-            return self.draw.uniform(0, pace.moves)
-        return between(pace.latency, self.draw)
+            return self.draw.uniform(0, timing.moves)
+        return between(timing.latency, self.draw)
+
+
+def position(step: Step) -> Hashable:
+    """Return the channel, and the place in it, of the message that a step delivers or loses."""
+    return step.arguments[:2], dict(step.arguments).get("which")

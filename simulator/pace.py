@@ -26,7 +26,7 @@ class Timing:
     loss: float = 0.0  # the probability of losing a message, where the model allows losses
     retry: float = 1.0  # until an acknowledged link retransmits
     period: float = 1.0  # of heartbeats
-    most: float = 60.0  # the length of a run
+    most: float = 60.0  # a run is cut off this long after its start or its latest listed move
 
     def __post_init__(self) -> None:
         for name, value in asdict(self).items():

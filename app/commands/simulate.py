@@ -96,7 +96,7 @@ RADIO_OPTIONS = {
     metavar="S",
     default=USUAL.moves,
     show_default=True,
-    help="Moves come at any time within S seconds.",
+    help="A move happens within S seconds of becoming possible.",
 )
 @click.option(
     "--loss",
@@ -112,7 +112,7 @@ RADIO_OPTIONS = {
     metavar="S",
     default=USUAL.most,
     show_default=True,
-    help="How long each run is looked at.",
+    help="Cut a run off S seconds after its start or its latest listed move.",
 )
 @click.option(
     "--traces", metavar="DIR", help="Write the first run that shows each property to DIR."
@@ -153,7 +153,8 @@ def simulate(
     `check` says whether something can go wrong, and this how often it does, if messages, timers and
     moves take as long as you say. Each run can be replayed.
 
-    Exit code: 0 nothing went wrong, 1 something did, 2 bad input, 130 interrupted.
+    Exit code: 0 nothing went wrong, 1 something did, 2 bad input, 3 a run was cut off before it
+    decided a property, 130 interrupted.
     """
     lines = report.JsonLines(json_to)
     try:

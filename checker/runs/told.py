@@ -1,66 +1,99 @@
-"""What a single run says of each property, wherever the run comes from.
-
-What is asked of whole runs is asked at the end, and only of one that has come to it.
-"""
+"""Judge one execution of any length, state by state, by the rules of `traces/violations.py`."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from dataclasses import replace
+from typing import NamedTuple
 
-from roamcheck.checker.verdict import RESTLESS
+from roamcheck.checker.traces.violations import find_violations, has_unmet_premise
+from roamcheck.checker.verdict import AGAIN, Counterexample
 from roamcheck.model.interface import Property, Scope
 from roamcheck.spec.breach import Breach
 
-from .lookup import Graph, Node
+from .lookup import Graph, Node, Raised
 
-ANYWHERE = (Scope.EVERY_STATE, Scope.SOMETIMES)
-
-
-def told(graph: Graph, run: Sequence[Node]) -> dict[str, tuple[int, Breach]]:
-    """By property, the first state in which the run shows what is wrong, or what was wanted."""
-    found = {}
-    for number, of in enumerate(graph.model.properties):
-        if graph.model.says_idle:
-            first = of_scenario(graph, number, of, run)
-        else:
-            first = of_network(graph, of, run)
-        if first is not None:
-            found[of.name] = first
-    return found
+INVARIANTS = (Scope.EVERY_STATE, Scope.SOMETIMES)
+AT_REST = (Scope.QUIESCENT, Scope.RUN)
+LIVENESS = (Scope.RUN, Scope.LAST, Scope.RESTS, Scope.LEADS_TO)
 
 
-def of_scenario(
-    graph: Graph, number: int, of: Property, run: Sequence[Node]
-) -> tuple[int, Breach] | None:
-    """Where it is asked and fails; a run that never rests in its second half goes on for ever."""
-    if of.scope is Scope.RUN and not any(node.quiescent for node in run[len(run) // 2 :]):
-        return len(run) - 1, RESTLESS
-    places = ((place, graph.breaches(node).get(number)) for place, node in enumerate(run))
-    return next(((place, breach) for place, breach in places if breach is not None), None)
+class Finding(NamedTuple):
+    """A violation, or a goal that was reached, after `length` steps."""
+
+    length: int
+    violation: Breach
+    cycle: tuple[int, ...] = ()  # steps that repeat forever from there
+
+    def path(self, initial: int, steps: tuple[int, ...]) -> Counterexample:
+        """Return the part of the execution that shows it."""
+        loop = self.length if self.cycle else None
+        return Counterexample(initial, steps[: self.length] + self.cycle, loop, self.violation)
 
 
-def of_network(graph: Graph, of: Property, run: Sequence[Node]) -> tuple[int, Breach] | None:
-    """The same of a network of one's own."""
-    last, over = len(run) - 1, graph.is_terminal(run[-1])
-    if of.scope is Scope.RESTS:
-        return None if over else (last, RESTLESS)
-    if of.scope is Scope.LEADS_TO:
-        return leads_nowhere(graph, of, run) if over else None
-    for place, node in enumerate(run) if of.scope is not Scope.LAST else [(last, run[-1])] * over:
-        if of.scope in ANYWHERE or of.scope is Scope.LAST or graph.is_quiescent(node):
-            breach = graph.breach(of.predicates, node.row)
-            if breach is not None:
-                return place, breach
-    return None
+class Monitor:
+    """Collects each property's first finding. Call `observe` for every state, then `finish`."""
+
+    def __init__(self, graph: Graph) -> None:
+        self.graph, self.length = graph, -1
+        self.findings: dict[str, Finding] = {}
+        self.evaluated: set[str] = set()
+        # For each instance of a `leads_to`, a state whose premise still awaits the goal.
+        self.instances = [
+            replace(prop, predicates=prop.predicates[i : i + 2])
+            for prop in graph.model.properties
+            if prop.scope is Scope.LEADS_TO
+            for i in range(0, len(prop.predicates), 2)
+        ]
+        self.waiting: dict[int, Node] = {}
+
+    def observe(self, node: Node, is_busy: bool = False) -> None:
+        """Check the next state. `is_busy`: the caller knows that it is not quiescent."""
+        graph, self.length = self.graph, self.length + 1
+        for prop in graph.model.properties:
+            applies = prop.scope in INVARIANTS or (prop.scope in AT_REST and not is_busy)
+            if applies and prop.name not in self.findings and graph.is_checked(prop, node):
+                self.evaluated.add(prop.name)
+                if graph.breach(prop.predicates, node.row) is not None:
+                    self.judge(prop, [node])
+        for index, prop in enumerate(self.instances):
+            since = self.waiting.pop(index, node)
+            if has_unmet_premise(graph, prop, [since, node], 1):
+                self.waiting[index] = since
+
+    def finish(self, last: Node) -> set[str]:
+        """Check liveness in the last observed state; return the properties that stay undecided."""
+        graph, properties = self.graph, self.graph.model.properties
+        if all(prop.scope in INVARIANTS for prop in properties):
+            return set()
+        cycle = () if graph.is_terminal(last) else final_cycle(graph, last)
+        if cycle is None:
+            return {prop.name for prop in properties} - self.evaluated
+        for prop in properties:
+            if prop.scope in LIVENESS:
+                self.judge(prop, [last], cycle)
+        for index, since in self.waiting.items():
+            self.judge(self.instances[index], [since, last], cycle)
+        return {prop.name for prop in properties if prop.scope in AGAIN and graph.enabled(last)}
+
+    def judge(self, prop: Property, states: list[Node], cycle: tuple[int, ...] = ()) -> None:
+        """Record a violation by an execution that visits `states` and stays in the last one."""
+        stem = len(states) - 1
+        steps = [0] * stem + [*cycle]  # only the steps of the cycle matter
+        states = states + states[-1:] * len(cycle)
+        violations = find_violations(self.graph, prop, steps, states, stem if cycle else None)
+        if not isinstance(violations, str):
+            self.findings.setdefault(prop.name, Finding(self.length, violations[0], cycle))
+
+    def clear_cache(self) -> None:
+        """Continue on an empty graph, so that memory does not grow with the execution."""
+        old, self.graph = self.graph, Graph(self.graph.model)
+        self.waiting = {i: self.graph.of(old.state(node)) for i, node in self.waiting.items()}
 
 
-def leads_nowhere(graph: Graph, of: Property, run: Sequence[Node]) -> tuple[int, Breach] | None:
-    """The first holds somewhere, and the second nowhere from there on."""
-    for first, then in zip(of.predicates[::2], of.predicates[1::2], strict=True):
-        for node in reversed(run):
-            missing = graph.breach((then,), node.row)
-            if missing is None:
-                break
-            if graph.breach((first,), node.row) is None:
-                return len(run) - 1, missing
-    return None
+def final_cycle(graph: Graph, node: Node) -> tuple[int, ...] | None:
+    """Return the enabled fair steps if all of them lead back to the same state, or else None."""
+    try:
+        fair = [(s, target) for s, target in graph.out(node) if graph.model.steps[s].kind.owed]
+    except Raised:
+        return None
+    return tuple(s for s, _ in fair) if all(to.row == node.row for _, to in fair) else None

@@ -66,7 +66,9 @@ def explore(
                 ("protocol", "world", "given"), "does not apply to a trace, which records its own"
             )
             system, recording = loader.load_recording(subject, model)
-            trace, system = loader.replay_loaded(system, recording), system.with_all_properties()
+            trace = loader.replay_loaded(system, recording)
+            branching, system = system.branching(), system.with_all_properties()
+            system.branching(branching)
         else:
             system = load_target(subject, {"protocol": protocol, "world": world}, given)
         limit = MAX_STATES if system.default_max_states is None else MAX_STATES_IF_UNBOUNDED

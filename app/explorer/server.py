@@ -6,22 +6,26 @@ Served on loopback alone, under an address that nobody can guess.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from html import escape
 from secrets import token_urlsafe
+from socketserver import ThreadingMixIn
+from threading import Lock
 from typing import Any
 from urllib.parse import urlencode
 from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
 
 import bottle
 
+from roamcheck.checker.check import failure_of
 from roamcheck.checker.engines import default
 from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.reach.endings import ASKED, Endings
+from roamcheck.checker.reach.endings import ASKED, LIVENESS, Endings
 from roamcheck.checker.result import Result
 from roamcheck.checker.runs.lookup import Graph
+from roamcheck.checker.system import T
 from roamcheck.checker.traces.replay import (
     Execution,
     build_trace,
@@ -32,7 +36,8 @@ from roamcheck.checker.traces.replay import (
 )
 from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.checker.verdict import Violated
-from roamcheck.model.interface import Kind, Predicate, Property, Scope, State
+from roamcheck.checker.watchdog import CallTimeout
+from roamcheck.model.interface import Kind, Model, Predicate, Property, Scope, State
 from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import (
     RebuildModel,
@@ -66,9 +71,20 @@ class Explorer:
     def __init__(self, result: Result, token: str) -> None:
         if result.model is None:
             raise UsageError(f"{result.system.name}: {result.system.why_not_applicable()}")
-        self.system, self.model, self.root = result.system, result.model, f"/{token}/"
-        self.counterexamples = {name: t for name, t in result.traces.items() if not t.is_witness}
-        self.ways = {name: path_in(self.model, t) for name, t in self.counterexamples.items()}
+        self.system, self.root, self.lock = result.system, f"/{token}/", Lock()
+        self.traces = {name: t for name, t in result.traces.items() if not t.is_witness}
+        # Addresses name steps by these numbers, which survive a rebuild of the model.
+        self.step_ids: dict[Hashable, int] = {}
+        self.load(result.model)
+
+    def load(self, model: Model) -> None:
+        """Use this build of the model from now on."""
+        self.model = model
+        self.ids = [
+            self.step_ids.setdefault((step.action, step.arguments), len(self.step_ids))
+            for step in model.steps
+        ]
+        self.ways = {name: path_in(model, trace) for name, trace in self.traces.items()}
         self.graph = Graph(self.model)
         look = max(200, LOOK // max(1, len(self.model.steps)))  # states
         self.asked = {
@@ -77,10 +93,28 @@ class Explorer:
             if of.scope in ASKED and of.predicates
         }
 
+    def respond(self, render: Callable[[Execution, str], T], address: Execution, of: str) -> T:
+        """Call `render` for the run in an address. Rebuild the model if it needs more branches."""
+
+        def attempt(model: Model) -> T:
+            if model is not self.model:
+                self.load(model)
+            indices = {step_id: index for index, step_id in enumerate(self.ids)}
+            steps = tuple(indices.get(step_id, -1) for step_id in address.steps)
+            return render(Execution(steps, address.initial), of)
+
+        with self.lock:
+            with suppress(RebuildModel):
+                return attempt(self.model)
+            return self.system.with_model(attempt)
+
+    def query(self, run: Execution, of: str) -> dict[str, object]:
+        steps = ".".join(str(self.ids[index]) for index in run.steps)
+        return {"from": run.initial, "run": steps, "of": of}
+
     def address(self, run: Execution, of: str, page: str = "") -> str:
         """Where a state is shown."""
-        steps = ".".join(map(str, run.steps))
-        return f"{self.root}{page}?" + urlencode({"from": run.initial, "run": steps, "of": of})
+        return f"{self.root}{page}?" + urlencode(self.query(run, of))
 
     def link(self, run: Execution, of: str, text: str, page: str = "") -> str:
         """A link there."""
@@ -95,7 +129,11 @@ class Explorer:
         states, state = trace.vectors, trace.vectors[-1]
         ahead = [*self.ahead(trace)][:MANY]
         shown = picture_of(trace, ahead)
-        fates = {s.index: "must fail" if s.error else self.fate(s.after, of) for s in ahead}
+        # No later step undoes the violation of a safety property.
+        has_failed = of in self.broken(states) and self.asked[of].property.scope not in LIVENESS
+        fates = {
+            s.index: "must fail" if s.error or has_failed else self.fate(s.after, of) for s in ahead
+        }
         if trace.violation is None:
             shown = self.headed(shown, run, of, list(fates.values()))
             shown = self.broken_before(shown, states)
@@ -121,7 +159,9 @@ class Explorer:
             raise UsageError("no step can follow an exception")
         for name in dict.fromkeys([NO_EXCEPTION, preferred, *self.ways, *self.asked]):
             if self.ways.get(name) == run:
-                return replace(self.counterexamples[name], engine="explore")
+                known = self.traces[name]
+                with suppress(ReplayMismatch):
+                    return with_violation(trace, name, known.loop_start, known.violation)
             if name in (NO_EXCEPTION, *self.asked):
                 with suppress(ReplayMismatch):
                     return with_violation(trace, name, None, None)
@@ -146,7 +186,7 @@ class Explorer:
 
     def headed(self, shown: Picture, run: Execution, of: str, fates: list[str]) -> Picture:
         """With what there is to say where nothing is wrong."""
-        steps, risky = len(run.steps), sum(fate not in ("", "safe") for fate in fates)
+        steps, risky = len(run.steps), sum(fate.endswith("fail") for fate in fates)
         begin = "At the start" if not steps else f"After {steps} step{'s' * (steps > 1)}"
         can = f"{len(fates)} step{'s' * (len(fates) != 1)} can come next"
         detail = f"{can}; after {risky} of them “{of}” can still break." if risky else f"{can}."
@@ -190,10 +230,9 @@ class Explorer:
     def side(self, run: Execution, of: str, said: str, states: list[State]) -> str:
         """Where one can go from here, and what holds so far."""
         go = [self.link(way, name, name) for name, way in self.ways.items()]
-        hidden = {"from": run.initial, "run": ".".join(map(str, run.steps)), "of": of}
         kept = "".join(
             f'<input type="hidden" name="{name}" value="{escape(str(value))}">'
-            for name, value in hidden.items()
+            for name, value in self.query(run, of).items()
         )
         example = escape(an_example(self.nodes(states[-1])))
         form = (
@@ -267,15 +306,24 @@ class Explorer:
         wanted = Property("found", Scope.EVERY_STATE, (Predicate(every, check),))
         model = replace(self.model, initial_states=(state,), properties=(wanted,))
         explored = default.explore(model, max_states=FAR, first=True)
+        failure = failure_of(model, explored)  # may raise RebuildModel
         found = explored.verdicts["found"]
         if isinstance(found, Violated):
             return Execution((*run.steps, *found.counterexample.steps), run.initial)
+        if failure is not None:
+            return f"The search for {where} stopped at an exception: {failure.breach}"
         if explored.complete:
             return f"No state after this one has {where}"
         return f"None of the next {explored.counts.states:,} states has {where}; there are more"
 
 
 # ---- HTTP ----------------------------------------------------------------------------------------
+
+
+class ThreadingServer(ThreadingMixIn, WSGIServer):
+    """One thread per connection, because browsers open connections that they leave idle."""
+
+    daemon_threads = True
 
 
 class Quiet(WSGIRequestHandler):
@@ -289,7 +337,7 @@ def serve(result: Result, port: int, start: Trace | None = None) -> tuple[WSGISe
     """Return a server on loopback, and the address of the page for `start`. Raises OSError."""
     token = token_urlsafe(12)
     explorer = Explorer(result, token)
-    server = make_server("127.0.0.1", port, site(explorer, token), handler_class=Quiet)
+    server = make_server("127.0.0.1", port, site(explorer, token), ThreadingServer, Quiet)
     path = (
         explorer.root
         if start is None
@@ -318,8 +366,8 @@ def site(explorer: Explorer, token: str) -> bottle.Bottle:
         if host not in ("127.0.0.1", "localhost"):
             bottle.abort(403, "This page is for the machine that serves it.")
         try:
-            return page_of(*asked_for())
-        except (ValueError, RoamcheckError, RebuildModel) as error:
+            return explorer.respond(page_of, *asked_for())
+        except (ValueError, RoamcheckError, CallTimeout) as error:
             bottle.abort(404, f"There is no such run: {error}")
 
     @app.get(f"/{token}/")  # type: ignore[untyped-decorator]
@@ -344,7 +392,9 @@ def site(explorer: Explorer, token: str) -> bottle.Bottle:
                 return explorer.page(run, of, str(error))
             if isinstance(found, str):
                 return explorer.page(run, of, found)
-            return bottle.redirect(explorer.address(found, of))
+            return bottle.HTTPResponse(
+                status=303, headers=HEADERS, Location=explorer.address(found, of)
+            )
 
         return answer(there)
 

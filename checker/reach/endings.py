@@ -5,11 +5,14 @@ can still end well.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import networkx as nx
 
+from roamcheck.checker.engines import default
 from roamcheck.checker.runs.lookup import Graph, Node, Raised
+from roamcheck.checker.runs.told import final_cycle
+from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.model.interface import Model, Property, Scope, State
 from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import (
@@ -18,6 +21,7 @@ from roamcheck.spec.errors import (
 
 MOST = 3_000  # states that are looked at for one answer
 ASKED = (Scope.EVERY_STATE, Scope.QUIESCENT, Scope.RUN, Scope.LAST)
+LIVENESS = (Scope.RUN, Scope.LAST)
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,12 +30,14 @@ class Fate:
 
     nearest: int | None  # steps to the nearest breach; None: there is none
     ends_well: bool  # one of them comes to rest without a breach, or goes on for ever without one
+    has_cycle: bool = False
+    is_bounded: bool = False  # some of them leave the state constraint
 
     @property
     def name(self) -> str:
         """In a word or two."""
         if self.nearest is None:
-            return "safe"
+            return "no failure within bounds" if self.is_bounded else "safe"
         return "can fail" if self.ends_well else "must fail"
 
 
@@ -46,12 +52,8 @@ class Endings:
 
     def rests(self, node: Node) -> bool:
         """Nothing is left to do but moves; where the end is asked about, not even these."""
-        is_final = self.property.scope is Scope.LAST
+        is_final = self.property.scope in LIVENESS
         return self.graph.is_terminal(node) if is_final else self.graph.is_quiescent(node)
-
-    def is_outside(self, node: Node) -> bool:
-        """The model looks no further here."""
-        return self.graph.breach(self.model.within, node.row) is not None
 
     def breach(self, node: Node) -> Breach | None:
         """What is wrong in a state, if the property is asked there."""
@@ -61,7 +63,17 @@ class Endings:
 
     def after(self, state: State) -> Fate | None:
         """What can come of a state; None where there is too much to look at."""
-        return self.look(state, set())
+        fate = self.look(state, set())
+        if fate is None or fate.nearest is not None:
+            return fate
+        if not fate.has_cycle or self.property.scope not in LIVENESS:
+            return fate
+        # Whether a cycle is a counterexample depends on fairness, which the checker decides.
+        model = replace(self.model, initial_states=(state,), properties=(self.property,))
+        verdict = default.explore(model).verdicts[self.property.name]
+        if isinstance(verdict, Violated):
+            return replace(fate, nearest=verdict.counterexample.length)
+        return fate if isinstance(verdict, Holds) else None
 
     def look(self, state: State, lost: set[Node]) -> Fate | None:
         """As `explore`, but None if a handler raises or the model has too few branches."""
@@ -78,9 +90,10 @@ class Endings:
         everywhere = self.property.scope is Scope.EVERY_STATE
         distance, queue, nearest, well = {start: 0}, [start], None, False
         ways: dict[Node, list[Node]] = {}
+        is_bounded = False
         for node in queue:  # which grows meanwhile
-            if self.is_outside(node):
-                well = True  # nobody looks what comes there, so that nothing is said of it
+            if not self.graph.is_within(node):
+                well = is_bounded = True  # what follows is unknown
                 continue
             rests, wrong = self.rests(node), self.breach(node) is not None
             if wrong and nearest is None:
@@ -88,17 +101,31 @@ class Endings:
             well = well or (rests and not wrong)
             if wrong and everywhere:
                 continue
-            ways[node] = [after for _, after in self.graph.out(node) if after is not node]
+            targets = dict(self.graph.out(node))
+            ways[node] = [targets[step] for step in self.graph.enabled(node)]
             for after in ways[node]:
                 if after not in distance and after not in lost:
                     distance[after] = distance[node] + 1
                     queue.append(after)
             if len(queue) > self.most:
                 return None
-        well = well or (self.property.scope is not Scope.RUN and goes_round(ways))
+        has_cycle = goes_round(ways)
+        if has_cycle and not well and self.property.scope is not Scope.RUN:
+            well = self.can_cycle_well(ways)
         if not well:
             lost |= distance.keys()
-        return Fate(nearest, well)
+        return Fate(nearest, well, has_cycle, is_bounded)
+
+    def can_cycle_well(self, successors: Mapping[Node, Sequence[Node]]) -> bool:
+        """Return whether some cycle satisfies the property. Unfair self-loops do not count."""
+        prop, graph = self.property, self.graph
+        return goes_round(
+            {
+                node: targets if final_cycle(graph, node) else [t for t in targets if t is not node]
+                for node, targets in successors.items()
+                if prop.scope is not Scope.LAST or not graph.failing(prop, node)
+            }
+        )
 
     def decisive(self, states: Sequence[State]) -> int | None:
         """The step of a run after which no run ends well any more.

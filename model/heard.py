@@ -9,13 +9,15 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields, is_dataclass
 from typing import Any, Final, NamedTuple
 
+from roamcheck.spec.errors import ModelError
 from roamcheck.spec.pubsub import BrokerNode, Wish
 
 from .encoding import field_to_data, message_from_data, to_data
 from .places import Name, Places
 from .pubsub.world import World
 from .scene import Event
-from .words import Words, kinds_of
+from .unordered import as_text
+from .words import Words, network_definitions
 
 DO: Final[Mapping[str, tuple[str, ...]]] = {  # what a line may say, and what it names
     "take": ("from", "message"),
@@ -23,6 +25,7 @@ DO: Final[Mapping[str, tuple[str, ...]]] = {  # what a line may say, and what it
     "joined": ("by",),
     "left": ("by",),
     "attach": ("to",),
+    "open_failed": ("to",),
     "detach": (),
     "migrate": ("to",),
     "publish": ("event",),
@@ -33,6 +36,7 @@ DO: Final[Mapping[str, tuple[str, ...]]] = {  # what a line may say, and what it
     "restart": (),
     "end": (),
 }
+RAISED = "x-roamcheck-raised"  # a remark with the traceback of a handler that raised
 BY_THE_WAY = ("noted", "sent", "arrived")  # ghosts and witnesses
 # what a node cannot know, or keeps for the model alone
 GHOSTS = ("me", "owed", "unwanted", "unreached", "line", "lines")
@@ -59,6 +63,8 @@ def line_of(
     match last:
         case {"opened": (to, _)}:
             return {"do": "migrate" if isinstance(place, BrokerNode) else "attach", "to": to}
+        case {"open_failed": (to,)}:
+            return {"do": "open_failed", "to": to}
         case {"receive": (None, Wish(do, of))}:
             return {"do": do, "filter": of}
         case {"receive": (None, message)} if moves == "publish":
@@ -97,6 +103,7 @@ class NodeConfig:
     initial: Sequence[Mapping[Name, Any]]  # the possible initial states
     terms: Terms
     keeps_log: bool = True
+    format_error: Callable[[BaseException], str] = repr  # for an exception in a handler
 
 
 def terms_of(of: Places) -> Terms:
@@ -108,10 +115,13 @@ def terms_of(of: Places) -> Terms:
             lambda before, after: changes(before.own, after.own, field_to_data),
             lambda node, name: field_to_data(node.own, name),
         )
-    words = Words(kinds_of(of.nodes))
+    words = Words(network_definitions(of))
 
     def field(node: Any, name: str) -> Any:
-        return words.encode(getattr(node, name))
+        try:
+            return words.encode(getattr(node, name))
+        except ModelError:  # fields are only compared, never decoded
+            return {"$text": as_text(getattr(node, name))}
 
     return Terms(
         words.encode,

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields
+from functools import partial
 from typing import Any
 
 from .closing import Closing
@@ -66,7 +67,9 @@ def of_network(of: Closing, move: Any, kind: Kind, claim: Any) -> Possible:
     """A move of a network of one's own."""
     if not isinstance(move, Move):
         name = str(getattr(move, "__name__", "happens"))
-        return Possible(name, "", name, of.asked_by(move), move, kind, claim)
+        return Possible(
+            name, "", name, of.asked_by(move), partial(of.evaluate_move, move), kind, claim
+        )
     who = str(getattr(move, "who", getattr(move, "to", "")))
 
     def happens(links: frozenset[str] | None) -> Any:
@@ -104,11 +107,13 @@ class Outside:
             return None
         asked = self.ground
         if one.asks != GROUND:
-            asked = None if one.asks in self.down else frozenset(self.links[str(one.asks)])
+            asked = None if one.who in self.down else frozenset(self.links[str(one.asks)])
         what = one.happens(asked)
         if isinstance(what, str):
             return None
         if isinstance(what, Change) and what != Change(ground=what.ground):
+            if not self.down.isdisjoint(what.required_nodes):
+                return None
             pairs = [pair[:2] for pair in (*what.falls, *what.opens)]
             waits = one.waits
             if waits is None:
@@ -124,9 +129,9 @@ class Outside:
     def take_back(self, one: Possible) -> None:
         """It did not, since a node would not have it."""
         taken, self.taken, self.left = self.taken, [], self.begins
+        del taken[max(index for index, other in enumerate(taken) if other is one)]
         for other in taken:
-            if other is not one:
-                self.take(other)
+            self.take(other)
 
     def changes(self, what: Change) -> tuple[list[Way], list[Way]]:
         """The links that fall, and the ends that notice it later."""
@@ -156,4 +161,5 @@ def part_of(what: Change, falls: Sequence[Way], me: str) -> Change:
         follows=tuple(one for one in what.follows if one[0] == me),
         meets=tuple(pair for pair in what.meets if me in pair),
         parts=tuple(pair for pair in what.parts if me in pair),
+        failed_opens=tuple(pair for pair in what.failed_opens if pair[0] == me),
     )

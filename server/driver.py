@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any
 
+from roamcheck.model.dialling import Queue, enqueue, serve
 from roamcheck.model.heard import NodeConfig
 from roamcheck.model.network import Change
 from roamcheck.model.outside import Outside, Possible, part_of, possible
@@ -68,10 +69,13 @@ class Control:
                     answer.set_result(data)
             elif what == "noticed":
                 self.driver.view.noticed(self.name, data)
+            elif what == "raised":
+                self.driver.has_raised = True
             elif what == "failed":
                 self.fails(data)
             else:
-                self.driver.wishes.append((self.name, data))
+                queues = self.driver.requests
+                queues[self.name] = enqueue(queues[self.name], self.driver.orders.decode(data))
 
     def fails(self, why: str) -> None:
         """There will be no more answers."""
@@ -101,8 +105,12 @@ class Driver:
 
     def begin(self, initial: int) -> None:
         """Nothing has happened yet."""
+        self.has_raised = False  # a handler has raised, which ends the run
         self.view = Outside(self.setting.of, self.setting.initial[initial], self.nodes)
-        self.wishes, self.wired = deque[tuple[str, Any]](), set[frozenset[str]]()
+        self.wired = set[frozenset[str]]()
+        self.requests: dict[str, Queue] = {
+            name: self.setting.initial[initial].get(("wish", name, ""), ()) for name in self.nodes
+        }
 
     async def connect(self) -> None:
         """To all nodes."""
@@ -154,16 +162,19 @@ class Driver:
     async def plays(self, until: float) -> bool:
         """One move after the other, as they can come; whether nothing was left to do in the end."""
         loop, pause = asyncio.get_running_loop(), 0.001
-        while loop.time() < until:
-            while self.wishes:
-                await self.relink(*self.wishes.popleft())
+        while loop.time() < until and not self.has_raised:
+            for name in self.nodes:
+                # A move may overtake a request, as in the model.
+                if self.requests[name] and self.draw.random() < 0.75:
+                    await self.relink(name)
+                    pause = 0.001
             now = [one for one in self.possible if self.view.what(one) is not None]
             options, hurry = [one for one in now if not one.quiet], self.draw.random() < 0.5
             if not options:
                 silent, waits = await self.is_silent()
                 now = [one for one in self.possible if self.view.what(one) is not None]
-                if silent and not now:
-                    return not self.wishes
+                if silent and not now and not any(self.requests.values()):
+                    return True
                 options, hurry = now if silent and not waits else [], True
             if options and not hurry:  # most goes wrong in a hurry
                 await asyncio.sleep(self.draw.uniform(0, self.pace.spread))
@@ -191,7 +202,10 @@ class Driver:
         """One of these happens, and perhaps others are told something at the same time."""
         first = self.draw.choice(options)
         told = {one.who: one for one in options if one.who != first.who and self.only_tells(one)}
-        others = [one for one in told.values() if self.draw.random() < 0.5]
+        # A concurrent `Tell` would release a node that is held for a change of its links.
+        others = [
+            one for one in told.values() if self.only_tells(first) and self.draw.random() < 0.5
+        ]
         return any(await asyncio.gather(*map(self.do, (first, *others))))
 
     def only_tells(self, one: Possible) -> bool:
@@ -210,26 +224,31 @@ class Driver:
             self.view.take_back(one)
         return done
 
-    async def relink(self, who: str, wish: Any) -> None:
-        """A node changes its links by itself."""
-        for closes, opens in self.orders.decode(wish):
-            new = [v for v in opens if v not in self.view.links[who]]
-            change = Change([(who, v) for v in closes], [(who, v) for v in new])
-            while any(self.view.fallen & {(who, v), (v, who)} for v in (*closes, *new)):
-                await asyncio.sleep(0.001)
+    async def relink(self, who: str) -> None:
+        """Serve a node's first request, unless an end has yet to notice that the link went down."""
+        view = self.view
+        await self.nodes[who].order("hold")  # its queue and its links are now up to date
+        change, rest = serve(who, self.requests[who], view.links[who], view.down)
+        if not any(view.fallen & {(u, v), (v, u)} for u, v in (*change.falls, *change.opens)):
+            self.requests[who] = rest
             await self.changes(change, who, "relink")
+        await self.nodes[who].order("go")
 
     async def changes(self, what: Any, who: str, action: str) -> bool:
         """Links fall and open, and nodes react."""
         if not isinstance(what, Change):
             self.view.down ^= {who}
             encoded = self.orders.encode(what)
-            return bool(await self.nodes[who].order("part", change=encoded, moves=action))
+            is_done = await self.nodes[who].order("part", change=encoded, moves=action)
+            if who in self.view.down:
+                self.requests[who] = ()
+            return bool(is_done)
         falls = [pair for pair in what.falls if pair[1] in self.view.links[pair[0]]]
         parts = {me: part_of(what, falls, me) for me in self.nodes}
         parts = {me: part for me, part in parts.items() if part != Change()}
         if what != Change(tells=what.tells):
             await self.all("hold", parts)
+        self.requests |= dict.fromkeys(what.forgets, ())
         gone, later = self.view.changes(what)
         ends = [end for u, v in gone for end in ((u, v), (v, u))]
         self.wired -= {frozenset(end) for end in ends}

@@ -4,19 +4,24 @@ from __future__ import annotations
 
 import asyncio
 import json
+import logging
 import traceback
 from collections import deque
+from collections.abc import Callable
 from random import Random
 from typing import Any
 
-from roamcheck.model.alone import Alone, Done
-from roamcheck.model.heard import NodeConfig
+from roamcheck.model.alone import Alone, Done, timer_durations
+from roamcheck.model.heard import RAISED, NodeConfig
 from roamcheck.model.network import Change, Crash, Restart
-from roamcheck.model.places import Places
-from roamcheck.model.words import Words, kinds_of
+from roamcheck.model.places import ORIGIN, Places
+from roamcheck.model.pubsub.world import World
+from roamcheck.model.words import Words, network_definitions
 from roamcheck.spec.errors import (
+    HandlerError,
     ModelError,
 )
+from roamcheck.spec.identity import identity
 from roamcheck.spec.pubsub import Wish
 
 from .wire import Language, Link, Wire, as_line
@@ -27,7 +32,9 @@ DRIVER = "(driver)"  # as it greets
 
 def orders_of(of: Places) -> Words:
     """How a driver says what happens."""
-    return Words([Change, Crash, Restart, Wish, *kinds_of(of.nodes if of.net.nodes else {})])
+    return Words(
+        [Change, Crash, Restart, Wish, *(() if isinstance(of, World) else network_definitions(of))]
+    )
 
 
 class Node:
@@ -35,11 +42,13 @@ class Node:
 
     def __init__(self, me: str, setting: NodeConfig) -> None:
         self.me, self.setting, self.of = me, setting, setting.of
-        self.language = Language(setting.terms.encode, setting.terms.decode)
+        key = (lambda message: message) if isinstance(self.of, World) else identity
+        self.language = Language(setting.terms.encode, setting.terms.decode, key)
         self.orders = orders_of(setting.of)
         self.driver: Wire | None = None
         self.links: dict[str, Link] = {}
         self.timers: dict[str, asyncio.TimerHandle] = {}
+        self.log: list[bytes] = []
         self.on_begin(0)
         self.held = False
 
@@ -50,6 +59,30 @@ class Node:
         return self.links[other]
 
     # ---- what happens ----------------------------------------------------------------------------
+
+    def guarded(self, action: Callable[..., Any], *arguments: Any) -> Any:
+        """Run code that calls handlers. Once one has raised, the node does nothing in this run."""
+        try:
+            return None if self.has_raised else action(*arguments)
+        except Exception as error:
+            # A scenario's handlers are called directly, so their exceptions are not wrapped.
+            is_direct = isinstance(self.of, World) and not isinstance(error, ModelError)
+            if isinstance(error, HandlerError) or is_direct:
+                self.report_exception(self.setting.format_error(error))
+            else:
+                self.fails(error)
+            return None
+
+    def report_exception(self, text: str) -> None:
+        self.log.append(as_line({RAISED: text}))
+        self.has_raised = self.driver is not None
+        self.tell(raised=True)
+        if self.driver is None:
+            logging.getLogger(__name__).error("%s: %s", self.me, text)
+
+    def later(self, seconds: float, *call: Any) -> asyncio.TimerHandle:
+        """Schedule a guarded call."""
+        return asyncio.get_running_loop().call_later(seconds, self.guarded, *call)
 
     def reacts(self, event: str, *arguments: Any) -> bool:
         """Something happens to the node; whether it takes it now."""
@@ -74,10 +107,16 @@ class Node:
     def send(self, to: str, message: Any) -> None:
         """A message leaves; one to itself is there at once."""
         self.waits_anew(to)
-        if to == self.me:
+        if self.of.net.loss_told and self.draws_loss():  # here, since the sender must learn of it
+            self.lost += 1
+            self.back.append((to, message))
+        elif to == self.me:
             self.link(to).came.append(message)
         else:
             self.link(to).send(message, self.language)
+
+    def draws_loss(self) -> bool:
+        return bool(self.loses) and self.draw.random() < self.loses
 
     def work(self) -> None:
         """Take what has come, as long as there is something to take."""
@@ -89,19 +128,19 @@ class Node:
             elif not sum(self.take(other, link) for other, link in [*self.links.items()]):
                 break
         else:
-            asyncio.get_running_loop().call_soon(self.work)
+            asyncio.get_running_loop().call_soon(self.guarded, self.work)
         for link in self.links.values():
             link.count()
         self.wait()
 
     def take(self, other: str, link: Link) -> bool:
         """Take a message from another; in order the first, or else any."""
-        many = len(link.came) if link.up else 0
+        many = len(link.came) if link.up and not (self.back and self.of.net.loss_told) else 0
         for place in range(min(many, 1) if self.of.in_order else many):
             message = link.came[place]
             if link.taken < link.before:
                 message = self.of.outdated(message)
-            lost = bool(self.loses) and self.draw.random() < self.loses
+            lost = not self.of.net.loss_told and self.draws_loss()
             if lost or self.reacts("receive", other, message):
                 self.waits_anew(other)
                 self.lost += lost
@@ -114,30 +153,27 @@ class Node:
 
     def wait(self) -> None:
         """Its timers run as long as they are wanted."""
-        waits = self.of.timers(self.node.place)
+        waits = timer_durations(self.of, self.node.place)
         for name in [name for name in self.timers if name not in waits]:
             self.timers.pop(name).cancel()
         for name in waits.keys() - self.timers.keys() - self.vain:
             # two who wait for each other do not ring at the same time
             seconds = waits[name] * (1.5 if name in self.links and name < self.me else 1.0)
-            loop = asyncio.get_running_loop()
-            self.timers[name] = loop.call_later(seconds, self.rings, name)
+            self.timers[name] = self.later(seconds, self.rings, name)
 
     def waits_anew(self, other: str) -> None:
         """A wait for a neighbour begins anew with each message between the two."""
-        if other in self.timers:
+        if other in self.timers and other != self.me:
             self.timers.pop(other).cancel()
 
     def rings(self, name: str) -> None:
         """A wait is over; one that changes nothing is no step."""
         del self.timers[name]
-        if not self.held:
-            before = self.node.place
-            done = self.node.reacts(self.draw.choice, "timeout", name)
-            if done is None or (self.node.place == before and not done.sends):
+        if not self.held and name in self.of.timers(self.node.place):
+            if self.node.ignores_timeout(name):
                 self.vain.add(name)
             else:
-                self.goes_on(done)
+                self.reacts("timeout", name)
         self.work()
 
     # ---- links -----------------------------------------------------------------------------------
@@ -146,8 +182,8 @@ class Node:
         """Lines have come."""
         try:
             if self.understands(wire, lines):
-                self.work()
-        except Exception as error:  # the node's own
+                self.guarded(self.work)
+        except Exception as error:
             self.fails(error)
 
     def understands(self, wire: Wire, lines: list[bytes]) -> bool:
@@ -191,22 +227,23 @@ class Node:
         """The link to whoever is there has a connection."""
         wire.delay = self.delay
         self.link(wire.other).connect(wire, self.language)
-        if not self.held and not self.node.place.linked(wire.other):
-            self.part(Change(opens=((wire.other, self.me, None),)))
+        # In a driven run, the driver's `part` order opens the link.
+        if not self.run and not self.node.place.linked(wire.other):
+            self.guarded(self.part, Change(opens=((wire.other, self.me, None),)))
 
     def gone(self, wire: Wire | None) -> None:
         """A connection has ended by itself."""
         link = None if wire is None else self.links.get(wire.other)
         if wire is not None and link is not None and link.wire is wire and link.up:
             link.up = False
-            self.notice(wire.other, link)
+            self.guarded(self.notice, wire.other, link)
 
     def notice(self, other: str, link: Link) -> None:
         """A link has fallen, and the node finds out."""
         if self.links.get(other) is not link:  # it is of an earlier run
             return
         if self.held:
-            asyncio.get_running_loop().call_later(0.001, self.notice, other, link)
+            self.later(0.001, self.notice, other, link)
             return
         self.unlink(other)
         self.goes_on(self.node.notices(other, link.under_way))
@@ -224,7 +261,9 @@ class Node:
         """The node's part in a move; False if it does not take what it is told."""
         falls = [v for _, v in what.falls] if isinstance(what, Change) else []
         under_way = {other: link.under_way for other, link in self.links.items()}
-        done = self.node.takes_part(what, under_way, moves)
+        done = self.node.takes_part(what, under_way, moves, self.draw.choice)
+        if isinstance(what, Change) and what.forgets and self.node.place.up:
+            self.back.clear()
         for other in falls:
             self.unlink(other)
         self.held = False
@@ -262,13 +301,15 @@ class Node:
             timer.cancel()
         at = self.setting.initial[initial]
         terms = self.setting.terms if self.setting.keeps_log else None
-        self.node = Alone(self.me, self.of, terms, at[self.me])
-        self.held, self.draw = True, Random(seed)
+        self.node = Alone(self.me, self.of, terms, at[self.me], at.get(ORIGIN))
+        self.held, self.has_raised, self.draw = True, False, Random(f"{seed} {self.me}")
         self.loses, self.delay, self.steps, self.lost = loses, delay, 0, 0
         self.back, self.log = deque[tuple[str, Any]](), list[bytes]()  # what did not arrive
         self.timers, self.vain = {}, set[str]()  # those that change nothing now
         for way, words in at.items():
-            for word in words if len(way) == 2 and way[0] == self.me else ():
+            for word in (
+                words if isinstance(way, tuple) and len(way) == 2 and way[0] == self.me else ()
+            ):
                 self.send(way[1], word)
 
     async def on_dial(self, other: str, host: str, port: int) -> None:
@@ -281,6 +322,7 @@ class Node:
         wire.other = other
         wire.say(as_line({"hello": self.me, "run": self.run}))
         self.joins(wire)
+        await wire.answered.wait()  # so that the greeting cannot arrive after a later move
 
     def on_hold(self) -> None:
         """Nothing happens to the node for a moment."""
@@ -289,7 +331,7 @@ class Node:
     def on_go(self) -> None:
         """It goes on."""
         self.held = False
-        self.work()
+        self.guarded(self.work)
 
     def on_unplug(self, of: str) -> int:
         """The link has fallen: nothing more is taken.  So many messages were."""
@@ -300,7 +342,7 @@ class Node:
         """The other has taken so many messages; and the node will notice after so many seconds."""
         self.link(of).has_taken(taken)
         if after is not None:
-            asyncio.get_running_loop().call_later(after, self.notice, of, self.link(of))
+            self.later(after, self.notice, of, self.link(of))
 
     def on_parts(self, of: str, sent: int) -> None:
         """So many messages of the other are of earlier times as neighbours."""
@@ -308,7 +350,7 @@ class Node:
 
     def on_part(self, change: Any, moves: str) -> bool:
         """A move."""
-        return self.part(self.orders.decode(change), moves)
+        return bool(self.guarded(self.part, self.orders.decode(change), moves) or self.has_raised)
 
     def on_report(self) -> dict[str, Any]:
         """Whether there is something left to do, and how many messages passed each link."""
@@ -329,7 +371,7 @@ class Node:
         return b"".join([*self.log, as_line({"do": "end"})]).decode()
 
     def fails(self, error: BaseException) -> None:
-        """The node itself has raised something."""
+        """Report an error that is not a handler's exception; it ends the command."""
         what = " ".join(str(error).split())
         if not isinstance(error, ModelError):
             frame = traceback.extract_tb(error.__traceback__)[-1]

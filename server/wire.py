@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-LONGEST = 1 << 20  # bytes of a line
+LONGEST = 1 << 26  # bytes of a line
 RECENT = 5_000  # lines
 
 
@@ -21,15 +21,20 @@ class Wire(asyncio.Protocol):
         self, hears: Callable[[Wire, list[bytes]], None], lost: Callable[[Wire], None]
     ) -> None:
         self.hears, self.lost = hears, lost
-        self.rest, self.out, self.delay = b"", list[bytes](), 0.0
+        self.rest, self.out, self.delay = bytearray(), list[bytes](), 0.0
         self.other = ""  # who is there
+        self.answered = asyncio.Event()  # the other end has sent something, or hung up
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         assert isinstance(transport, asyncio.Transport)
         self.transport = transport
 
     def data_received(self, data: bytes) -> None:
-        *lines, self.rest = (self.rest + data).split(b"\n")
+        self.answered.set()
+        *lines, tail = data.split(b"\n")
+        if lines:
+            lines[0], self.rest = bytes(self.rest) + lines[0], bytearray()
+        self.rest += tail
         if len(self.rest) > LONGEST:
             self.transport.close()
         elif lines and self.delay:
@@ -38,6 +43,7 @@ class Wire(asyncio.Protocol):
             self.hears(self, lines)
 
     def connection_lost(self, exc: Exception | None) -> None:
+        self.answered.set()
         self.lost(self)
 
     def say(self, line: bytes) -> None:
@@ -58,14 +64,16 @@ WRITER = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
 
 def as_line(data: Any) -> bytes:
     """JSON."""
-    return WRITER.encode(data).encode() + b"\n"
+    return WRITER.encode(data).encode(errors="backslashreplace") + b"\n"
 
 
 class Language:
     """How messages are written on a line, and read."""
 
-    def __init__(self, encode: Callable[[Any], Any], decode: Callable[[Any], Any]) -> None:
-        self.encode, self.decode = encode, decode
+    def __init__(
+        self, encode: Callable[[Any], Any], decode: Callable[[Any], Any], key: Callable[[Any], Any]
+    ) -> None:
+        self.encode, self.decode, self.key = encode, decode, key
         self.lines: dict[Any, bytes] = {}  # of what was read or written lately
 
     def read(self, line: bytes) -> Any:
@@ -76,14 +84,14 @@ class Language:
 
     def written(self, message: Any) -> bytes:
         """The line of a message; most are handed on as they came, and to several."""
-        line = self.lines.get(message)
+        line = self.lines.get(self.key(message))
         return line or self.remember(message, as_line(self.encode(message)))
 
     def remember(self, message: Any, line: bytes) -> bytes:
         """For a while."""
         if len(self.lines) > RECENT:
             self.lines.clear()
-        self.lines[message] = line
+        self.lines[self.key(message)] = line
         return line
 
 

@@ -26,6 +26,8 @@ from roamcheck.app.options import (
 )
 from roamcheck.checker import loader
 from roamcheck.checker.exit_code import worst
+from roamcheck.checker.failures import NO_EXCEPTION
+from roamcheck.checker.filenames import log_file_name
 from roamcheck.checker.files import write_text
 from roamcheck.checker.logs.judging import ValidationResult, validate_logs
 from roamcheck.checker.logs.judging import Verdict as Is
@@ -37,6 +39,7 @@ from roamcheck.server.driver import Address, Driver, Pace, Ran
 from roamcheck.server.processes import start, start_tasks
 from roamcheck.simulator.pace import Span
 from roamcheck.spec.errors import (
+    HandlerError,
     ModelError,
     RoamcheckError,
 )
@@ -109,7 +112,12 @@ def run(
         system = load_target(name, options, given).on_sockets()
         click.get_current_context().with_resource(system.imports())
         pace = pace_of(system, spread, pairs(faults, "--fault"), most)
-        settings = system.node_configs(mutant)
+        try:
+            settings = system.node_configs(mutant)
+        except ModelError as error:
+            if not isinstance(error.__cause__, HandlerError):
+                raise
+            sys.exit(report_failed_start(name, system, error, lines))
         if noted := getattr(next(iter(settings.values())).of, "noted", None):
             report.warn(f"note: {', '.join(noted)}: a Note is no message, and nobody sends it")
         if tasks:
@@ -124,6 +132,7 @@ def run(
                     runs.append(done)
             except KeyboardInterrupt:
                 report.warn("interrupted; this is what was seen so far")
+        system = system.allowing_losses(max((ran.lost for ran, _ in runs), default=0))
         with report.aside(), report.progress(f"check {system.name}") as progress:
             verdicts = (
                 api.check(system, max_states=MAX_CHECKED_STATES, progress=progress).verdicts
@@ -142,6 +151,17 @@ def run(
     if len(runs) < times:
         sys.exit(ExitCode.INTERRUPTED)
     sys.exit(worst(codes))
+
+
+def report_failed_start(
+    name: str, system: System, error: ModelError, lines: report.JsonLines
+) -> ExitCode:
+    """Report an exception in a `start` handler, which leaves no state to run from."""
+    lines.add({**record_of(name, [], api.check(system).verdicts), "exception": str(error)})
+    lines.close()
+    if not lines.quiet:
+        report.say(f"{NO_EXCEPTION} is violated in start(): {error}")
+    return ExitCode.VIOLATED
 
 
 def pace_of(system: System, spread: Span, faults: Mapping[str, str], most: float) -> Pace:
@@ -208,7 +228,7 @@ def play(
                 old.unlink(missing_ok=True)
             for file, text in (
                 mine.log_manifest(),
-                *((f"{me}.ndjson", add_marker(log)) for me, log in ran.logs.items()),
+                *((log_file_name(me), add_marker(log)) for me, log in ran.logs.items()),
             ):
                 write_text(folder / file, text)
             yield ran, validate_logs(mine, folder)
@@ -223,7 +243,7 @@ def outcome(system: System, ran: Ran, held: ValidationResult) -> tuple[str, str,
     got = "; ".join(f"{s}: {', '.join(received(ran.logs[s])) or '–'}" for s in system.subscribers)
     unknown = "?" if held.verdict is Is.NONE else "–"
     breached = ", ".join(held.violations) or unknown
-    if not ran.silent:
+    if not ran.silent and held.exception is None:
         return got, breached, "still going"
     if held.verdict is Is.NONE:
         return got, breached, f"no, but with {held.alternative}" if held.alternative else "no"
@@ -232,7 +252,7 @@ def outcome(system: System, ran: Ran, held: ValidationResult) -> tuple[str, str,
 
 def received(log: str) -> list[str]:
     """The events that a subscriber says it has got."""
-    changes = [json.loads(line).get("changes", {}) for line in log.splitlines()]
+    changes = [json.loads(line).get("changes", {}) for line in log.split("\n") if line]
     return next((of["received"] for of in reversed(changes) if "received" in of), [])
 
 
@@ -264,6 +284,8 @@ def show(
             rows.append([of, f"{breached[of]} of {judged}", check_says(verdict), where])
     if rows:
         report.table(("property", "breached in", "check says", "the first"), rows)
+    if (index := first.get(NO_EXCEPTION)) is not None:
+        report.say(f"{NO_EXCEPTION} is violated in run {index + 1}: {runs[index][1].exception}")
     if breached and not logs:
         of = "" if system.required_target is None else f" --of {name}"
         tell = f"`roamcheck validate DIR/{min(first.values()):04}{of} --tell`"
@@ -292,5 +314,6 @@ def record_of(name: str, runs: Runs, verdicts: Mapping[str, Verdict]) -> dict[st
             }
             for ran, held in runs
         ],
+        "exception": next((held.exception for _, held in runs if held.exception), None),
         "check": {of: check_says(verdict) for of, verdict in verdicts.items()},
     }

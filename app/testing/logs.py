@@ -9,6 +9,7 @@ from typing import Self
 import pytest
 
 from roamcheck.app import api
+from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.loader import Target
 from roamcheck.checker.logs.judging import ValidationResult, Verdict
 from roamcheck.checker.result import PropertyName, property_name
@@ -36,9 +37,9 @@ class LogClaim:
 
     def holds(self, *names: PropertyName) -> Self:
         """Assert that the run violates none of the properties; by default, no required one."""
-        if self.result.verdict is Verdict.NONE:
+        if self.result.verdict is Verdict.NONE or self.result.explanation.gave_up:
             self.is_a_run()
-        known = [prop.name for prop in self.result.model.properties]
+        known = [*(prop.name for prop in self.result.model.properties), NO_EXCEPTION]
         for name in [*map(property_name, names)] or filter(self.result.system.is_required, known):
             if name not in known:
                 fail(self._item, f"no property is called {name!r}; there are {', '.join(known)}")

@@ -4,6 +4,9 @@ A place in each log and a state of the model go on together: a step is taken whe
 all nodes that react in it say so.  Steps of different nodes commute, so that the first order found
 is as good as any.  Moves need not, and what leaves no line, such as a loss, can come at any time:
 there it is tried, depth first, what else may have been.
+
+In a user-defined network, steps also interact through budgets, timers and unlogged choices. If the
+greedy search fails there, a second one tries every order.
 """
 
 from __future__ import annotations
@@ -14,13 +17,17 @@ from dataclasses import dataclass, replace
 from math import inf
 from time import monotonic
 
-from roamcheck.model.interface import Disabled, State, fire
+from roamcheck.checker.failures import is_handler_failure, summarize
+from roamcheck.model.interface import Disabled, State, fire, state_after
+from roamcheck.model.pubsub.world import World
+from roamcheck.spec.identity import identity
 
-from .matching import Differs, Matcher, Point, Taken, copy_of
+from .matching import Differs, Matcher, MonitorFailure, Point, Taken, copy_of
 from .reading import Line
 
 TRIES = 100_000  # points at which several things may have come next
 FORKS = 20_000  # of them that are gone back to
+EXHAUSTIVE_TRIES = 3_000  # of the second search
 MORE = 200  # tries, where all lines are explained and something is owed
 
 
@@ -38,6 +45,11 @@ class Explained:
     # of each node that has a next line: the line, and why the model does not take that step
     why: tuple[tuple[str, Line, str], ...] = ()
 
+    @property
+    def rank(self) -> tuple[bool, int, bool]:
+        """Greater for a better match."""
+        return self.whole, self.lines, not self.owed
+
 
 class Explainer(Matcher):
     """Holds logs against a model."""
@@ -46,20 +58,55 @@ class Explainer(Matcher):
 
     def explain(self) -> Explained:
         """A run that has all lines, or the one that goes furthest.  Raises FileError."""
-        best: Explained | None = None
-        for initial, state in enumerate(self.model.initial_states):
-            found = self.from_state(initial, state)
-            if best is None or found.lines > best.lines or found.whole:
-                best = found
-            if found.whole:
-                break
-        assert best is not None
-        return best
+        best = self.search()
+        if (best.whole and not best.owed) or best.gave_up or isinstance(self.of, World):
+            return best
+        second = Explainer(self.model, self.of, self.terms, self.logs)
+        second.plain, second.lose, second.others = set(), {}, [*range(len(self.model.steps))]
+        second.tries, second.until = min(self.tries, EXHAUSTIVE_TRIES), self.until
+        second.known = self.known
+        other = second.search()
+        if not other.whole or other.rank <= best.rank:
+            return best
+        self.exception = second.exception
+        return other
 
-    def from_state(self, initial: int, state: State) -> Explained:
-        """The same from one initial state."""
+    def search(self) -> Explained:
+        """Return the best match over all initial states."""
+        matches = []
+        for initial, state in enumerate(self.model.initial_states):
+            run: list[int] = []
+            try:
+                matches.append(self.from_state(initial, state, run))
+            except MonitorFailure as failure:
+                self.exception, lines = failure.args
+                last = state_after(self.model, initial, run)
+                return Explained(initial, tuple(run), lines, True, False, last)
+            if matches[-1].whole and not matches[-1].owed:
+                break
+        return max(matches, key=lambda match: match.rank)
+
+    def outcome(self, index: int, state: State) -> State | Disabled | Exception:
+        """Fire a step, and return a handler's exception instead of raising it."""
+        try:
+            return fire(self.model, self.model.steps[index], state)
+        except Exception as error:
+            if not is_handler_failure(self.model, error):
+                raise
+            return error
+
+    def raising_step(self, state: State) -> int | None:
+        """Return a step that raises the exception with which the logs end, if there is one."""
+        if self.exception is not None:
+            for index in range(len(self.model.steps)):
+                error = self.outcome(index, state)
+                if isinstance(error, Exception) and self.exception.startswith(summarize(error)):
+                    return index
+        return None
+
+    def from_state(self, initial: int, state: State, run: list[int]) -> Explained:
+        """Search depth first from one initial state. `run` holds the current path."""
         point = Point(0, dict.fromkeys(self.logs, (0, 0)), [*state])
-        run: list[int] = []
         # where several things may have come next, and what was not tried there yet
         forks = deque[tuple[Point, int, Iterator[Taken]]](maxlen=FORKS)
         seen, furthest, stuck, more = set[int](), None, point, MORE
@@ -75,7 +122,7 @@ class Explainer(Matcher):
                     return furthest
             if furthest.whole:
                 more -= 1  # all is explained, but perhaps in a way in which nothing is owed
-            key = hash((tuple(point.places.values()), tuple(point.state)))
+            key = hash((tuple(point.places.values()), *map(identity, point.state)))
             if key not in seen:
                 seen.add(key)
                 here = copy_of(point)
@@ -101,6 +148,8 @@ class Explainer(Matcher):
 
     def settle(self, point: Point, run: list[int]) -> Iterator[str]:
         """Take what is owed and leaves no line; the steps that would leave one."""
+        if self.raising_step(tuple(point.state)) is not None:
+            return
         steps = self.model.steps
         owed = [n for n, step in enumerate(steps) if step.kind.of_nodes and not self.unseen(step)]
         silent = [number for number in self.others if steps[number].kind.of_nodes]
@@ -115,7 +164,7 @@ class Explainer(Matcher):
                 break
         state = tuple(point.state)
         for number in [*owed, *self.listed]:
-            after = fire(self.model, steps[number], state)
+            after = self.outcome(number, state)
             if not isinstance(after, Disabled) and after != state:
                 yield str(steps[number])
 

@@ -7,7 +7,7 @@ network does not keep.
 from __future__ import annotations
 
 import json
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from enum import Enum
 from functools import cached_property, partial
@@ -15,12 +15,14 @@ from pathlib import Path
 from time import monotonic
 from typing import Any
 
+from roamcheck.checker.failures import NO_EXCEPTION
+from roamcheck.checker.filenames import log_file_name
 from roamcheck.checker.runs.lookup import Graph
-from roamcheck.checker.runs.told import told
+from roamcheck.checker.runs.told import Finding, Monitor
 from roamcheck.checker.system import System
-from roamcheck.checker.traces.replay import build_trace
+from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.verdict import RESTLESS, Counterexample, ExitCode
+from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.heard import terms_of
 from roamcheck.model.interface import Disabled, Model, Scope, fire
 from roamcheck.model.places import Places
@@ -30,7 +32,7 @@ from roamcheck.spec.breach import Breach
 from .explaining import Explained, Explainer
 from .reading import read_logs
 
-MOST = 20_000  # steps of a run whose every state is judged; of a longer one the last
+MAX_CACHED_STATES = 20_000
 MAX_LINES_SHOWN = 3
 FEW = 2_000  # what is tried under another assumption
 PATIENCE, SLOWEST = 10, 200_000  # seconds, and bytes a second besides, before it gives up
@@ -52,10 +54,20 @@ class ValidationResult:
     model: Model
     verdict: Verdict
     explanation: Explained  # the longest execution that matches the logs
-    violations: Mapping[str, tuple[int, Breach]]  # by property: after how many steps, and how
+    findings: Mapping[str, Finding]  # by violated property
     alternative: str | None = None  # another assumption, under which the logs are an execution
     truncated: tuple[str, ...] = ()  # logs whose incomplete last line was skipped
     unlogged: tuple[str, ...] = ()  # nodes without a log, which may have done anything
+    exception: str | None = None  # that a handler raised, with its traceback
+
+    @property
+    def violations(self) -> dict[str, tuple[int, Breach]]:
+        """For each violated property, after how many steps and how."""
+        violations = {name: (f.length, f.violation) for name, f in self.findings.items()}
+        if self.exception is not None:
+            summary = self.exception.partition("\n")[0]
+            violations[NO_EXCEPTION] = len(self.explanation.steps), Breach(summary)
+        return violations
 
     @property
     def exit_code(self) -> ExitCode:
@@ -76,9 +88,10 @@ class ValidationResult:
     def trace(self) -> Trace:
         """The execution up to its first violation, or all of it."""
         steps, initial = self.explanation.steps, self.explanation.initial
-        name = min(self.violations, key=lambda name: self.violations[name][0], default=None)
-        length, violation = (len(steps), Breach("")) if name is None else self.violations[name]
-        path = Counterexample(initial, steps[:length], None, violation)
+        name = min(self.findings, key=lambda name: self.findings[name].length, default=None)
+        path = (
+            Execution(steps, initial) if name is None else self.findings[name].path(initial, steps)
+        )
         with self.system.imports():
             return build_trace(self.system, self.model, path, name, engine="log")
 
@@ -90,12 +103,13 @@ class ValidationResult:
             "lines": explanation.lines,
             "steps": len(explanation.steps),
             "unexplained": [
-                {"log": f"{node}.ndjson", "line": line.number, "why": why}
+                {"log": log_file_name(node), "line": line.number, "why": why}
                 for node, line, why in explanation.why
             ],
             "under": self.alternative,
             "without_log": list(self.unlogged),
             "owed": list(explanation.owed),
+            "exception": self.exception,
             "breaches": {
                 name: {"step": step, "what": str(violation)}
                 for name, (step, violation) in self.violations.items()
@@ -109,7 +123,8 @@ class ValidationResult:
         yield f"{self.verdict.value}: {extent}{'' if explanation.whole else ' up to there'}"
         for node, line, why in explanation.why[:MAX_LINES_SHOWN]:
             event = {k: v for k, v in line.data.items() if k not in ("sends", "changes", "state")}
-            yield f"  {node}.ndjson:{line.number}: {json.dumps(event, ensure_ascii=False)}"
+            place = f"{log_file_name(node)}:{line.number}"
+            yield f"  {place}: {json.dumps(event, ensure_ascii=False)}"
             yield f"    {why}"
         if explanation.gave_up:
             yield "  the search for a matching execution ran out of time"
@@ -120,8 +135,8 @@ class ValidationResult:
             yield f"  {pending} has yet to come, and is in no log"
         for name, (step, violation) in self.violations.items():
             yield f"{name} is violated after step {step}: {violation}"
-        if len(explanation.steps) > MOST:
-            yield f"properties were checked only in the last state: the run exceeds {MOST:,} steps"
+        if self.exception is not None:
+            yield from self.exception.split("\n")[1:]
         elif not self.violations:
             yield "no property is violated on the way"
 
@@ -149,13 +164,24 @@ def validate_model(
         explanation = replace(
             explanation, why=((node, line, f"{why}  [{source}]" if source else why), *rest)
         )
+    findings = judge(model, layout, explanation)
+    exception = explainer.exception
+    if exception is not None:
+        summary = exception.partition("\n")[0]
+        if (step := explainer.raising_step(explanation.last)) is not None:
+            steps = (*explanation.steps, step)  # the execution ends here
+            explanation = replace(
+                explanation, steps=steps, whole=True, gave_up=False, owed=(), why=()
+            )
+            findings[NO_EXCEPTION] = Finding(len(steps), Breach(summary))
     verdict = Verdict.RUN if explanation.whole else Verdict.NONE
     return ValidationResult(
         system,
         model,
         Verdict.UNFINISHED if explanation.owed or explanation.gave_up else verdict,
         explanation,
-        judged(model, explanation),
+        findings,
+        exception=exception,
         truncated=tuple(log.path.name for log in explainer.logs.values() if log.cut_short),
         unlogged=tuple(n for n in layout.nodes if n not in (*layout.witnesses, *explainer.logs)),
     )
@@ -175,7 +201,7 @@ def match_logs(
     return explainer, explainer.explain()
 
 
-def names_of(of: Places) -> dict[str, Container[str]]:
+def names_of(of: Places) -> dict[str, Collection[str]]:
     """What a line may name, by its key."""
     nodes = dict.fromkeys(("by", "from"), of.nodes)
     if not isinstance(of, World):  # where a node may wait for anything
@@ -184,19 +210,25 @@ def names_of(of: Places) -> dict[str, Container[str]]:
     return {**nodes, "to": of.nodes, "event": events, "filter": {*dict(of.scenario.filters)}}
 
 
-def judged(model: Model, found: Explained) -> dict[str, tuple[int, Breach]]:
-    """What is breached on the way, as far as the logs are a run; of a long one, at its end."""
-    graph, state = Graph(model), model.initial_states[found.initial]
-    if len(found.steps) > MOST:
-        run = [graph.of(found.last)]
-    else:
-        run = [graph.of(state)]
-        for number in found.steps:
-            after = fire(model, model.steps[number], state)
-            assert not isinstance(after, Disabled)
-            state = after
-            run.append(graph.of(state))
-    wanted = {of.name for of in model.properties if of.scope is Scope.SOMETIMES}
-    breaches = {of: shown for of, shown in told(graph, run).items() if of not in wanted}
-    before = len(found.steps) + 1 - len(run)  # steps that nobody looked at
-    return {of: (before + at, b) for of, (at, b) in breaches.items() if b != RESTLESS}
+def judge(model: Model, layout: Places, explanation: Explained) -> dict[str, Finding]:
+    """Check the properties in every state of the execution that matches the logs."""
+    if not model.properties:
+        return {}
+    monitor, state = Monitor(Graph(model)), model.initial_states[explanation.initial]
+    is_network = not isinstance(layout, World)  # where a node's step disproves quiescence
+    for index in explanation.steps:
+        step = model.steps[index]
+        monitor.observe(monitor.graph.of(state), is_busy=is_network and step.kind.of_nodes)
+        after = fire(model, step, state)
+        assert not isinstance(after, Disabled)
+        state = after
+        if len(monitor.graph.nodes) > MAX_CACHED_STATES:
+            monitor.clear_cache()
+    last = monitor.graph.of(state)
+    monitor.observe(last)
+    monitor.finish(last)
+    return {
+        prop.name: monitor.findings[prop.name]
+        for prop in model.properties
+        if prop.name in monitor.findings and prop.scope is not Scope.SOMETIMES
+    }

@@ -5,12 +5,18 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from operator import eq
 from typing import Any, NamedTuple
 
-from roamcheck.model.heard import Terms, actor_of, line_of
+from roamcheck.checker.failures import format_error, is_handler_failure, summarize
+from roamcheck.model.heard import RAISED, Terms, actor_of, line_of
 from roamcheck.model.interface import At, Disabled, Kind, Model, State, Step, asked
 from roamcheck.model.places import GROUND, Places
 from roamcheck.model.pubsub.world import World
+from roamcheck.model.unordered import Gone
+from roamcheck.model.words import matches
+from roamcheck.spec.errors import HandlerError
+from roamcheck.spec.identity import ExactTuple
 
 from .reading import Line, Log
 
@@ -24,6 +30,10 @@ BY_LINE = {  # steps that a single node takes: the line that tells them, and who
     "timeout too early": ("timeout", None, None),
     "repeat": ("timeout", None, None),
 }
+
+
+class MonitorFailure(Exception):
+    """A monitor's handler raised. The arguments are its traceback and the lines matched so far."""
 
 
 class Taken(NamedTuple):
@@ -83,7 +93,11 @@ class Matcher:
         logs: Mapping[str, Log],
     ) -> None:
         self.model, self.of, self.terms, self.logs = model, of, terms, logs
+        # The values of a scenario have fixed types, so Python's faster equality is exact.
+        self.matches = eq if isinstance(of, World) else matches
+        self.make_key = tuple if isinstance(of, World) else ExactTuple
         self.known: dict[Any, Any] = {}  # what steps do, as far as they were tried
+        self.exception = next(filter(None, map(logged_exception, logs.values())), None)
         self.wrong: Wrong | None = None  # after the most lines
         self.steps: dict[tuple[str, ...], list[int]] = {}
         self.others: list[int] = []  # moves, and what leaves no line
@@ -100,10 +114,16 @@ class Matcher:
             if step.action == "lose" and len(step.arguments) == 2 and of.in_order
         }
         links = {of.slot[name] for name in (GROUND, *of.channels) if name in of.slot}
+        # A crashed node drops messages without logging them.
+        crashing = {
+            dict(step.arguments).get("who") for step in model.steps if step.action == "crash"
+        }
         for number, step in enumerate(model.steps):
             self.steps.setdefault(self.key(step), []).append(number)
             alone = step.action in BY_LINE
-            if not alone or self.key(step)[1] not in logs:
+            node = self.key(step)[1]
+            may_drop = node in crashing and not isinstance(of, World)
+            if not alone or node not in logs or may_drop:
                 self.others.append(number)
             ends = tuple(value for _, value in step.arguments[:2])
             if step.action == "deliver" and ends in self.lose:
@@ -167,7 +187,12 @@ class Matcher:
             if not state[takes]:
                 return f"nothing is under way there: {self.model.layout.slots[takes].name}"
             head = state[takes][0]
-        found = self.played(number, head, tuple([state[slot] for slot in step.touches.reads]))
+        try:
+            found = self.played(number, head, tuple([state[slot] for slot in step.touches.reads]))
+        except Exception as error:
+            if not is_handler_failure(self.model, error):
+                raise
+            return f"the model raises {summarize(error)}"
         if isinstance(found, Disabled):
             return f"this does not hold: {found.guard}"
         at, reactions = found
@@ -176,11 +201,13 @@ class Matcher:
             me = reaction.me
             line = self.line(point, me)
             if line is None and not self.logs[me].ended:
+                if step.action in BY_LINE and self.key(step)[1] == me:
+                    return f"the log of {me} stops before this step"
                 continue  # the log is cut off, and what comes later is not in it
             if line is None:
                 return f"{me} has ended, and the model goes on: it {said(reaction.line)}"
             for key, value in reaction.line.items():
-                if line.data.get(key) != value:
+                if not self.matches(line.data.get(key), value):
                     return Differs(me, f"the model {said(reaction.line)}")
             if (why := self.differs(line.data, reaction)) is not None:
                 if self.wrong is None or self.wrong[0] < point.done:
@@ -193,7 +220,7 @@ class Matcher:
         self, number: int, head: Any, values: tuple[Any, ...]
     ) -> tuple[At, tuple[Reaction, ...]] | Disabled:
         """What the step leaves of these values, and what those do of whom there are logs."""
-        key = number, head, values
+        key = self.make_key((number, head, *values))
         if key not in self.known:
             step = self.model.steps[number]
             at = asked(step, step.touches, head, values)
@@ -216,9 +243,10 @@ class Matcher:
             act = step.action if me == moves else ""
             line = line_of(me, at.heard, place, act, self.terms.encode)
             sends = {
-                way[1]: [*map(self.terms.encode, words)]
+                way[1]: messages
                 for slot, words in at.sent.items()
-                if words and len(way := self.of.names[slot]) == 2 and way[0] == me
+                if isinstance(way := self.of.names[slot], tuple) and len(way) == 2 and way[0] == me
+                if (messages := [self.terms.encode(w) for w in words if not isinstance(w, Gone)])
             }
             if line is not None:
                 yield Reaction(me, line, sends, self.terms.changes(before, place), place)
@@ -226,14 +254,14 @@ class Matcher:
     def differs(self, line: Mapping[str, Any], model: Reaction) -> str | None:
         """What comes of the same thing at the node and in the model, if it is not the same."""
         me = model.me
-        if "sends" in line and line["sends"] != model.sends:
+        if "sends" in line and not self.matches(line["sends"], model.sends):
             sends = {to: words for to, words in line["sends"].items() if words}
-            if sends != model.sends:
+            if not self.matches(sends, model.sends):
                 return f"{me} sends {told(sends)}, and the model {told(model.sends)}"
         if "changes" in line and line["changes"] != model.changes:
             theirs, mine = line["changes"], model.changes
             for name in dict.fromkeys([*theirs, *mine]):
-                if theirs.get(name) != mine.get(name):
+                if not self.matches(theirs.get(name), mine.get(name)):
                     has = short(theirs[name]) if name in theirs else "as it was"
                     wants = short(mine[name]) if name in mine else "as it was"
                     return f"{me} has {name} {has}, and the model {wants}"
@@ -242,7 +270,7 @@ class Matcher:
                 mine = self.terms.field(model.place, name)
             except AttributeError:
                 return f"nodes of the model have no {name}"
-            if mine != value:
+            if not self.matches(value, mine):
                 return f"{me} has {name} = {short(value)}, and the model {short(mine)}"
         return None
 
@@ -257,10 +285,26 @@ class Matcher:
         for slot, value in taken.at.items():
             state[slot] = value
         for slot, words in taken.at.sent.items():
-            state[slot] = slots[slot].append(state[slot], words)
+            try:
+                state[slot] = slots[slot].append(state[slot], words)
+            except HandlerError as error:
+                raise MonitorFailure(format_error(error), point.done) from error
         for me, line in taken.lines:
             point.places[me] = line.onward, line.number
         point.done += len(taken.lines)
+
+
+def logged_exception(log: Log) -> str | None:
+    """Return the traceback with which `run` ends the log of a node whose handler raised."""
+    position = log.text.rfind(f'"{RAISED}"'.encode())
+    if position < 0:
+        return None
+    start, end = log.text.rfind(b"\n", 0, position) + 1, log.text.find(b"\n", position)
+    try:
+        data = json.loads(log.text[start : end if end >= 0 else None])
+        return None if "do" in data else str(data[RAISED])
+    except (ValueError, KeyError, TypeError):
+        return None
 
 
 def copy_of(point: Point) -> Point:

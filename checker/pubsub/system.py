@@ -8,7 +8,7 @@ from functools import cached_property
 from types import ModuleType
 from typing import Any, Self
 
-from roamcheck.checker.failures import NO_EXCEPTION
+from roamcheck.checker.failures import NO_EXCEPTION, format_error
 from roamcheck.checker.lines.guards import GuardCoverage, never
 from roamcheck.checker.question import Question, select_properties
 from roamcheck.checker.system import System, T, json_digest
@@ -205,7 +205,7 @@ class ScenarioSystem(System):
         world.family = replace(world.family, notes=False)  # notes exist only in the checker
         state = zip(world.names, initial_state(world), strict=True)
         initial = {name: world.dressed(name, value) for name, value in state}
-        return NodeConfig(world, [initial], terms_of(world))
+        return NodeConfig(world, [initial], terms_of(world), format_error=format_error)
 
     @property
     def tolerates_loss(self) -> bool:

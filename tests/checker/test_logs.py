@@ -170,12 +170,12 @@ def test_tests_claim_things_of_logs(logs: Write, pytester: pytest.Pytester) -> N
     result.stdout.fnmatch_lines(["*unfinished: 12 lines, 11 steps"])
 
 
-def test_of_a_long_run_the_end_alone_is_judged(
+def test_clearing_the_state_cache_keeps_step_numbers(
     logs: Write, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     late = {"do": "returned", "from": "b3", "message": LOGS["b3"][0]["message"]}
     b1 = [LOGS["b1"][0], LOGS["b1"][3], LOGS["b1"][2], late]
     folder = logs(p1=LOGS["p1"][:1], b1=b1, b3=LOGS["b3"][2:], s3=[])
-    monkeypatch.setattr(judging, "MOST", 3)
+    monkeypatch.setattr(judging, "MAX_CACHED_STATES", 3)
     result = api.validate(folder, "broker-migration-publish")
     assert result.violations["delivered"][0] == len(result.explanation.steps) == 7

@@ -9,7 +9,8 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from roamcheck.model.words import Words, kinds_of
+from roamcheck.model.definitions import definitions
+from roamcheck.model.words import Words
 from roamcheck.spec.errors import (
     ModelError,
 )
@@ -35,18 +36,18 @@ WORDS = Words([Colour, Pair, Ping])
 
 @pytest.mark.parametrize(
     "value",
-    ["news", None, True, 0.5, (), ("put", (1, None)), Colour.RED, Ping(3, frozenset({"a", "b"})),
-     Pair(Colour.RED, (Ping(1),))],
+    ["news", None, True, 0.5, inf, (), ("put", (1, None)), Colour.RED,
+     Ping(3, frozenset({"a", "b"})), Pair(Colour.RED, (Ping(1),))],
 )  # fmt: skip
 def test_it_comes_back_the_same(value: Any) -> None:
     assert WORDS.decode(WORDS.encode(value)) == value
 
 
 def test_the_types_of_a_module_are_known() -> None:
-    assert {Colour, Pair, Ping} <= {*kinds_of({"a": Ping(1)})}
+    assert {Colour, Pair, Ping} <= {*definitions([Ping(1)])}
 
 
-@pytest.mark.parametrize("value", [object(), inf, Words])
+@pytest.mark.parametrize("value", [object(), lambda: 0, Words])
 def test_what_cannot_be_sent_is_told(value: Any) -> None:
     with pytest.raises(ModelError, match="cannot be sent"):
         WORDS.encode(value)

@@ -1,0 +1,128 @@
+"""Find the classes and constants that a network's code can put into messages.
+
+Processes that load the same network find the same definitions in the same order, so a message can
+refer to them by name.
+"""
+
+from __future__ import annotations
+
+import builtins
+import sys
+from collections.abc import Container, Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import is_dataclass
+from dis import get_instructions, opmap
+from enum import Enum
+from functools import partial
+from importlib import import_module
+from types import CodeType, FunctionType, MethodType, ModuleType
+from typing import Any
+
+from roamcheck.spec.identity import SCALARS, attributes, canonical, is_standard
+
+
+def definitions(nodes: Iterable[Any], *others: Any) -> list[Any]:
+    """Return the reachable classes, functions and other objects that compare by address."""
+    nodes = [*nodes]
+    packages = {type(node).__module__.partition(".")[0] for node in nodes}
+    reached: dict[int, Any] = {}
+    for queue in ([*nodes, *others], [*declared_types(nodes)]):
+        for value in queue:  # breadth first; the queue grows during the loop
+            if type(value) not in SCALARS and id(value) not in reached:
+                reached[id(value)] = value
+                queue.extend(referents(value, packages))
+    return [value for value in reached.values() if is_reference(value)]
+
+
+def is_reference(value: Any) -> bool:
+    """Return whether only the object itself is equal to it."""
+    kind: Any = type(value)
+    by_address = kind.__eq__ is object.__eq__ and not isinstance(value, Enum | ModuleType)
+    return by_address or isinstance(value, type) or kind is type(len)
+
+
+def is_library(definition: Any, packages: Container[str]) -> bool:
+    """Return whether a class or function is installed code outside the nodes' own `packages`."""
+    package = str(definition.__module__).partition(".")[0]
+    file = getattr(sys.modules.get(definition.__module__), "__file__", None) or ""
+    is_installed = package == "roamcheck" or "site-packages" in file or "dist-packages" in file
+    return is_standard(definition) or (is_installed and package not in packages)
+
+
+def declared_types(nodes: Iterable[Any]) -> Iterator[type]:
+    """Yield the record types and enums of the nodes' modules and of the modules they import."""
+    for name in dict.fromkeys(type(node).__module__ for node in nodes):
+        values = [*getattr(sys.modules.get(name), "__dict__", {}).values()]
+        yield from record_types(values)
+        for module in values:
+            is_module = isinstance(module, ModuleType) and not is_standard(module)
+            if is_module and module.__name__.partition(".")[0] != "roamcheck":
+                yield from record_types(vars(module).values())
+
+
+def record_types(values: Iterable[Any]) -> list[type]:
+    kinds = (value for value in values if isinstance(value, type))
+    return [kind for kind in kinds if is_dataclass(kind) or issubclass(kind, tuple | Enum)]
+
+
+def referents(value: Any, packages: Container[str]) -> Iterator[Any]:
+    """Yield what a value contains or its code mentions. Library code is not entered."""
+    if isinstance(value, type):
+        if not is_library(value, packages):
+            yield from value.__bases__
+            for name, member in vars(value).items():
+                if isinstance(member, FunctionType) or not name.endswith("_"):
+                    yield member
+    elif isinstance(value, FunctionType):
+        if not is_library(value, packages):
+            yield from function_referents(value)
+        elif not is_standard(value):
+            yield from record_types(map(value.__globals__.get, value.__code__.co_names))
+    elif isinstance(value, staticmethod | classmethod | MethodType):
+        yield value.__func__
+    elif isinstance(value, property):
+        yield value.fget
+    elif isinstance(value, partial):
+        yield from (value.func, value.args, value.keywords)
+    elif not isinstance(value, ModuleType):
+        yield type(value)
+        if isinstance(value, Mapping):
+            yield from value.items()
+        elif isinstance(value, tuple | list):
+            yield from value
+        elif isinstance(value, set | frozenset):
+            yield from sorted(value, key=canonical)
+        if is_dataclass(value) or not is_library(type(value), packages):
+            yield from attributes(value).values()
+        elif callable(value):
+            yield getattr(value, "__wrapped__", None)
+
+
+def function_referents(function: FunctionType) -> Iterator[Any]:
+    codes = [function.__code__]
+    for code in codes:  # the list grows during the loop
+        codes += [constant for constant in code.co_consts if isinstance(constant, CodeType)]
+    names = dict.fromkeys(name for code in codes for name in code.co_names)
+    scopes = function.__globals__, vars(builtins)
+    values = [scope[name] for scope in scopes for name in names if name in scope]
+    values += function.__defaults__, function.__kwdefaults__
+    for cell in function.__closure__ or ():
+        with suppress(ValueError):  # an unbound variable
+            values.append(cell.cell_contents)
+    values += local_imports(codes, function.__globals__.get("__package__"))
+    modules = set()
+    for value in values:  # the list grows during the loop
+        if isinstance(value, ModuleType) and value not in modules:
+            modules.add(value)
+            values += [vars(value)[name] for name in names if name in vars(value)]
+        yield value
+
+
+def local_imports(codes: Iterable[CodeType], package: str | None) -> Iterator[ModuleType]:
+    """Yield the modules that function bodies import; the receiver may never run that code."""
+    for code in (code for code in codes if opmap["IMPORT_NAME"] in code.co_code[::2]):
+        steps = [step for step in get_instructions(code) if step.opname != "EXTENDED_ARG"]
+        for level, step in zip(steps, steps[2:], strict=False):
+            if step.opname == "IMPORT_NAME":
+                with suppress(ImportError, TypeError):
+                    yield import_module("." * level.argval + step.argval, package)

@@ -21,6 +21,7 @@ from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import (
     ModelError,
 )
+from roamcheck.spec.identity import ExactTuple
 
 from . import deprecated
 from .promises import NONE, Promises
@@ -283,6 +284,9 @@ class Model:
         """While the slot holds this, a fair run serves it some time."""
         return slot not in self.patient and not self.idle(slot, value)
 
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "initial_states", tuple(map(ExactTuple, self.initial_states)))
+
     def quiescent(self, state: State, but: Slot | None = None) -> bool:
         """No protocol step is owed in `state`, but perhaps for one slot."""
         if self.says_idle:
@@ -322,7 +326,7 @@ def fire(model: Model, step: Step, state: State) -> State | Disabled:
         after[slot] = value
     for slot, words in at.sent.items():
         after[slot] = model.layout.slots[slot].append(after[slot], words)
-    return tuple(after)
+    return ExactTuple(after)
 
 
 def asked(

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from dataclasses import dataclass, fields, is_dataclass
 from enum import Enum
-from functools import cache
 from typing import Any
 
+from roamcheck.spec.identity import SCALARS, SET, canonical, distinct, identity, index_of, memoize
+
 from .interface import Value
+
+ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+(?=>)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,34 +28,49 @@ def in_any_order(value: Value, words: tuple[Any, ...]) -> Value:
     there = [*value]
     for word in words:
         if isinstance(word, Gone):
-            there.remove(word.word)
+            del there[index_of(there, word.word)]
         else:
             there.append(word)
-    return tuple(sorted(there, key=as_text))
+    return tuple(sorted(there, key=sort_key))
 
 
 def different(value: Any) -> tuple[Any, ...]:
     """The messages on a link, each once."""
-    return tuple(dict.fromkeys(value))
+    return distinct(value)
 
 
 def once_each(adds: Callable[..., Value], value: Value, words: tuple[Any, ...]) -> Value:
     """Where what is under way arrives again and again, it is there once."""
     assert isinstance(value, tuple)
-    return adds(value, tuple(word for word in dict.fromkeys(words) if word not in value))
+    present = {*map(identity, value)}
+    return adds(value, tuple(word for word in distinct(words) if identity(word) not in present))
 
 
-@cache
-def as_text(value: Any) -> str:
-    """The same text for equal values in every process."""
+@memoize
+def sort_key(value: Any) -> tuple[str, str]:
+    """Order messages by `as_text`, since stored traces refer to that order, and then exactly."""
+    return as_text(value), identity(value)
+
+
+def as_text(value: Any, of_part: Callable[[Any], str] | None = None) -> str:
+    """Return a text that is the same in every process, but does not tell all types apart.
+
+    Stored traces depend on it. Use `identity` to compare values.
+    """
+    text = of_part or as_text
     if isinstance(value, frozenset):
-        return f"{{{', '.join(sorted(map(as_text, value)))}}}"
+        return f"{{{', '.join(sorted(map(text, value)))}}}"
     if isinstance(value, tuple):
-        return f"({', '.join(map(as_text, value))})"
-    if is_dataclass(value):
-        inside = ", ".join(as_text(getattr(value, field.name)) for field in fields(value))
+        return f"({', '.join(map(text, value))})"
+    if is_dataclass(type(value)):
+        inside = ", ".join(text(getattr(value, field.name, None)) for field in fields(value))
         return f"{type(value).__name__}({inside})"
-    return str(value) if isinstance(value, Enum) else repr(value)
+    if isinstance(value, Enum):
+        return str(value)
+    is_stable = type(value) in SCALARS or not (
+        SET in identity(value) or ADDRESS.search(repr(value))
+    )
+    return repr(value) if is_stable else canonical(value).decode()
 
 
 def in_words(value: Any) -> str:
@@ -71,4 +90,7 @@ def shown(value: Any) -> str:
         named = [field.name for field in fields(value) if field.repr]
         inside = ", ".join(f"{name}={shown(getattr(value, name))}" for name in named)
         return f"{kind.__qualname__}({inside})"
-    return repr(value)
+    if isinstance(value, tuple) and getattr(kind.__repr__, "__module__", "") == "collections":
+        pairs = zip(kind._fields, map(shown, value), strict=True)
+        return f"{kind.__name__}({', '.join(map('='.join, pairs))})"
+    return repr(value) if kind in SCALARS else ADDRESS.sub("", repr(value))

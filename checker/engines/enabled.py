@@ -288,11 +288,12 @@ class Plain(ByEnabledness, plain.Search):
         late = len(self.values) // 2  # what has a larger number was met in the second half
         best, said = (-1, -1), ""
         for spec, numbers in zip(self.model.layout.slots, self.numbers, strict=True):
-            node = getattr(next(iter(numbers)), "node", None)
+            node = getattr(self.values[min(numbers.values())], "node", None)
             names = [field.name for field in fields(node)] if is_dataclass(node) else [""]
             for name in names:
                 met: dict[Any, int] = {}  # the first are the shortest
-                for value, number in numbers.items():
+                for number in numbers.values():
+                    value = self.values[number]
                     met.setdefault(getattr(value.node, name) if name else value, number)  # type: ignore[attr-defined]
                 growth = sum(number > late for number in met.values()), len(met)
                 if growth > best:

@@ -21,6 +21,7 @@ from roamcheck.model.interface import (
     Word,
     asked,
 )
+from roamcheck.spec.identity import ExactTuple, identity
 
 Row = tuple[Any, ...]  # by slot, the number of its value
 NO_WORD = 0  # the number of the word that a step takes which takes none
@@ -88,13 +89,13 @@ class Rows:
     def __init__(self, model: Model) -> None:
         self.model = model
         self.values: list[Value] = []
-        self.numbers: list[dict[Value, int]] = [{} for _ in model.layout.slots]
+        self.numbers: list[dict[str, int]] = [{} for _ in model.layout.slots]  # by identity
         self.is_busy: list[bool] = []  # by value
-        self.words: dict[Word, int] = {}
+        self.words: dict[str, int] = {}
         # by value of a channel: its first word, and what is left without it
         self.channels: dict[int, tuple[int, int] | None] = {}
         # what becomes of each value by words that are appended
-        self.longer: dict[tuple[Slot, tuple[Word, ...]], dict[int, int]] = {}
+        self.longer: dict[tuple[Slot, str], dict[int, int]] = {}
         self.evaluated = [0] * len(model.steps)
         narrower = model.promises.narrower
         chosen = [narrower.get((step.action, step.arguments)) for step in model.steps]
@@ -119,14 +120,15 @@ class Rows:
 
     def state(self, row: Row) -> State:
         """The state that a row stands for."""
-        return tuple([self.values[number] for number in row])
+        return ExactTuple([self.values[number] for number in row])
 
     def number_of(self, slot: Slot, value: Value) -> int:
         """The number of a slot's value; no other slot has a value of that number."""
-        found = self.numbers[slot].get(value)
+        key = identity(value)
+        found = self.numbers[slot].get(key)
         if found is None:
             self.met(slot, value)
-            found = self.numbers[slot][value] = len(self.values)
+            found = self.numbers[slot][key] = len(self.values)
             self.values.append(value)
         return found
 
@@ -215,7 +217,9 @@ class Rows:
         """The first word of a channel, and what is left without it; None of an empty one."""
         channel = self.values[value]
         assert isinstance(channel, tuple)
-        word = self.words.setdefault(channel[0], 1 + len(self.words)) if channel else NO_WORD
+        word = (
+            self.words.setdefault(identity(channel[0]), 1 + len(self.words)) if channel else NO_WORD
+        )
         self.channels[value] = (word, self.number_of(slot, channel[1:])) if channel else None
         return self.channels[value]
 
@@ -239,7 +243,7 @@ class Rows:
         )
         appends = tuple(
             [
-                (slot, words, self.longer.setdefault((slot, words), {}))
+                (slot, words, self.longer.setdefault((slot, identity(words)), {}))
                 for slot, words in at.sent.items()
             ]
         )

@@ -11,6 +11,7 @@ from roamcheck.model.pubsub.claims import Budget
 from roamcheck.model.pubsub.heartbeats import Heartbeats
 from roamcheck.model.pubsub.overlay import Overlay, link
 from roamcheck.model.unordered import in_words
+from roamcheck.spec.identity import is_same
 from roamcheck.spec.messages import KINDS, Timestamp, describe, hops
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker, Publisher, Subscriber
@@ -167,7 +168,9 @@ def _budget(old: Budget, new: Budget) -> Iterator[str]:
 
 def _sequence(old: tuple[Any, ...], new: tuple[Any, ...]) -> Iterator[str]:
     """A channel: what was taken from its head, and what was added at its end."""
-    kept = next(k for k in range(min(len(old), len(new)), -1, -1) if old[len(old) - k :] == new[:k])
+    kept = next(
+        k for k in range(min(len(old), len(new)), -1, -1) if is_same(old[len(old) - k :], new[:k])
+    )
     for message in old[: len(old) - kept]:
         yield f"− {show(message)}"
     for message in new[kept:]:

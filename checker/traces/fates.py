@@ -12,6 +12,7 @@ from typing import Any, Protocol
 
 from roamcheck.model.encoding import to_data
 from roamcheck.model.interface import Model, State, Step
+from roamcheck.spec.identity import identity, index_of, is_same
 from roamcheck.spec.messages import KINDS
 from roamcheck.spec.node import Place, method_of
 from roamcheck.spec.state import Broker, Publisher, Subscriber
@@ -110,18 +111,18 @@ def follow(
         for slot, way in ways.items():
             before, after = words(done.before[slot]), words(done.after[slot])
             if taken is not None and way == (taken.sender, taken.receiver):
-                before.remove(taken.word)
-            if before == after:
+                del before[index_of(before, taken.word)]
+            if is_same(before, after):
                 continue
             for word in missing(before, after):
-                message = next(m for m in flying[way] if m.word == word)
-                flying[way].remove(message)
+                message = next(m for m in flying[way] if is_same(m.word, word))
+                flying[way] = [other for other in flying[way] if other is not message]
                 message.ended, message.fate = done.number, GONE
                 if way not in returning.values() and comes_back(message):
                     message.fate, message.back = RETURNED, done.number
             for word in missing(after, before):
                 again = taken is not None and way == (taken.sender, taken.receiver) != way[::-1]
-                repeated = again and taken is not None and taken.word == word
+                repeated = again and taken is not None and is_same(taken.word, word)
                 send(way, word, taken.sent if repeated and taken is not None else done.number)
         for slot, way in returning.items():
             before, after = words(done.before[slot]), words(done.after[slot])
@@ -157,10 +158,10 @@ def words(value: Any) -> list[Any]:
 
 def missing(one: Sequence[Any], other: Sequence[Any]) -> Iterator[Any]:
     """What is in the one and not in the other, each as often."""
-    left = Counter(one) - Counter(other)
+    left = Counter(map(identity, one)) - Counter(map(identity, other))
     for word in one:
-        if left[word]:
-            left[word] -= 1
+        if left[identity(word)]:
+            left[identity(word)] -= 1
             yield word
 
 
@@ -170,9 +171,9 @@ def end_of(done: ExecutedStep, flying: dict[Way, list[Message]]) -> Message | No
     if done.message is None or done.step.action not in (*DELIVERIES, "lose"):
         return None
     way = given["from"], given["to"]
-    message = next((m for m in flying[way] if m.word == done.message), None)
+    message = next((m for m in flying[way] if is_same(m.word, done.message)), None)
     if message is not None:
-        flying[way].remove(message)
+        flying[way] = [other for other in flying[way] if other is not message]
         message.ended = done.number
         lost = done.step.action == "lose" or is_in_vain(done.step, done.before)
         message.fate = LOST if lost else TAKEN
@@ -182,7 +183,8 @@ def end_of(done: ExecutedStep, flying: dict[Way, list[Message]]) -> Message | No
 def ended_there(found: list[Message], way: Way, word: Any, fate: str) -> Iterator[Message]:
     """The first message that ended so on this way and has not come back yet."""
     for message in found:
-        same = (message.sender, message.receiver) == way and word in (message.word, message.content)
+        same = (message.sender, message.receiver) == way
+        same &= is_same(word, message.word) or is_same(word, message.content)
         if same and message.fate == fate and message.back is None:
             yield message
             return
@@ -195,7 +197,7 @@ def has_returned(nodes: dict[str, Any]) -> Callable[[Message], bool]:
 
 def is_in_vain(step: Step, before: State) -> bool:
     """A message arrives at a node that has crashed."""
-    if not step.action.startswith("deliver"):
+    if step.action not in DELIVERIES:
         return False
     receiver = before[step.touches.reads[0]]  # the first that is read
     return isinstance(receiver, Place) and not receiver.up

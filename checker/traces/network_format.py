@@ -7,23 +7,27 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from hashlib import sha256
 from pathlib import Path
 from types import NoneType
 from typing import Any
 
 from roamcheck import __version__
+from roamcheck.checker import jsonlines
 from roamcheck.checker.files import FileError
 from roamcheck.checker.manifests import reject_newer
 from roamcheck.checker.verdict import RESTLESS
 from roamcheck.model.formats import NETWORK_TRACE
-from roamcheck.model.interface import State
+from roamcheck.model.interface import Model, State
+from roamcheck.model.places import without_origin
 from roamcheck.model.unordered import as_text
 from roamcheck.spec.breach import Breach
+from roamcheck.spec.identity import canonical
 
+from .network_corrections import former_states, had_label
 from .recording import RecordedHeader, RecordedStep, Recording
-from .trace import Trace
+from .trace import Trace, TraceStep
 
 # The header's keys and their types. Those that may be null may also be absent.
 HEADER_TYPES: dict[str, tuple[type, ...]] = {
@@ -32,6 +36,7 @@ HEADER_TYPES: dict[str, tuple[type, ...]] = {
     **dict.fromkeys(("length", "initial"), (int,)),
     **dict.fromkeys(("loop", "seed"), (int, NoneType)),
     **dict.fromkeys(("world", "file", "engine", "model_digest"), (str, NoneType)),
+    "exact_digests": (list, NoneType),
     "losses": (int, str, NoneType),
 }
 
@@ -39,14 +44,49 @@ HEADER_TYPES: dict[str, tuple[type, ...]] = {
 @dataclass(frozen=True)
 class NetworkRecording(Recording):
     inputs: Mapping[str, Any]  # the whole header, which says how to load the network
+    texts: dict[Any, str] = field(default_factory=dict, compare=False, repr=False)
 
     def digest(self, state: State) -> str:
         return state_digest(state)
 
+    def has_state(self, number: int, state: State) -> bool:
+        exact = self.inputs.get("exact_digests") or ()
+        if number < len(exact):
+            return exact[number] == exact_digest(state) and super().has_state(number, state)
+        as_stored = short_hash(self.text_by_equality(without_origin(state)).encode())
+        return as_stored == self.stored_digest(number) or super().has_state(number, state)
+
+    def correction(self, step: TraceStep) -> str | None:
+        return next(
+            (why for old, why in former_states(step) if self.has_state(step.number, old)), None
+        )
+
+    def namesakes(self, model: Model, recorded: RecordedStep) -> list[int]:
+        return [index for index, step in enumerate(model.steps) if had_label(step, recorded)]
+
+    def text_by_equality(self, value: Any) -> str:
+        """Return `as_text` as earlier releases cached it: `(False,)` after `(0,)` reads `(0)`."""
+        key = type(value) in (int, str), value
+        try:
+            if key not in self.texts:
+                self.texts[key] = as_text(value, self.text_by_equality)
+        except TypeError:  # not hashable
+            return as_text(value)
+        return self.texts[key]
+
+
+def short_hash(data: bytes) -> str:
+    return sha256(data).hexdigest()[:16]
+
 
 def state_digest(state: State) -> str:
-    """Return a digest that is the same for equal states in every process."""
-    return sha256(as_text(state).encode()).hexdigest()[:16]
+    """Return the digest that every release stores. It ignores the class of a NamedTuple."""
+    return short_hash(as_text(without_origin(state)).encode())
+
+
+def exact_digest(state: State) -> str:
+    """Return a digest of the state's types and structure."""
+    return short_hash(canonical(without_origin(state)))
 
 
 def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
@@ -64,15 +104,15 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
         "version": __version__,
         "initial": trace.initial_index,
         "digest": state_digest(trace.vectors[0]),
+        "exact_digests": [*map(exact_digest, trace.vectors)],
     }
     steps = [{"do": s.action, **s.arguments, "digest": state_digest(s.after)} for s in trace.steps]
-    return "".join(json.dumps(line, ensure_ascii=False) + "\n" for line in [header, *steps])
+    return "".join(jsonlines.encode_line(line) + "\n" for line in [header, *steps])
 
 
 def loads(text: str, where: str) -> NetworkRecording:
     """Parse the text of the file `where`. Raises FileError."""
-    lines = enumerate(text.removeprefix("\ufeff").split("\n"), 1)
-    (place, first), *rest = [(f"{where}:{n}", line) for n, line in lines if line.strip()]
+    (place, first), *rest = [(f"{where}:{n}", line) for n, line in jsonlines.content_lines(text)]
     data = parse_object(place, first)
     reject_newer(Path(where), data.get("format"), data.get("version"))
     header = parse_header(place, data)
@@ -87,13 +127,9 @@ def loads(text: str, where: str) -> NetworkRecording:
 
 
 def parse_object(place: str, line: str) -> dict[str, Any]:
-    try:
-        data = json.loads(line)
-    except (ValueError, RecursionError):
-        data = None
-    if not isinstance(data, dict):
+    if (data := jsonlines.parse_object(line)) is None:
         raise FileError(f"{place}: expected one whole JSON object on this line")
-    return {key: value for key, value in data.items() if not key.startswith("x-")}
+    return jsonlines.without_comments(data)
 
 
 def parse_header(place: str, data: Mapping[str, Any]) -> RecordedHeader:
@@ -108,6 +144,7 @@ def parse_header(place: str, data: Mapping[str, Any]) -> RecordedHeader:
     conjunct, values = data["breach"].get("conjunct"), data["breach"].get("values")
     require("breach", isinstance(conjunct, str) and isinstance(values, dict))
     require("set", all(isinstance(value, str) for value in data["set"].values()))
+    require("exact_digests", all(isinstance(d, str) for d in data.get("exact_digests") or ()))
     require("initial", data["initial"] >= 0)
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])
     violation = Breach(conjunct, tuple(values.items()))

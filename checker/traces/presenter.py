@@ -10,6 +10,8 @@ from roamcheck.checker.failures import INDENT
 from roamcheck.model.interface import Model, State, Step, Value, extend, seen
 from roamcheck.model.left import Left
 from roamcheck.model.sense import NUMBERS
+from roamcheck.model.unordered import shown
+from roamcheck.spec.identity import identity, index_of, is_same, node_identity
 from roamcheck.spec.node import Place
 
 from . import fates
@@ -65,10 +67,10 @@ class NodePresenter(Presenter):
             # The headline already names the message that the step consumes.
             if slot == takes and isinstance(old, tuple):
                 old = old[1:]
-            elif spec.name == picked and isinstance(old, tuple) and old != new:
-                position = old.index(step.message)
+            elif spec.name == picked and isinstance(old, tuple) and not is_same(old, new):
+                position = index_of(old, step.message)
                 old = old[:position] + old[position + 1 :]
-            if old != new and not spec.name.startswith(UNTOLD):
+            if not is_same(old, new) and not spec.name.startswith(UNTOLD):
                 is_multiset = isinstance(old, tuple) and spec.append is not extend
                 texts = in_no_order(old, new) if is_multiset else different(old, new)
                 changes += [Change(spec.name.strip("()"), text) for text in texts]
@@ -105,8 +107,8 @@ def in_no_order(old: Any, new: Any) -> Iterator[str]:
     """What is different on a link on which it does not matter what came first."""
     gone, come = [*old], []
     for word in new:
-        if word in gone:
-            gone.remove(word)
+        if identity(word) in map(identity, gone):
+            del gone[index_of(gone, word)]
         else:
             come.append(word)
     yield from (f"− {show(word)}" for word in gone)
@@ -119,7 +121,8 @@ def different(old: Value, new: Value) -> Iterator[str]:
     """
     match old, new:
         case Place(), Place():
-            yield from different(old.node, new.node) if old.node != new.node else ()
+            if node_identity(old.node) != node_identity(new.node):
+                yield from different(old.node, new.node)
             yield from (f"its link to {other} falls" for other in sorted(old.links - new.links))
             yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
             yield from ("it is down",) if old.up and not new.up else ()
@@ -127,17 +130,25 @@ def different(old: Value, new: Value) -> Iterator[str]:
         case Left(), Left():
             return
         case frozenset(), frozenset():
-            yield from (f"− {show(member)}" for member in sorted(old - new, key=repr))
-            yield from (f"+ {show(member)}" for member in sorted(new - old, key=repr))
+            yield from in_no_order(sorted(old, key=shown), sorted(new, key=shown))
         case tuple(), tuple() if type(old) is type(new) is tuple and starts_likewise(old, new):
             yield from difference(old, new)
-        case _ if type(old) is type(new) and is_dataclass(old) and not isinstance(old, TOLD):
+        case _ if (
+            type(old) is type(new)
+            and is_dataclass(old)
+            and not isinstance(old, type)
+            and not isinstance(old, TOLD)
+        ):
             for field in fields(old):
                 a, b = getattr(old, field.name), getattr(new, field.name)
-                if a != b and type(a) is type(b) is tuple and len(a) == len(b):
+                if not is_same(a, b) and type(a) is type(b) is tuple and len(a) == len(b):
                     yield f"{field.name} {show(a)} → {show(b)}"
                     continue
-                yield from (f"{field.name} {what}" for what in different(a, b)) if a != b else ()
+                yield from (
+                    (f"{field.name} {what}" for what in different(a, b))
+                    if not is_same(a, b)
+                    else ()
+                )
         case _ if isinstance(old, TOLD):
             yield from difference(old, new)
         case _:
@@ -149,7 +160,7 @@ def starts_likewise(old: tuple[Any, ...], new: tuple[Any, ...]) -> bool:
     its end: a channel, and not a record that changed.
     """
     return (
-        any(old[len(old) - kept :] == new[:kept] for kept in range(1, min(len(old), len(new)) + 1))
+        any(is_same(old[-kept:], new[:kept]) for kept in range(1, min(len(old), len(new)) + 1))
         or not old
         or not new
     )

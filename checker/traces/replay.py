@@ -12,7 +12,7 @@ from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import ReplayMismatch
 
-from .recording import Recording
+from .recording import Recording, is_same_violation
 from .trace import Presenter, Trace, TraceSource, TraceStep
 from .violations import ReferenceSpace, find_violations, is_recurrent
 
@@ -84,7 +84,7 @@ def with_violation(trace: Trace, name: str, loop: int | None, expected: Breach |
         )
     if isinstance(violations, str):
         raise no_violation(trace, violations)
-    violation = expected if expected in violations else violations[0]
+    violation = next((v for v in violations if is_same_violation(v, expected)), violations[0])
     return replace(trace, property=name, violation=violation, loop_start=loop)
 
 
@@ -103,9 +103,7 @@ def replay_recording(system: System, recording: Recording) -> Trace:
 def starts_in(recording: Recording, model: Model) -> bool:
     """Return whether the model has the recorded initial state."""
     header, states = recording.header, model.initial_states
-    return (
-        header.initial < len(states) and recording.digest(states[header.initial]) == header.digest
-    )
+    return header.initial < len(states) and recording.has_state(0, states[header.initial])
 
 
 def replay_in(system: System, recording: Recording, model: Model) -> Trace:
@@ -118,9 +116,11 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
     corrections: list[str] = []
     try:
         steps = replay_steps(system.presenter, model, recording, corrections)
+        loop = header.loop and sum(step.number <= header.loop for step in steps)
+        steps = tuple(replace(step, number=number) for number, step in enumerate(steps, 1))
         trace = Trace(system, model, header.initial, steps, engine=header.engine, seed=header.seed)
         if header.property is not None:
-            trace = with_violation(trace, header.property, header.loop, header.breach)
+            trace = with_violation(trace, header.property, loop, header.breach)
             if not recording.has_violation(trace.violation):
                 raise no_violation(trace, f"they show another violation: {trace.violation}")
             for prop in model.properties:
@@ -146,8 +146,19 @@ def replay_steps(
         mismatch = partial(step_mismatch, model, state, recorded.number)
         index = indices.get((recorded.kind, frozenset(recorded.arguments)))
         if index is None:
+            index = next(iter(recording.namesakes(model, recorded)), None)
+        if index is None:
             raise mismatch(f"the model has no step {recorded}")
         step = execute_step(presenter, model, recorded.number, index, state)
+        if not is_recorded(recording, step):
+            others = [
+                execute_step(presenter, model, recorded.number, other, state)
+                for other in recording.namesakes(model, recorded)
+            ]
+            possible = [other for other in (step, *others) if isinstance(other, TraceStep)]
+            step = max(possible, key=partial(is_recorded, recording), default=step)
+        if isinstance(step, Disabled) and corrections and recorded.kind == "relink":
+            continue  # it served a request that is now dropped
         if isinstance(step, Disabled):
             raise mismatch(f"{recorded} cannot fire, since this does not hold: {step.guard}")
         should_raise = header.property == NO_EXCEPTION and recorded.number == header.length
@@ -155,7 +166,7 @@ def replay_steps(
             raise mismatch(f"{recorded} raises {summarize(step.error)}")
         if not recording.has_message(step):
             raise mismatch(f"{recorded} takes another message than the recorded one")
-        if not corrections and recording.digest(step.after) != recorded.digest:
+        if not corrections and not recording.has_state(recorded.number, step.after):
             if should_raise and step.error is None:
                 raise mismatch(f"{recorded} no longer raises an exception")
             if (correction := recording.correction(step)) is None:
@@ -167,6 +178,13 @@ def replay_steps(
         steps.append(step)
         state = step.after
     return tuple(steps)
+
+
+def is_recorded(recording: Recording, step: TraceStep | Disabled) -> bool:
+    """Return whether the step reaches the recorded state, up to a known correction."""
+    return isinstance(step, TraceStep) and (
+        recording.has_state(step.number, step.after) or recording.correction(step) is not None
+    )
 
 
 def step_mismatch(model: Model, state: State, number: int, why: str) -> ReplayMismatch:

@@ -342,15 +342,14 @@ def test_a_reduction_leaves_most_of_a_real_network_out() -> None:
     }
 
 
-def test_a_value_without_a_key_fails_its_step_and_is_named() -> None:
-    class Odd:
+def test_objects_that_differ_only_by_address_get_distinct_keys() -> None:
+    class Token:
         pass
 
-    model = counter(3)
-    step = replace(model.steps[0], act=lambda at: at.update({0: Odd()}))
-    failed = compiled.explore(replace(model, steps=(step,))).failed
-    assert failed is not None
-    assert "a Odd has no key" in str(failed)
+    model, first, second = counter(3), Token(), Token()
+    step = replace(model.steps[0], act=lambda at: at.update({0: second if at[0] else first}))
+    model = replace(model, steps=(step,), properties=())
+    assert compiled.explore(model).counts.states == 3
 
 
 def test_a_reaction_is_asked_for_once_by_head_and_reads() -> None:

@@ -278,6 +278,7 @@ class Stubborn:
 
 
 SEEN: list[int] = []
+TICKS = iter(range(1000))
 
 
 def lit(p: Lamp) -> bool:
@@ -296,7 +297,8 @@ def lit(p: Lamp) -> bool:
         (Network({"a": node(timers=lambda self: None)}), "answers None: {name: seconds} is meant"),
         (tells(lambda self, _, m: replace(self, n=[])), "field n: [] is a list, which can change"),
         (tells(lambda self, _, m: (self, [("b", {})])), "{} is a dict, which can change"),
-        (tells(lambda self, _, m: SEEN.append(1) or replace(self, n=len(SEEN))), "asked again"),
+        (tells(lambda self, _, m: SEEN.append(1) or replace(self, n=len(SEEN))), "state (SEEN)"),
+        (tells(lambda self, _, m: replace(self, n=next(TICKS))), "asked again"),
         (Network({}), "the network has no nodes"),
         (Network({"a": 3}), "int is no node"),
         (Network({1: Reader()}), "a node is called 1: names are text"),

@@ -11,6 +11,7 @@ import json
 import struct
 import sys
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from functools import cache
@@ -21,6 +22,8 @@ import numpy as np
 from roamcheck.checker.engines.tabled.contents import keys
 from roamcheck.checker.engines.tabled.tables import Tables
 from roamcheck.model.interface import Slot, Value
+from roamcheck.spec.errors import ModelError
+from roamcheck.spec.identity import is_same
 
 HEAD = struct.Struct("<HI16s")
 
@@ -38,8 +41,15 @@ class Content(NamedTuple):
 
 
 def to_data(value: Value) -> bytes:
-    """A value as data: JSON, in which a list begins with the type of what it holds."""
-    return json.dumps(parts_of(value), separators=(",", ":")).encode()
+    """Return JSON in which each list begins with its type. Raises ModelError if that is lossy."""
+    with suppress(TypeError, Damaged):
+        data = json.dumps(parts_of(value), separators=(",", ":")).encode()
+        if is_same(from_data(data), value):
+            return data
+    raise ModelError(
+        f"{value!r} cannot be sent to Spark executors; use None, numbers, strings, tuples,"
+        " frozensets, and module-level enums and frozen dataclasses"
+    )
 
 
 def from_data(data: bytes) -> Value:

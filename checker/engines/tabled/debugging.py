@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import Any
 
 from roamcheck.model.interface import Disabled, Footprint, FootprintError, Model, State, Step, fire
+from roamcheck.spec.identity import is_same
 
 from .expanding import Expanding
 from .store import Chunk
@@ -93,7 +94,7 @@ def breaks_promise(model: Model, step: Step, state: State) -> str | None:
         slot, narrows = promised.narrows[key]
         written = {*step.touches.reads, step.touches.takes}
         more = {*step.touches.appends} - written - narrows(state[slot])
-        if any(state[slot] != after[slot] for slot in more):
+        if any(not is_same(state[slot], after[slot]) for slot in more):
             return f"{step} sends to a slot to which it promises not to in this state"
     for other in model.steps:
         refused = refusal(model, other, state)

@@ -42,9 +42,10 @@ from roamcheck.model.interface import (
     Word,
     asked,
 )
+from roamcheck.spec.identity import ExactTuple, identity, is_same
 
 from .column import Column
-from .contents import keys
+from .contents import Fingerprints
 from .lookup import LookUp, View
 
 Numbers = Sequence[int]  # a row: the number of each slot's value
@@ -80,9 +81,10 @@ class Tables:
         self._origin: int | None = None
         self.values: list[Value] = []
         self.slots: list[Slot] = []  # by value
-        self.numbers: list[dict[Value, int]] = [{} for _ in slots]
+        self.numbers: list[dict[str, int]] = [{} for _ in slots]  # by identity
+        self._fingerprints = Fingerprints()
         self.words: list[Word] = []
-        self._word_numbers: dict[tuple[Slot, Word], int] = {}
+        self._word_numbers: dict[tuple[Slot, str], int] = {}
         self.key, self.busy = Column(np.uint64, self.width), Column(np.uint8)
         self.head, self.rest = Column(np.int32), Column(np.int32)
         self.popped, self.suspect, self.local = (
@@ -113,12 +115,12 @@ class Tables:
             Column(np.uint32),
         )
         self.moves: list[tuple[Step, Footprint]] = []
-        self._move_numbers: dict[tuple[int, Footprint], int] = {}
+        self._move_numbers: dict[tuple[int, Footprint, str], int] = {}
         self.reactions, self.change = Column(np.int32, 8), Column(np.uint32, 2)
         self.delta = Column(np.uint64, self.width)
         self.nears = Column(np.uint8)  # by reaction: it changes what a bound looks at
         self.appended, self.check = Column(np.uint32, 2), Column(np.int32, 5)
-        self._append_nodes: dict[tuple[Slot, Words], int] = {}
+        self._append_nodes: dict[tuple[Slot, str], int] = {}
         self._appended_at: dict[int, tuple[Slot, Words]] = {}  # by node
         # by step: the node at which what it claims is looked up, as what is appended is
         self._claim_nodes: dict[int, int] = {}
@@ -192,7 +194,7 @@ class Tables:
 
     def number(self, slot: Slot, value: Value) -> int:
         """The number of a value of a slot."""
-        found = self.numbers[slot].get(value)
+        found = self.numbers[slot].get(identity(value))
         if found is None:
             found = self._add_value(slot, value)
         return found
@@ -203,16 +205,16 @@ class Tables:
 
     def state(self, row: Numbers) -> State:
         """The values of a row's numbers."""
-        return tuple(self.values[number] for number in row)
+        return ExactTuple(self.values[number] for number in row)
 
     def _add_value(self, slot: Slot, value: Value) -> int:
-        key = keys(self.model.layout.slots[slot].name, value)[: self.width]
+        key = self._fingerprints.assign(self.model.layout.slots[slot].name, value)[: self.width]
         head = rest = -1
         if isinstance(value, tuple) and value and slot in self.taken_from:
             rest = self.number(slot, value[1:])
             head = self._word(slot, value[0])
         self.local.append(len(self.numbers[slot]))
-        number = self.numbers[slot][value] = len(self.values)
+        number = self.numbers[slot][identity(value)] = len(self.values)
         self.values.append(value)
         self.slots.append(slot)
         self.key.append(key)
@@ -252,9 +254,9 @@ class Tables:
             return True
 
     def _word(self, slot: Slot, word: Word) -> int:
-        number = self._word_numbers.get((slot, word))
+        number = self._word_numbers.get((slot, identity(word)))
         if number is None:
-            number = self._word_numbers[slot, word] = len(self.words)
+            number = self._word_numbers[slot, identity(word)] = len(self.words)
             self.words.append(word)
         return number
 
@@ -282,9 +284,10 @@ class Tables:
 
     def _move(self, index: int, footprint: Footprint) -> int:
         """The number of a step with one of its footprints."""
-        number = self._move_numbers.get((index, footprint))
+        key = index, footprint, identity(footprint.word)
+        number = self._move_numbers.get(key)
         if number is None:
-            number = self._move_numbers[index, footprint] = len(self.moves)
+            number = self._move_numbers[key] = len(self.moves)
             seen = footprint.reads
             self.moves.append((self.model.steps[index], footprint))
             self._take_from(footprint.takes)
@@ -305,7 +308,8 @@ class Tables:
         if slot is None or slot in self.taken_from:
             return
         self.taken_from.add(slot)
-        for value, number in list(self.numbers[slot].items()):
+        for number in list(self.numbers[slot].values()):
+            value = self.values[number]
             assert isinstance(value, tuple)
             if value:
                 rest = self.rest[number] = self.number(slot, value[1:])
@@ -429,7 +433,7 @@ class Tables:
         changed: dict[Slot, Value] = {}
         for slot, value in at.items():
             before = self.values[old[slot]]
-            if slot == footprint.takes or (value is not before and value != before):
+            if slot == footprint.takes or not is_same(value, before):
                 changed[slot] = value
         appends: dict[Slot, Words] = {}
         for slot, words in at.sent.items():
@@ -534,9 +538,9 @@ class Tables:
         return self._origin
 
     def _append_node(self, slot: Slot, words: Words) -> int:
-        node = self._append_nodes.get((slot, words))
+        node = self._append_nodes.get((slot, identity(words)))
         if node is None:
-            node = self._append_nodes[slot, words] = self.lookup.node()
+            node = self._append_nodes[slot, identity(words)] = self.lookup.node()
             self._appended_at[node] = (slot, words)
         return node
 

@@ -1,0 +1,61 @@
+"""What a handler can send, and where the order of its sends matters."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from .identity import identity
+
+
+@dataclass(frozen=True, slots=True)
+class Note:
+    """Among the sends: a ghost for another node's record, such as "this is owed to you".
+
+    Only properties read what it leaves there.
+    """
+
+    to: str
+    word: Any
+
+
+@dataclass(frozen=True, slots=True)
+class Open:
+    """Among the sends: the node opens a link, in a step of its own."""
+
+    other: str
+
+
+@dataclass(frozen=True, slots=True)
+class Close:
+    """Among the sends: the node closes a link; with an Open beside it, it goes over."""
+
+    other: str
+
+
+class SendOrder(NamedTuple):
+    """What the network can observe of the order in which one node sends."""
+
+    is_fifo: bool = True
+    observed: Collection[str] = ()  # sends to these nodes take effect one by one within the step
+
+    def normalize(self, sends: Iterable[Any], across_receivers: bool) -> tuple[Any, ...]:
+        """Sort the sends, keeping the order that each receiver can observe.
+
+        With `across_receivers`, also keep the order of all sends that take effect one by one.
+        """
+
+        def queue(send: Any) -> tuple[str, str]:
+            if isinstance(send, Note):
+                return "note", str(send.to)
+            if isinstance(send, Open | Close):
+                return "link", "" if across_receivers else str(send.other)
+            if send[0] in self.observed:
+                return "observed", "" if across_receivers else send[0]
+            return "channel", send[0] if self.is_fifo else identity(send)
+
+        return tuple(sorted(sends, key=queue))
+
+
+FIFO = SendOrder()

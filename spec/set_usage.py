@@ -1,0 +1,85 @@
+"""Classify, from the source code, what the caller does with the set that it iterates over.
+
+This only saves work: where the source is missing or not recognized, every order is tried.
+"""
+
+from __future__ import annotations
+
+import ast
+from dis import opmap
+from enum import Enum, auto
+from functools import lru_cache
+from inspect import findsource
+from itertools import islice
+from types import CodeType, FrameType
+
+GET_ITER = opmap["GET_ITER"]
+ORDER_FREE = {"sorted", "min", "max", "sum", "any", "all", "set", "frozenset"}
+
+
+class Usage(Enum):
+    AGGREGATE = auto()  # such as sorted(members): the order cannot matter
+    BROADCAST = auto()  # builds one (member, message) pair per member
+    UNKNOWN = auto()
+
+
+def usage_in(frame: FrameType) -> Usage:
+    """Return the usage at the instruction that `frame` is executing."""
+    code = frame.f_code
+    usage, builtin = usage_at(code, code.co_filename, frame.f_lasti)
+    is_shadowed = builtin in frame.f_globals or builtin in code.co_varnames + code.co_freevars
+    return Usage.UNKNOWN if is_shadowed else usage
+
+
+@lru_cache(8)
+def parents_in(source: str) -> dict[ast.AST, ast.AST]:
+    nodes = ast.walk(ast.parse(source))
+    return {child: node for node in nodes for child in ast.iter_child_nodes(node)}
+
+
+@lru_cache(4096)
+def usage_at(code: CodeType, file: str, offset: int) -> tuple[Usage, str]:
+    """Return the usage and the built-in it relies on. `file` only completes the cache key."""
+    try:
+        parents = parents_in("".join(findsource(code)[0]))
+    except (OSError, SyntaxError):
+        return Usage.UNKNOWN, ""
+    position = next(islice(code.co_positions(), offset // 2, None))
+    for node, parent in parents.items():
+        if not isinstance(node, ast.expr | ast.For):
+            continue
+        if position != (node.lineno, node.end_lineno, node.col_offset, node.end_col_offset):
+            continue
+        if code.co_code[offset] == GET_ITER and getattr(parent, "iter", None) is node:
+            node = parent if isinstance(parent, ast.For) else parents[parent]  # Python 3.12+
+        return classify(node, parents[node])
+    return Usage.UNKNOWN, ""
+
+
+def classify(node: ast.AST, parent: ast.AST) -> tuple[Usage, str]:
+    if any(isinstance(part, ast.NamedExpr) for part in ast.walk(node)):
+        return Usage.UNKNOWN, ""
+    match parent if isinstance(node, ast.GeneratorExp | ast.ListComp) else node:
+        case ast.SetComp() if isinstance(node, ast.SetComp):
+            return Usage.AGGREGATE, ""
+        case ast.Call(ast.Name(name), [argument], keywords) if name in ORDER_FREE:
+            is_direct = isinstance(argument, ast.Name | ast.Attribute | ast.BinOp | ast.Subscript)
+            has_key = any(word.arg not in ("default", "reverse") for word in keywords)
+            if (is_direct or argument is node) and not has_key:
+                return Usage.AGGREGATE, name
+    match node:
+        case ast.ListComp(pair, [loop]) | ast.GeneratorExp(pair, [loop]):
+            if is_addressed_to(pair, loop.target):
+                return Usage.BROADCAST, ""
+        case ast.For(target, _, [ast.If(_, [ast.Expr(call)], []) | ast.Expr(call)], []):
+            match call:
+                case ast.Call(ast.Attribute(_, "append"), [pair]) if is_addressed_to(pair, target):
+                    return Usage.BROADCAST, ""
+    return Usage.UNKNOWN, ""
+
+
+def is_addressed_to(pair: ast.expr, member: ast.expr) -> bool:
+    match pair, member:
+        case ast.Tuple([ast.Name(to), _]), ast.Name(name):
+            return to == name
+    return False

@@ -1,0 +1,183 @@
+"""A result that depends on the order of a set is explored in every order, or refused by name."""
+
+import json
+import os
+import subprocess
+import sys
+from dataclasses import dataclass, replace
+from itertools import permutations
+from typing import Any, NamedTuple
+
+import pytest
+
+import roamcheck
+from roamcheck import LATER, Change, Network, Tell
+from roamcheck.spec.errors import ModelError
+from roamcheck.spec.node import Place
+from roamcheck.spec.sends import SendOrder
+
+MANY = "bcdefghijk"
+
+
+@dataclass(frozen=True)
+class Node:
+    peers: frozenset
+    handle: Any
+    result: Any = None
+
+    def receive(self, sender, message):
+        return self.handle(self, message)
+
+    def link_up(self, other):
+        return self.handle(self, other)
+
+
+def outcomes(handle, peers="bcd", message=None, **keywords):
+    place = Place(Node(frozenset(peers), handle), frozenset(MANY))
+    return place.react("a", "receive", None, message, **keywords)
+
+
+def results(compute, peers="bcd"):
+    after = outcomes(lambda node, _: replace(node, result=compute(node.peers)), peers)
+    assert {type(place.node.peers) for place, _ in after} == {frozenset}
+    return [place.node.result for place, _ in after]
+
+
+@pytest.mark.parametrize(
+    ("compute", "expected"),
+    [
+        (lambda s: next(iter(s)), "bcd"),
+        (lambda s: next(iter(s - {"b"})), "cd"),
+        (lambda s: next(iter(frozenset("e") | s)), "bcde"),
+        (lambda s: max(s, key=len), "bcd"),
+        (lambda s: min(list(s)[:1]), "bcd"),
+        (lambda s: min(zip(range(3), s, strict=True))[1], "bcd"),
+        (lambda s: min(p for i, p in enumerate(s) if i == 1), "bcd"),
+        (lambda s: [(p, 0) for p in s][1][0], "bcd"),
+        (tuple, list(permutations("bcd"))),
+        (lambda s: "".join(sorted(s)), ["bcd"]),
+        (lambda s: list(s) == list(s), [True]),
+    ],
+)
+def test_every_order_is_explored(compute, expected):
+    assert sorted(results(compute)) == [*expected]
+
+
+def test_sorting_incomparable_members_depends_on_order():
+    assert len(results(lambda s: min(s), [frozenset("a"), frozenset("b")])) == 2
+
+
+def test_one_member_of_a_large_set_is_explored():
+    assert results(lambda s: next(iter(s)), range(130)) == [*range(130)]
+
+
+def test_set_inside_a_message_is_explored():
+    class Offer(NamedTuple):
+        options: frozenset
+
+    after = outcomes(lambda n, m: replace(n, result=[*m.options][-1]), "", Offer(frozenset("xy")))
+    assert {place.node.result for place, _ in after} == {"x", "y"}
+
+
+def broadcast(node, message):
+    return node, [(peer, message) for peer in node.peers]
+
+
+def broadcast_twice(node, message):
+    sends = []
+    for peer in node.peers:
+        sends += [(peer, 1), (peer, 2)]
+    return node, sends
+
+
+def probe(node, message):
+    for peer in node.peers:
+        yield node, [(peer, message)]
+
+
+@pytest.mark.parametrize("handle", [broadcast, broadcast_twice])
+@pytest.mark.parametrize("peers", ["bcd", MANY])
+def test_broadcast_has_one_outcome(handle, peers):
+    ((_, sends),) = outcomes(handle, peers)
+    assert [*dict(sends)] == [*peers]
+
+
+def test_alternatives_come_in_sorted_order():
+    assert [sends[0][0] for _, sends in outcomes(probe, MANY)] == [*MANY]
+
+
+def test_order_of_sends_counts_where_it_is_observable():
+    def flush(node, _):
+        return node, [("b", item) for item in node.peers]
+
+    assert len(outcomes(flush)) == 6
+    assert len(outcomes(flush, order=SendOrder(is_fifo=False))) == 1
+    assert len(outcomes(broadcast, order=SendOrder(observed="bc"))) == 2
+
+
+def test_orders_that_cannot_be_explored_are_refused():
+    with pytest.raises(ModelError, match=r"a\.receive.*more than 120 orders"):
+        results(tuple, MANY)
+    with pytest.raises(ModelError, match=r"a\.receive.*LATER"):
+        outcomes(lambda node, _: LATER if next(iter(node.peers)) == "c" else node)
+    node = Node(frozenset("bc"), lambda node, _: replace(node, result=tuple(node.peers)))
+    with pytest.raises(ModelError, match=r"a\.link_up.*order of a set"):
+        Place(node, frozenset()).react("a", "link_up", "b")
+
+
+def test_order_dependent_timers_and_moves_are_refused():
+    class Waiter(Node):
+        def timers(self):
+            return {next(iter(self.peers)): 1}
+
+    def pick(ground):
+        return Change(tells=[("a", next(iter(ground)))])
+
+    with pytest.raises(ModelError, match=r"Waiter\.timers.*order of a set"):
+        roamcheck.check(Network({"a": Waiter(frozenset("xy"), None)}))
+    with pytest.raises(ModelError, match=r"pick.*order of a set"):
+        roamcheck.check(Network({"a": Peer()}, moves=[pick], ground=frozenset("xy")))
+
+
+@dataclass(frozen=True)
+class Peer:
+    chosen: str = ""
+
+    def receive(self, sender, options):
+        return Peer(next(iter(options)))
+
+
+def spared(c):
+    return c.chosen != "y"
+
+
+def probing():
+    nodes = {"a": Node(frozenset("bcd"), probe), **dict.fromkeys("bcd", Peer())}
+    return Network(nodes, moves=[Tell("a", frozenset("xyz"))], always=[spared])
+
+
+def test_violation_under_one_order_is_found():
+    assert roamcheck.check(probing())["spared"].trace.length == 2
+
+
+@pytest.mark.integration
+def test_trace_replays_under_any_hash_seed(tmp_path):
+    def run(seed, *args):
+        command = [sys.executable, "-m", "roamcheck", *args]
+        env = {**os.environ, "PYTHONHASHSEED": str(seed)}
+        return subprocess.run(command, env=env, cwd=tmp_path, check=False).returncode
+
+    model = f"{__file__}:probing"
+    assert run(1, "check", model, "--traces", tmp_path) == 1
+    for seed in (2, 3, 4):
+        assert run(seed, "replay", "probing.spared.jsonl", "--model", model) == 0
+
+
+def test_old_trace_with_alternatives_in_hash_order_replays(tmp_path):
+    text = roamcheck.check(probing())["spared"].trace.dumps()
+    header, first, second = map(json.loads, text.splitlines())
+    del header["exact_digests"], second["way"]
+    first["way"] = "3"
+    path = tmp_path / "old.jsonl"
+    path.write_text("\n".join(map(json.dumps, [header, first, second])))
+    assert roamcheck.replay(path, probing()).length == 2

@@ -21,6 +21,7 @@ from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import (
     ModelError,
 )
+from roamcheck.spec.identity import ExactTuple
 
 from . import deprecated
 from .promises import NONE, Promises
@@ -278,6 +279,9 @@ class Model:
         """Return whether the state satisfies the state constraint."""
         return not any(p.check(tuple(state[slot] for slot in p.reads)) for p in self.within)
 
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "initial_states", tuple(map(ExactTuple, self.initial_states)))
+
     def quiescent(self, state: State, but: Slot | None = None) -> bool:
         """No protocol step is owed in `state`, but perhaps for one slot."""
         if self.declares_quiescence:
@@ -317,7 +321,7 @@ def fire(model: Model, step: Step, state: State) -> State | Disabled:
         after[slot] = value
     for slot, words in at.sent.items():
         after[slot] = model.layout.slots[slot].append(after[slot], words)
-    return tuple(after)
+    return ExactTuple(after)
 
 
 def asked(

@@ -38,7 +38,7 @@ from roamcheck.checker.verdict import (
 from roamcheck.model.interface import Disabled, Kind, Model, Predicate, Property, Scope, State, fire
 from roamcheck.spec.breach import Breach
 
-from .room import LITTLE, available
+from .room import LITTLE, OUT_OF_MEMORY, available
 
 EVERYWHERE = {Scope.EVERY_STATE, Scope.SOMETIMES}
 OFTEN = 0.1  # seconds between two reports of progress
@@ -110,7 +110,7 @@ class Search:
             return self.result(complete=False, interrupted=True)
         except MemoryError:
             self.number.clear()  # so that there is some for the result
-            return replace(self.result(False, False), stopped="no memory is left")
+            return replace(self.result(False, False), stopped=OUT_OF_MEMORY)
         except StepFailed as failed:
             return self.result(complete=False, interrupted=False, failed=failed)
         return self.result(complete=True, interrupted=False)

@@ -10,6 +10,7 @@ from typing import Any, Protocol
 
 from roamcheck.model.interface import Model, Predicate, State, seen
 from roamcheck.spec.breach import Breach
+from roamcheck.spec.identity import ExactTuple
 
 from .fairness import Fairness
 from .lasso import Edge, FairRegion
@@ -123,7 +124,7 @@ class ListGraph(ExploredGraph):
         for step, target in self.edges(state):
             number = fairness.static[step]
             if step in fairness.dynamic:
-                key = step, *(row[slot] for slot in fairness.dynamic[step])
+                key = ExactTuple((step, *(row[slot] for slot in fairness.dynamic[step])))
                 if key not in self.classes:
                     context = seen(self.model.steps[step], self.search.state(row))
                     self.classes[key] = fairness.dynamic_class(step, context)

@@ -28,6 +28,7 @@ from .reading import Line
 TRIES = 100_000  # points at which several things may have come next
 FORKS = 20_000  # of them that are gone back to
 EXHAUSTIVE_TRIES = 3_000  # of the second search
+GRACE_SECONDS = 2  # to match one more line
 MORE = 200  # tries, where all lines are explained and something is owed
 
 
@@ -55,6 +56,14 @@ class Explainer(Matcher):
     """Holds logs against a model."""
 
     tries, until = TRIES, inf  # monotonic(), when it gives up
+    most_lines = 0  # that any path has matched
+
+    def take(self, point: Point, taken: Taken) -> None:
+        """Take a step. The search does not give up while it keeps matching further lines."""
+        super().take(point, taken)
+        if point.done > self.most_lines:
+            self.most_lines, self.tries = point.done, self.tries + 1
+            self.until = max(self.until, monotonic() + GRACE_SECONDS)
 
     def explain(self) -> Explained:
         """A run that has all lines, or the one that goes furthest.  Raises FileError."""

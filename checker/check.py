@@ -22,6 +22,7 @@ from .verdict import (
     EVERY_RUN,
     Counterexample,
     Exploration,
+    Holds,
     Shown,
     Unknown,
     Verdict,
@@ -111,7 +112,11 @@ def make_result(
     """Return the result for an engine's verdicts. A trace that fails to replay is not reported."""
     properties, disagreements, failure = {}, [], None
     seed = None if stats.sampling is None else stats.sampling.seed
+    declared = () if model is None else model.properties
+    unmatched = {p.name: p.otherwise for p in declared if not p.predicates and not p.premise}
     for name, verdict in (system.all_verdicts(verdicts) | dict(verdicts)).items():
+        if isinstance(verdict, Holds) and unmatched.get(name):
+            verdict = Holds(unmatched[name])
         trace, path = None, path_of(verdict)
         if path is not None and model is not None:
             try:

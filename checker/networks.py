@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from itertools import islice
 from typing import Any, ClassVar, NoReturn, Self
@@ -26,6 +26,7 @@ from .traces import network_format
 from .traces.presenter import NodePresenter
 from .traces.trace import Trace
 from .verdict import Exploration, Holds
+from .watchdog import watch_user_code
 
 LOG_MANIFEST = "network.json"
 UNNAMED = "network"
@@ -87,8 +88,10 @@ class NetworkSystem(System):
     def select(self, properties: Sequence[str]) -> Self:
         return replace(self, selected=tuple(properties)) if properties else self
 
-    def imports(self) -> AbstractContextManager[object]:
-        return nullcontext() if self.project is None else self.project.imports()
+    @contextmanager
+    def imports(self) -> Iterator[None]:
+        with nullcontext() if self.project is None else self.project.imports(), watch_user_code():
+            yield
 
     def branching(self, at_least: Mapping[str, int] | None = None) -> dict[str, int]:
         for key, limit in (at_least or {}).items():
@@ -96,12 +99,14 @@ class NetworkSystem(System):
         return dict(self.branch_limits)
 
     def with_layout(self, use: Callable[[Model, Places], T]) -> T:
+        reactions: dict[Any, Any] = {}  # a rebuilt model need not call the handlers again
         with self.imports():
             while True:
                 try:
                     compiler = Closing(
                         self.network, self.branching(), RELINKS in self.branch_limits
                     )
+                    compiler.reactions = reactions
                     self.compilers[:] = [compiler]
                     return use(self.restricted(compile_model(compiler, self.name)), compiler)
                 except TooFew as exceeded:
@@ -125,6 +130,9 @@ class NetworkSystem(System):
         return replace(model, properties=tuple(p for p in model.properties if p.name in wanted))
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
+        for prop in () if model is None else model.properties:
+            if prop.otherwise and not prop.predicates:
+                yield f"{prop.name} was never evaluated: {prop.otherwise}"
         verdicts = {} if exploration is None else exploration.verdicts
         holding = {name for name, verdict in verdicts.items() if isinstance(verdict, Holds)}
         for compiler in self.compilers if holding else ():
@@ -186,7 +194,7 @@ class NetworkSystem(System):
         def configure(_: Model, layout: Places) -> dict[str, NodeConfig]:
             assert isinstance(layout, Closing)
             states = [dict(zip(layout.names, state, strict=True)) for state in layout.begin()]
-            config = NodeConfig(layout, states, terms_of(layout))
+            config = NodeConfig(layout, states, terms_of(layout), format_error=format_error)
             return {node: config for node in layout.nodes if node not in layout.witnesses}
 
         return self.with_relinks().with_layout(configure)

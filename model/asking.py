@@ -29,6 +29,8 @@ from .unordered import in_words
 Ask = Callable[..., bool | str | None]
 ANSWERS = (bool, str)
 BEYOND = Breach("beyond the bound")
+OTHER_CLASS = Breach("the nodes have other classes in this execution")
+NO_MATCH = "it matches no nodes; each class parameter needs a different node of its class"
 KINDS = {
     "always": Scope.EVERY_STATE,
     "at_rest": Scope.QUIESCENT,
@@ -51,19 +53,18 @@ def asked(closing: Closing) -> Iterator[Property]:
     net = closing.net
     for kind, scope in KINDS.items():
         for ask in getattr(net, kind):
-            found = tuple(
-                predicate(closing, ask, chosen, scope) for chosen in instances(closing, ask)
-            )
-            yield Property(title(ask), scope, found)
+            yield make_property(closing, title(ask), scope, ask)
     for first, then in net.leads_to:
-        pairs = [
-            predicate(closing, ask, chosen, Scope.LEADS_TO)
-            for chosen in instances(closing, first, then)
-            for ask in (first, then)
-        ]
-        yield Property(f"{title(first)} leads to {title(then)}", Scope.LEADS_TO, tuple(pairs))
+        name = f"{title(first)} leads to {title(then)}"
+        yield make_property(closing, name, Scope.LEADS_TO, first, then)
     if net.rests:
         yield Property("rests", Scope.RESTS, ())
+
+
+def make_property(closing: Closing, name: str, scope: Scope, *asks: Ask) -> Property:
+    """Return a property with one predicate per function and choice of nodes."""
+    predicates = tuple(instantiate(closing, scope, *asks))
+    return Property(name, scope, predicates, otherwise=None if predicates else NO_MATCH)
 
 
 def within(closing: Closing) -> tuple[Predicate, ...]:
@@ -71,7 +72,7 @@ def within(closing: Closing) -> tuple[Predicate, ...]:
     ask = closing.net.within
     if ask is None:
         return ()
-    return tuple(predicate(closing, ask, chosen, None) for chosen in instances(closing, ask))
+    return tuple(instantiate(closing, None, ask))
 
 
 def title(ask: Any) -> str:
@@ -102,26 +103,66 @@ def class_of(annotation: Any) -> type | None:
     return annotation if isinstance(annotation, type) and not every else None
 
 
-def instances(closing: Closing, *asks: Ask) -> Iterator[dict[str, str]]:
-    """Each way to fill the parameters that name no node, no two of them with the same."""
-    free: dict[str, list[str]] = {}
+def nodes_of_class(closing: Closing, kind: type) -> list[str]:
+    """Return the nodes that have this class in at least one initial state."""
+    return [v for v in closing.nodes if any(isinstance(nodes[v], kind) for nodes in closing.first)]
+
+
+def class_parameters(closing: Closing, *asks: Ask) -> list[tuple[str, type]]:
+    """Return the parameters that name no node, with their classes. Raises ModelError."""
+    params = []
     for ask in asks:
         for name, kind in parameters(ask).items():
-            found = closing.nodes.get(name)
-            if found is not None and kind is not None and not isinstance(found, kind):
-                what = f"{name} is a node, a {type(found).__name__} and no {kind.__name__}"
+            node = closing.nodes.get(name)
+            if node is not None and kind is not None and name not in nodes_of_class(closing, kind):
+                what = f"{name} is a node, a {type(node).__name__} and no {kind.__name__}"
                 raise ModelError(f"{title(ask)}: {what}: call the parameter otherwise")
-            if name == "net" or found is not None:
+            if name == "net" or node is not None:
                 continue
             if kind is None:
                 there = ", ".join(closing.nodes)
                 raise ModelError(f"{title(ask)}: there is no node {name!r}, only {there} and `net`")
-            free[name] = [node for node, value in closing.nodes.items() if isinstance(value, kind)]
-            if not free[name]:
+            if not nodes_of_class(closing, kind):
                 raise ModelError(f"{title(ask)}: no node is a {kind.__name__}")
-    for chosen in product(*free.values()):
-        if len(set(chosen)) == len(chosen):
-            yield dict(zip(free, chosen, strict=True))
+            params.append((name, kind))
+    return params
+
+
+def instantiate(closing: Closing, scope: Scope | None, *asks: Ask) -> Iterator[Predicate]:
+    """Yield each function's predicate for every assignment of distinct nodes to class parameters.
+
+    An assignment applies only to executions in which its nodes have those classes.
+    """
+    params = class_parameters(closing, *asks)
+    candidates = {name: nodes_of_class(closing, kind) for name, kind in params}
+    for names in product(*candidates.values()):
+        chosen = dict(zip(candidates, names, strict=True))
+        classes = [(chosen[name], kind) for name, kind in params]
+        fits = [all(isinstance(nodes[v], kind) for v, kind in classes) for nodes in closing.first]
+        if len(set(names)) < len(names) or not any(fits):
+            continue
+        for index, ask in enumerate(asks):
+            result = predicate(closing, ask, chosen, scope)
+            if not all(fits):
+                is_premise = scope is Scope.LEADS_TO and index == 0
+                slots = [(closing.slot[node], kind) for node, kind in classes]
+                result = guard_by_class(result, slots, OTHER_CLASS if is_premise else None)
+            yield result
+
+
+def guard_by_class(
+    inner: Predicate, classes: Sequence[tuple[int, type]], otherwise: Breach | None
+) -> Predicate:
+    """Return a predicate that evaluates `inner` only where these slots hold these classes."""
+    extra = tuple(dict.fromkeys(slot for slot, _ in classes if slot not in inner.reads))
+    reads = (*inner.reads, *extra)
+
+    def check(values: tuple[Any, ...]) -> Breach | None:
+        if not all(isinstance(values[reads.index(slot)].node, kind) for slot, kind in classes):
+            return otherwise
+        return inner.check(values[: len(inner.reads)] if extra else values)
+
+    return replace(inner, reads=reads, check=check)
 
 
 def narrow(closing: Closing) -> Iterator[tuple[str, str]]:
@@ -131,7 +172,7 @@ def narrow(closing: Closing) -> Iterator[tuple[str, str]]:
     for ask in dict.fromkeys([*(ask for kind in KINDS for ask in getattr(net, kind)), *pairs]):
         given = {name: kind for name, kind in parameters(ask).items() if name in closing.nodes}
         for kind in dict.fromkeys(kind for kind in given.values() if kind is not None):
-            of_kind = {name for name, node in closing.nodes.items() if isinstance(node, kind)}
+            of_kind = set(nodes_of_class(closing, kind))
             if of_kind - given.keys():
                 here = " and ".join(name for name in given if name in of_kind)
                 yield title(ask), f"asked of {here} alone, and not of each {kind.__name__}"
@@ -140,7 +181,7 @@ def narrow(closing: Closing) -> Iterator[tuple[str, str]]:
 def predicate(closing: Closing, ask: Ask, chosen: dict[str, str], scope: Scope | None) -> Predicate:
     """The question of these nodes; without a scope it is a bound."""
     looks = {name: chosen.get(name, name) for name in parameters(ask)}
-    if "net" in looks.values():
+    if "net" in looks:
         every = tuple(range(len(closing.names)))
         return Predicate(every, partial(of_all, closing, ask, looks, scope), by_place=True)
     reads = tuple(closing.slot[node] for node in looks.values())
@@ -160,7 +201,7 @@ def of_all(
 ) -> Breach | None:
     """Ask about the whole network."""
     net = Seen.of(closing, values)
-    given = {name: net if node == "net" else net.nodes[node] for name, node in looks.items()}
+    given = {name: net if name == "net" else net.nodes[node] for name, node in looks.items()}
     return judged(ask, given, looks, scope)
 
 
@@ -188,7 +229,7 @@ def judged(
         return None
     if scope is None:
         return BEYOND
-    shown = [(looks[name], in_words(node)) for name, node in given.items() if looks[name] != "net"]
+    shown = [(looks[name], in_words(node)) for name, node in given.items() if name != "net"]
     return Breach(said or meaning(ask), tuple(shown))
 
 

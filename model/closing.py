@@ -22,27 +22,33 @@ from roamcheck.spec.errors import (
     ModelError,
     RebuildModel,
 )
+from roamcheck.spec.identity import ExactTuple, distinct, identity, is_same, memoize
 from roamcheck.spec.node import Place
 
+from .dialling import Queue, serve
 from .interface import At, Disabled, Footprint, Kind, Layout, Model, Slot, Step, Value
 from .left import Left, Takes
 from .network import ALL, Change, Crash, Move, Network, Never, Restart, Tell, Walk, change_of
-from .places import GROUND, LEFT, Name, Places, Touched, Way
+from .places import GROUND, LEFT, ORIGIN, Name, Places, Touched, Way, without_origin
 from .promises import Promises
 from .scene import Outcome, Scene
-from .unordered import Gone, different
+from .unordered import Gone, different, in_words
 
 
 class TooFew(RebuildModel):
     """There are so many of something, by its name in `many`, and fewer steps for it."""
 
 
+# Other modules recognize built-in steps by these actions, so such a function move gets a suffix.
+RESERVED_ACTIONS = ("deliver", "lose", "timeout", "notice", "relink", "repeat", "doubt", "hear")
+MOVE_SUFFIX = " (move)"
 RECENT = 100_000  # outcomes of a step that are remembered
 Here = Mapping[Name, Any]  # what a step sees, by name
 Act = Callable[[Here, Any], Iterator[Outcome | Disabled]]
 Outcomes = tuple[Outcome | Disabled, ...]
 Many = Mapping[str, int]  # by action, in how many ways it can end; and one for WORDS
 WORDS = "different messages on a link in no order"
+FORGETS = "moves that reset a node"  # in `many` once such a move has needed the ORIGIN slot
 ONE: Many = MappingProxyType({})
 
 
@@ -50,7 +56,7 @@ class Closing(Places):
     """The steps of a network."""
 
     def __init__(self, net: Network, many: Many = ONE, relinks: bool = False) -> None:
-        super().__init__(net, relinks)
+        super().__init__(net, relinks, FORGETS in many)
         self.many = many
         self.waited: dict[str, str] = {}  # waits that silence alone has ended: who, and for whom
         self.narrower: dict[Any, Any] = {}  # as in Promises
@@ -71,12 +77,7 @@ class Closing(Places):
                     yield from self.timeout(name, early=True)
             if self.relinks:
                 yield from self.relink(name)
-        for how in net.settles:
-            yield from self.function(how, None, Kind.PROTOCOL)
-        for number, move in enumerate(self.moves):
-            yield from self.move(move, number)
-        for move in self.may:
-            yield from self.move(move, None)
+        yield from self.move_steps()
         for way in self.channels:
             if net.losses:
                 yield from self.lose(way)
@@ -96,7 +97,8 @@ class Closing(Places):
     ) -> Iterator[Step]:
         """A step for each way in which `act` can end.  It may claim something of what is left."""
 
-        def outcomes(values: tuple[tuple[Slot, Value], ...], head: Any) -> Outcomes:
+        def outcomes(seen: tuple[Any, ...]) -> Outcomes:
+            head, values = seen[1], zip(seen[0], seen[2:], strict=True)
             at = {self.names[slot]: self.dressed(self.names[slot], value) for slot, value in values}
             return tuple(act(at, head))
 
@@ -105,12 +107,14 @@ class Closing(Places):
             outcomes = lru_cache(RECENT)(outcomes)  # for the other ways in which it can end
 
         def choose(choice: int, at: At) -> Disabled | None:
-            found = outcomes(tuple(at.items()), at.head)
+            found = outcomes(ExactTuple((tuple(at), at.head, *at.values())))
             if len(found) > few:
                 raise TooFew(len(found), action)
             one = found[choice] if choice < len(found) else Disabled("it can happen now")
             if isinstance(one, Disabled):
                 return one
+            if one.error is not None:
+                raise one.error.with_traceback(None)
             for slot in at:
                 at[slot] = self.bare(one.changed[self.names[slot]])
             for name, words in one.words.items():
@@ -119,8 +123,8 @@ class Closing(Places):
             return None
 
         def due(choice: int, at: At) -> Hashable:
-            one = outcomes(tuple(at.items()), at.head)[choice]
-            return action, arguments, None if isinstance(one, Disabled) else one.due
+            one = outcomes(ExactTuple((tuple(at), at.head, *at.values())))[choice]
+            return ExactTuple((action, arguments, None if isinstance(one, Disabled) else one.due))
 
         for choice in range(few):
             yield Step(
@@ -189,7 +193,7 @@ class Closing(Places):
         def act(at: Here, _: Any) -> Iterator[Outcome]:
             words = at[way]
             for k, word in enumerate(() if at.get(("fallen", u, v)) else words):
-                if not k or word != words[k - 1]:
+                if not k or not is_same(word, words[k - 1]):
                     scene = Scene(self, at)
                     scene.at[way] = words[:k] + words[k + 1 :]
                     yield from lost(scene, word)
@@ -260,7 +264,13 @@ class Closing(Places):
         reads, appends = self.touches(me)
 
         def act(at: Here, _: Any) -> Iterator[Outcome]:
-            waits = self.timers(at[me])
+            for name in self.timers(at[me]):
+                try:
+                    yield from expire(at, name)
+                except HandlerError as error:  # the node's other timers can still fire
+                    yield Outcome(at, {}, name, error=error)
+
+        def expire(at: Here, *waits: str) -> Iterator[Outcome]:
             for name in waits:
                 busy = name != me and any(at[way] for way in ways if name in way)
                 if busy and not self.net.early:
@@ -325,18 +335,34 @@ class Closing(Places):
         return (("node", way[0]), ("of", way[1])), Kind.PATIENT
 
     def relink(self, me: str) -> Iterator[Step]:
-        """relink(me): the node opens and closes links, as it has decided."""
+        """relink(me): serve the node's first `Close` and `Open` request.
 
-        def act(at: Here, head: Any) -> Iterator[Outcome]:
-            closes, opens = head
-            opens = [other for other in opens if other not in at[me].links]
-            change = Change([(me, v) for v in closes], [(me, v) for v in opens])
-            scene = Scene(self, at)
+        The step reads the whole queue: whether a new request is dropped depends on what is pending,
+        so serving does not commute with appending as it does on a channel.
+        """
+        requests, idle = ("wish", me, ""), Disabled(f"{me} has a pending Open or Close")
+
+        def act(at: Here, _: Any) -> Iterator[Outcome | Disabled]:
+            if not at[requests]:
+                yield idle
+                return
+            down = [name for name in self.nodes if name in at and not at[name].up]
+            change, rest = serve(me, at[requests], at[me].links, down)
+            scene = Scene(self, {**at, requests: rest})
             if not scene.unnoticed(*change.falls, *change.opens):
                 yield from (after.outcome() for after in scene.changes(change))
 
-        arguments, takes = (("node", me),), ("wish", me, "")
-        yield from self.made("relink", arguments, Kind.PROTOCOL, act, self.everything(), takes)
+        @cache
+        def narrower(queue: Queue) -> Footprint | Disabled:
+            if not queue:
+                return idle
+            links = [(me, peer) for peers in queue[0] for peer in peers]
+            reads, appends = self.touched(Change(falls=links, opens=links))
+            return self.footprint(([requests, *reads], appends))
+
+        for step in self.made("relink", (("node", me),), Kind.PROTOCOL, act, self.everything()):
+            self.narrower[step.action, step.arguments] = self.slot[requests], narrower
+            yield step
 
     # ---- moves -----------------------------------------------------------------------------------
 
@@ -344,24 +370,44 @@ class Closing(Places):
         """Something happens once more that may happen so often; None where nobody counts."""
         return Takes(name) if name and getattr(self.net, name) < ALL else None
 
-    def move(self, move: Any, number: int | None) -> Iterator[Step]:
-        """A move of the network, or, without a number, one that may happen or not."""
-        kind = Kind.MAY if number is None else Kind.ENVIRONMENT
-        if not isinstance(move, Move):
-            yield from self.function(move, number, kind)
-            return
+    def move_steps(self) -> Iterator[Step]:
+        """Yield the steps of `settles`, `moves` and `may`.
 
-        def act(at: Here, _: Any) -> Iterator[Outcome]:
-            yield from (after.outcome() for after in self.played(move, Scene(self, at)))
+        Traces, fairness and reductions identify a step by its action and arguments, so a move
+        that looks like an earlier one gets its position as the extra argument `move`.
+        """
+        labels = set()
+        for prefix, kind, moves in (
+            ("settles ", Kind.PROTOCOL, self.net.settles),
+            ("", Kind.ENVIRONMENT, self.moves),
+            ("may ", Kind.MAY, self.may),
+        ):
+            for index, move in enumerate(list[Any](moves)):
+                action, arguments = label = move_label(move)
+                claim = self.spends("at_most") if kind is Kind.MAY else None
+                is_numbered = label in labels
+                if kind is Kind.ENVIRONMENT:
+                    claim = Takes(index, self.before[index])
+                    is_numbered |= not isinstance(move, Move) or self.moves.index(move) != index
+                if is_numbered:
+                    arguments = (*arguments, ("move", f"{prefix}{index + 1}"))
+                labels.add((action, arguments))
+                if isinstance(move, Move) and kind is not Kind.PROTOCOL:
+                    act, touched = partial(self.move_outcomes, move), self.touched_by(move)
+                    yield from self.made(action, arguments, kind, act, touched, claim=claim)
+                else:
+                    asks, happens = self.asked_by(move), partial(self.evaluate_move, move)
+                    yield from self.happening(action, arguments, kind, asks, happens, claim)
 
-        touched = self.touched(change_of(move))
-        given = [(of.name, getattr(move, of.name)) for of in fields(move)]  # type: ignore[arg-type]
-        arguments = tuple((name, str(value)) for name, value in given if value is not None)
-        if number is not None and self.moves.index(move) != number:
-            arguments = (*arguments, ("move", str(number + 1)))
-        claim = self.spends("at_most") if number is None else Takes(number, self.before[number])
-        action = type(move).__name__.lower()
-        yield from self.made(action, arguments, kind, act, touched, claim=claim)
+    def move_outcomes(self, move: Move, at: Here, _: object) -> Iterator[Outcome]:
+        return (after.outcome() for after in self.played(move, Scene(self, at)))
+
+    def touched_by(self, move: Move) -> Touched:
+        """Return the slots that a built-in move reads, and those that it appends to."""
+        if not isinstance(move, Crash | Restart):
+            return self.touched(change_of(move))
+        reads, appends = self.touches(move.who)
+        return [*reads, ("wish", move.who, "") if isinstance(move, Crash) else ORIGIN], appends
 
     def played(self, move: Move, scene: Scene) -> Iterator[Scene]:
         """How a move can end; in no way where it cannot happen."""
@@ -374,6 +420,7 @@ class Closing(Places):
                 yield from scene.changes(change_of(move))
             case Crash(who) if scene.at[who].up:
                 scene.at[who] = replace(scene.at[who], up=False)
+                scene.at["wish", who, ""] = ()
                 yield scene
             case Walk(who, leaves, joins) if scene.at[who].up:
                 links, change = scene.at[who].links, change_of(move)
@@ -381,22 +428,12 @@ class Closing(Places):
                 if possible and not scene.unnoticed(*change.falls, *change.opens):
                     yield from scene.changes(change)
 
-    def function(self, how: Callable[[Any], Any], number: int | None, kind: Kind) -> Iterator[Step]:
-        """A move that is a function of the ground, or of one node's links."""
-        asks, name = self.asked_by(how), getattr(how, "__name__", "happens")
-
-        def happens(asked: Any) -> Change | str:
-            change = how(asked)
-            if not isinstance(change, Change | str):
-                raise ModelError(
-                    f"{name} answers {change!r}: a Change, or a text that says why not"
-                )
-            return change
-
-        claim = None if kind is Kind.PROTOCOL else self.spends("at_most")
-        claim = claim if number is None else Takes(number, self.before[number])
-        arguments = () if number is None else (("move", str(number + 1)),)
-        yield from self.happening(name, arguments, kind, asks, happens, claim)
+    def evaluate_move(self, move: Callable[[Any], object], argument: object) -> Change | str:
+        change = super().evaluate_move(move, argument)
+        for name in change.forgets if isinstance(change, Change) else ():
+            if name not in self.origin_nodes and self.depends_on_origin(name):
+                raise TooFew(1, FORGETS)
+        return change
 
     def happening(
         self,
@@ -418,14 +455,14 @@ class Closing(Places):
         changes touch.
         """
 
-        happens = cache(happens)
+        happens = memoize(happens)
 
         def before(change: Change) -> Sequence[Way]:
             """Which of `waits` it waits for: none if no node notices it."""
             unseen = serves == GROUND and change == Change(ground=change.ground)
             return () if unseen else waits or ()
 
-        @cache
+        @memoize
         def narrower(asked: Any) -> Footprint | Disabled:
             change = happens(asked)
             if isinstance(change, str):
@@ -439,6 +476,10 @@ class Closing(Places):
             if isinstance(change, str):
                 yield Disabled(change, for_good=isinstance(change, Never))
                 return
+            for name in change.required_nodes:
+                if not at[name].up:
+                    yield Disabled(f"{name} is running")
+                    return
             scene = Scene(self, at)
             if change.ground is not None:
                 scene.at[GROUND] = change.ground
@@ -470,7 +511,7 @@ class Closing(Places):
 
     def model(self, name: str = "network") -> Model:
         """The transition system, without questions."""
-        begins, steps = tuple(dict.fromkeys(self.begin())), tuple(self.steps())
+        begins, steps = distinct(self.begin()), tuple(self.steps())
         layout = Layout(self.specs())
         promises = Promises(self.narrower, unordered=self.unordered)
         return Model(
@@ -484,11 +525,29 @@ class Closing(Places):
         return mine and claims[0].apart_from(claims[1])  # type: ignore[attr-defined]
 
     def begin(self) -> Iterator[tuple[Value, ...]]:
-        """Every state in which a run may start."""
+        """Yield the initial states.
+
+        Stored traces number them, so those that differ only in their origin come last.
+        """
+        seen, repeats = set(), []
+        for state in self.started_states():
+            key = identity(without_origin(state))
+            if key in seen:
+                repeats.append(state)
+            else:
+                seen.add(key)
+                yield state
+        yield from repeats
+
+    def started_states(self) -> Iterator[tuple[Value, ...]]:
+        """Yield each state that calling `start` on all nodes can produce."""
         for at in self.beginnings():
-            scenes = [Scene(self, at)]
-            for name in self.nodes:
-                scenes = [after for scene in scenes for after in scene.reacts(name, "start")]
+            scenes = Scene(self, at).start([*self.nodes])
+            if not scenes:
+                raise ModelError(
+                    "start() sends over an at_once link to a node that returns LATER, so the"
+                    " network cannot start; accept the message, or use an ordinary link"
+                )
             for scene in scenes:
                 yield tuple(
                     spec.append(scene.at[name], tuple(scene.words[name]))
@@ -504,7 +563,17 @@ class Closing(Places):
                 return not self.timers(replace(value, up=True))
             except HandlerError:
                 return False  # the node's timeout step reports it
-        return not value or isinstance(value, Left) or self.names[slot] == GROUND
+        return not value or isinstance(value, Left) or self.names[slot] in (GROUND, ORIGIN)
+
+
+def move_label(move: Any) -> tuple[str, tuple[tuple[str, str], ...]]:
+    """Return the action and the arguments that name a move in traces."""
+    if not isinstance(move, Tell | Walk | Crash | Restart):
+        name = getattr(move, "__name__", "happens")
+        return name + MOVE_SUFFIX * (name in RESERVED_ACTIONS), ()
+    values = [(field.name, getattr(move, field.name)) for field in fields(move)]
+    arguments = tuple((name, in_words(value)) for name, value in values if value is not None)
+    return type(move).__name__.lower(), arguments
 
 
 def noticed(touches: Footprint, not_yet: Disabled, fallen: Any) -> Footprint | Disabled:

@@ -13,9 +13,11 @@ are not.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from math import inf
 from typing import Any, TypeAlias
+
+from .iterables import materialize
 
 ALL = inf  # losses, duplicates, at_most: without limit
 
@@ -84,6 +86,23 @@ class Change:
     follows: Sequence[tuple[str, str, str | None]] = ()
     meets: Sequence[tuple[str, str]] = ()  # links that come up, and neither end has opened them
     parts: Sequence[tuple[str, str]] = ()  # as `falls`; but what is under way still arrives
+    failed_opens: Sequence[tuple[str, str]] = ()  # the dialler, which gets `open_failed`; its peer
+
+    def __post_init__(self) -> None:
+        for name in CHANGE_LISTS:
+            if (value := getattr(self, name)) != ():
+                items = materialize(value, f"Change({name}=...)", depth=2)
+                if isinstance(items, list | tuple):
+                    items = tuple(tuple(item) if type(item) is list else item for item in items)
+                object.__setattr__(self, name, items)
+
+    @property
+    def required_nodes(self) -> list[str]:
+        """The nodes that are told something or dial. The change waits while one of them is down."""
+        return [node for node, *_ in (*self.tells, *self.opens)]
+
+
+CHANGE_LISTS = tuple(field.name for field in fields(Change) if field.name != "ground")
 
 
 class Never(str):
@@ -115,7 +134,8 @@ class Net:
 
 Property: TypeAlias = Callable[..., bool | str | None]  # None only if it uses assert
 Happening: TypeAlias = Callable[[Any], Change | str]
-Moves: TypeAlias = Iterable[Move | Happening | Sequence[Move | Happening]]
+Moves: TypeAlias = Iterable[Move | Happening | Iterable[Move | Happening]]
+NETWORK_LISTS = ("moves", "may", "always", "at_rest", "at_last", "sometimes", "leads_to", "settles")
 
 
 @dataclass(frozen=True)
@@ -127,7 +147,7 @@ class Network:
     of that class.  One that has a value is left alone.
     """
 
-    nodes: Mapping[str, Any] | Sequence[Mapping[str, Any]]  # several: each is a possible beginning
+    nodes: Mapping[str, Any] | Iterable[Mapping[str, Any]]  # several: each is a possible beginning
     links: Iterable[tuple[str, str]] | None = None  # None: everybody with everybody
     moves: Moves = ()  # each happens once, at any time; a list among them happens in its order
     may: Iterable[Move | Happening] = ()  # these may happen or not, again and again,
@@ -148,3 +168,7 @@ class Network:
     rests: bool = False  # is every run to end, once moves are over?
     sometimes: Iterable[Property] = ()  # can this come about?
     leads_to: Iterable[tuple[Property, Property]] = ()
+
+    def __post_init__(self) -> None:
+        for name in ("nodes", "links", "at_once", *NETWORK_LISTS):
+            object.__setattr__(self, name, materialize(getattr(self, name), name, depth=2))

@@ -15,8 +15,9 @@ from roamcheck.spec.errors import (
 )
 from roamcheck.spec.node import Close, Note, Open
 
+from .dialling import make_request
 from .network import Change
-from .places import Name, Places, Way
+from .places import ORIGIN, Name, Places, Way
 
 Event = tuple[str, str, tuple[Any, ...]]  # a node, what happens to it, and with what
 
@@ -32,6 +33,7 @@ class Outcome(NamedTuple):
     words: Mapping[Name, Sequence[Any]]  # added to others
     due: Hashable = None  # what was owed and has happened; None: the step itself
     heard: Sequence[Event] = ()  # what happened to nodes
+    error: Exception | None = None  # the step raises this instead
 
 
 class Scene:
@@ -61,7 +63,7 @@ class Scene:
 
     # ---- nodes -----------------------------------------------------------------------------------
 
-    def reacts(self, me: str, event: str, *arguments: Any) -> Iterator[Scene]:
+    def reacts(self, me: str, event: str, *arguments: Any, settle: bool = True) -> Iterator[Scene]:
         """A scene for each possible answer, and for each way to handle what passes at once."""
         answers = self.of.react(me, self.at[me], event, *arguments)
         self.heard.append((me, event, arguments))
@@ -69,7 +71,7 @@ class Scene:
             scene = self.again() if left else self
             scene.at[me] = then
             scene.send(me, sends)
-            yield from scene.settled()
+            yield from scene.settled() if settle else (scene,)
 
     def asked(self, me: str, event: str, *arguments: Any) -> Sequence[Any]:
         """What a node sends that has but one answer; one that is down, or not in this scene, does
@@ -97,15 +99,19 @@ class Scene:
 
     def send(self, me: str, sends: Sequence[Any]) -> None:
         """What a node sends goes on its way."""
-        closes = tuple(send.other for send in sends if isinstance(send, Close))
-        opens = tuple(send.other for send in sends if isinstance(send, Open))
-        if (closes or opens) and not self.of.relinks:
-            raise Relinks
-        if closes or opens:
-            self.add(("wish", me, ""), (closes, opens))
+        if dials := [send for send in sends if isinstance(send, Open | Close)]:
+            for dial in dials:
+                self.of.see_that_it_is_there(dial.other, f"{me} sends {dial}")
+            if Close(me) in dials:
+                raise ModelError(f"{me} sends {Close(me)}: a node cannot close its link to itself")
+            if not self.of.relinks:
+                raise Relinks
+            self.add(("wish", me, ""), make_request(dials))
         for send in sends:
             if isinstance(send, Note):
                 self.of.see_that_it_is_there(send.to, f"{me} sends {send}")
+                if not self.of.has(send.to, "noted"):
+                    raise ModelError(f"{me} sends {send}, but {send.to} has no method `noted`")
                 self.add(send.to, ("noted", send.word))
             elif not isinstance(send, Open | Close):
                 self.transmit(me, *send)
@@ -135,8 +141,8 @@ class Scene:
             yield self
             return
         (sender, to, message), *self.waiting = self.waiting
-        self.arrived(sender, to, message)
         if self.at[to].up:
+            self.arrived(sender, to, message)
             yield from self.reacts(to, "receive", sender, message)
         else:
             yield from self.settled()
@@ -174,7 +180,7 @@ class Scene:
     def restarts(self, who: str) -> None:
         """A node has lost its memory."""
         self.heard.append((who, "restart", ()))
-        self.at[who] = self.of.afresh(who, self.at[who])
+        self.at[who] = self.of.afresh(who, self.at[who], self.at.get(ORIGIN))
 
     def link(self, me: str, other: str) -> None:
         """This end of a link is up."""
@@ -192,13 +198,30 @@ class Scene:
             self.add(end[0], *(self.of.unheard(*end) if end not in had_fallen else ()))
         self.hang_up(now)
         self.hang_up([end for u, v in change.parts for end in ((u, v), (v, u))], arrives=True)
-        for who in change.forgets:
+        reset = [who for who in change.forgets if self.at[who].up]
+        for who in reset:
             self.restarts(who)
             for end in [end for end in later if end[0] == who]:
                 self.at |= {end: (), ("fallen", *end): False}
+                if self.at[who].linked(end[1]):
+                    self.at[who] = self.at[who].without_link(end[1])
             for name in self.of.memory(who):
                 self.at[name] = ()
                 self.words.pop(name, None)
+        for scene in self.start(reset if self.of.calls_start else ()):
+            yield from scene.open_and_tell(change, there)
+
+    def start(self, nodes: Sequence[str]) -> list[Scene]:
+        """Call `start` on each node. No `at_once` message reaches a node before it has started."""
+        scenes = [self]
+        for done, name in enumerate(nodes, 1):
+            reached = self.of.company(*nodes[:done])
+            settle = not any(v in reached and self.of.has(v, "start") for v in nodes[done:])
+            scenes = [s for scene in scenes for s in scene.reacts(name, "start", settle=settle)]
+        return scenes
+
+    def open_and_tell(self, change: Change, closed: Sequence[Way]) -> Iterator[Scene]:
+        """Apply the rest of a change, after the links `closed` have gone down."""
         for me, other in [end for u, v in change.meets for end in ((u, v), (v, u))]:
             self.link(me, other)
             self.tell(me, "link_up", other)
@@ -206,8 +229,10 @@ class Scene:
             self.link(who, to)
             self.link(to, who)
             self.tell(to, "link_up", who)
-            left = next((v for u, v in there if u == who), None)
+            left = next((v for u, v in closed if u == who), None)
             self.tell(who, "opened", to, *(instead or [left]))
+        for who, to in change.failed_opens:
+            self.tell(who, "open_failed", to)
         for who, to, instead_of in change.follows:
             self.tell(who, "opened", to, instead_of)
         scenes = [*self.settled()]

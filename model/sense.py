@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import fields, is_dataclass
 from typing import Any
 
@@ -10,11 +10,10 @@ from roamcheck.spec.errors import (
     ModelError,
 )
 
-from .network import ALL, Move, Network
+from .network import ALL, CHANGE_LISTS, NETWORK_LISTS, Change, Move, Network
 
 WORDS = {"order": ("fifo", "any"), "world": ("real", "ideal")}
 NUMBERS = ("at_most", "losses", "duplicates", "early")
-LISTS = ("moves", "may", "always", "at_rest", "at_last", "sometimes", "leads_to", "settles")
 
 
 def see_to_nodes(nodes: Mapping[str, Any]) -> None:
@@ -46,19 +45,39 @@ def see_to_words(net: Network) -> None:
         whole = isinstance(value, int) and not isinstance(value, bool) and value >= 0
         if not whole and value != ALL:
             raise ModelError(f"{name}={value!r}: a number from 0 on, or ALL, is meant")
-    for name in LISTS:
+    for name in (*NETWORK_LISTS, "at_once", *(() if net.links is None else ("links",))):
         value = getattr(net, name)
         if isinstance(value, Move | str) or not isinstance(value, Iterable):
             short = getattr(value, "__name__", repr(value))
             raise ModelError(f"{name}={short}: a list is meant, {name}=[…]")
     for pair in net.leads_to:
-        if not isinstance(pair, tuple) or len(pair) != 2:
+        if not isinstance(pair, tuple | list) or len(pair) != 2:
             raise ModelError("leads_to holds pairs: leads_to=[(first, then)]")
     several = [net.nodes] if isinstance(net.nodes, Mapping) else net.nodes
-    if isinstance(several, str) or not all(isinstance(nodes, Mapping) for nodes in several):
+    if not isinstance(several, list | tuple) or not all(
+        isinstance(nodes, Mapping) for nodes in several
+    ):
         raise ModelError(
             "nodes are given by name: {'a': A(), 'b': B()}, or a list of such mappings"
         )
+
+
+def validate_change(change: Change, move: str, nodes: Collection[str], has_ground: bool) -> None:
+    """Raise ModelError if a function move returned a change that cannot be applied."""
+    if change.ground is not None and not has_ground:
+        raise ModelError(f"{move} sets the ground, but there is none; pass Network(ground=...)")
+    for field in CHANGE_LISTS:
+        where, items = f"{move}: Change({field}=...)", getattr(change, field)
+        if not isinstance(items, tuple):
+            raise ModelError(f"{where}: expected a list, got {items!r}")
+        sizes = {"forgets": (1,), "opens": (2, 3), "follows": (3,)}.get(field, (2,))
+        for item in items:
+            parts = (item,) if field == "forgets" else item
+            if not isinstance(parts, tuple) or len(parts) not in sizes:
+                raise ModelError(f"{where}: expected tuples of {sizes[0]} items, got {item!r}")
+            for name in parts[: 1 if field == "tells" else 2]:
+                if not isinstance(name, str) or name not in nodes:
+                    raise ModelError(f"{where}: there is no node {name!r}, only {', '.join(nodes)}")
 
 
 def listed(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:

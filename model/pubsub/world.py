@@ -52,6 +52,7 @@ class World(Closing):
     `algorithms` replaces those printed, by a mutant or an instrumented copy.
     """
 
+    calls_start = False
     remembers = False  # a proof gives steps unknown numbers, and those are not to be compared
 
     def __init__(
@@ -172,7 +173,7 @@ class World(Closing):
     def timers(self, place: Any) -> Mapping[str, float]:
         return place.timers()  # type: ignore[no-any-return]
 
-    def afresh(self, who: str, place: Any) -> Any:
+    def afresh(self, who: str, place: Any, origin: object = None) -> Any:
         """What a broker begins with that has lost its memory."""
         return place.restart()
 

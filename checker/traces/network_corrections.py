@@ -1,0 +1,57 @@
+"""Recognize steps of stored network traces whose label or effect a later release has corrected."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from roamcheck.model.closing import MOVE_SUFFIX
+from roamcheck.model.dialling import enqueue
+from roamcheck.model.interface import State, Step, seen
+
+from .recording import RecordedStep
+from .trace import TraceStep
+
+
+def had_label(step: Step, recorded: RecordedStep) -> bool:
+    """Return whether an earlier release may have recorded this step under that label.
+
+    Moves used to share labels, and sets in a message were printed in hash order. That order also
+    numbered the alternatives (`way`) of a handler that iterates over a set.
+    """
+    if step.action.removesuffix(MOVE_SUFFIX) != recorded.kind:
+        return False
+    current, stored = (
+        {
+            key: sorted(text) if "frozenset(" in text else text
+            for key, text in arguments
+            if key != "way"
+        }
+        for arguments in (step.arguments, recorded.arguments)
+    )
+    if "move" not in stored:
+        current.pop("move", None)
+    return current == stored
+
+
+def former_states(done: TraceStep) -> Iterator[tuple[State, str]]:
+    """Yield the states that earlier releases may have reached by this step, with the correction."""
+    if done.error is not None:
+        return
+    step, state = done.step, list(done.after)
+    context = seen(step, done.before)
+    step.act(context)
+    for slot, spec in enumerate(done.model.layout.slots):
+        if spec.append is enqueue:
+            queue: Any = done.before[slot]
+            if step.action == "relink" and context.get(slot, queue) != queue:
+                queue = queue[1:]
+            state[slot] = (*queue, *context.sent.get(slot, ()))
+    yield (
+        tuple(state),
+        "a redial reopens the link; repeated requests and a crashed node's are dropped",
+    )
+    if step.claims is not None:
+        budget, _ = step.claims
+        state[budget] = done.before[budget]
+        yield tuple(state), "a function move counts against `moves` and `at_most`"

@@ -1,0 +1,42 @@
+"""Read the iterables that users pass to `Network` and `Change` once, so they can be reused."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator, Mapping
+from functools import lru_cache
+from itertools import islice
+from typing import Any, cast
+
+from roamcheck.spec.errors import ModelError
+
+from .unordered import shown
+
+MAX_ITEMS = 100_000
+
+
+def materialize(value: Any, where: str, depth: int = 1) -> Any:
+    """Return `value` with lazy iterables replaced by lists, `depth` levels deep.
+
+    Anything else is returned as it is, and validated when the network is compiled.
+    """
+    if not depth or isinstance(value, str | Mapping) or not isinstance(value, Iterable):
+        return value
+    if callable(value):
+        return value
+    if isinstance(value, set | frozenset):  # traces number the items, whatever the hash seed
+        return (
+            value if depth == 1 else sorted(value, key=lambda v: getattr(v, "__name__", shown(v)))
+        )
+    items = value if isinstance(value, list | tuple) else drain(cast(Hashable, iter(value)))
+    if items is not value and len(items) > MAX_ITEMS:
+        raise ModelError(f"{where} yields more than {MAX_ITEMS:,} items; pass a finite iterable")
+    copies = [materialize(item, where, depth - 1) for item in items]
+    if items is value and all(a is b for a, b in zip(copies, items, strict=True)):
+        return value
+    return copies
+
+
+@lru_cache(1024)
+def drain(iterator: Iterator[object]) -> tuple[object, ...]:
+    """Return the iterator's items, even if another keyword or network has just consumed them."""
+    return tuple(islice(iterator, MAX_ITEMS + 1))

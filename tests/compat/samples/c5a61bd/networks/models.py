@@ -1,0 +1,56 @@
+"""Networks whose steps or states changed after their traces were recorded."""
+
+from dataclasses import dataclass
+
+from roamcheck import Change, Crash, Network, Open, Restart, Tell
+
+
+@dataclass(frozen=True)
+class Counter:
+    count: int = 0
+
+    def receive(self, sender, message):
+        return Counter(self.count + 1), [Open("b")] if message == "dial" else []
+
+
+@dataclass(frozen=True)
+class Impatient:
+    count: int = 0
+
+    def receive(self, sender, message):
+        return Impatient(self.count + 1), [Open("b")]
+
+    def opened(self, other, instead_of):
+        return Impatient(self.count if self.count == 2 else -9)
+
+
+def small(a):
+    return a.count < 2
+
+
+def poke(a):
+    return Change(tells=[("a", "x")])
+
+
+def origins():
+    moves = [[Crash("a"), Restart("a")], Tell("a", "x")]
+    return Network([{"a": Counter(n)} for n in (0, 1)], moves=moves, always=[small])
+
+
+def namesakes():
+    tell = Tell("a", "x")
+    return Network({"a": Counter()}, moves=[tell], may=[tell], at_most=1, always=[small])
+
+
+def function_move():
+    return Network({"a": Counter()}, moves=[poke, Tell("a", "x")], always=[small])
+
+
+def repeated_request():
+    moves = [[Tell("a", 1), Tell("a", 2)]]
+    return Network({"a": Impatient(), "b": Counter()}, [], moves, at_last=[small])
+
+
+def discarded_request():
+    moves = [[Tell("b", "dial"), Crash("b"), Tell("a", "x")]]
+    return Network({"a": Counter(1), "b": Counter()}, [], moves, always=[small])

@@ -1,0 +1,32 @@
+"""Counterexamples that were right before a correction of the network semantics still replay."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from roamcheck import ReplayMismatch, replay
+
+SAMPLES = Path(__file__).parent / "samples" / "c5a61bd" / "networks"
+LENGTHS = {
+    "origins": 1,
+    "namesakes": 2,
+    "function_move": 2,
+    "repeated_request": 3,
+    "discarded_request": 3,
+}
+
+
+@pytest.mark.parametrize("name", LENGTHS)
+def test_stored_trace_replays(name):
+    trace = replay(SAMPLES / f"{name}.small.jsonl", f"{SAMPLES / 'models.py'}:{name}")
+    assert (trace.property, trace.length) == ("small", LENGTHS[name])
+
+
+@pytest.mark.parametrize("name", LENGTHS)
+def test_corrections_do_not_excuse_a_different_state(name, tmp_path):
+    text = (SAMPLES / f"{name}.small.jsonl").read_text()
+    digest = json.loads(text.splitlines()[1])["digest"]
+    (tmp_path / "trace.jsonl").write_text(text.replace(digest, "0" * 16))
+    with pytest.raises(ReplayMismatch, match="differs from the recorded one"):
+        replay(tmp_path / "trace.jsonl", f"{SAMPLES / 'models.py'}:{name}")

@@ -1,0 +1,278 @@
+"""The compiled model is the network that the user wrote."""
+
+from dataclasses import dataclass
+from functools import partial
+from itertools import repeat
+
+import pytest
+
+from roamcheck import (
+    LATER,
+    Change,
+    Crash,
+    ModelError,
+    Network,
+    Note,
+    Restart,
+    Tell,
+    check,
+    simulate,
+)
+
+
+@dataclass(frozen=True)
+class Recorder:
+    got: tuple = ()
+
+    def receive(self, sender, message):
+        return type(self)((*self.got, message))
+
+
+class Leader(Recorder):
+    pass
+
+
+@dataclass(frozen=True)
+class Starter:
+    sends: tuple = ()
+    started: bool = False
+
+    def start(self):
+        return Starter(self.sends, True), self.sends
+
+    def receive(self, sender, message):
+        assert self.started
+        return LATER if message == "later" else None
+
+
+def untouched(a):
+    return not a.got
+
+
+def told_twice(a):
+    return len(a.got) == 2
+
+
+def poke(a):
+    return Change(tells=[("a", "x")])
+
+
+def forget(a):
+    return Change(forgets=["a"])
+
+
+def statuses(network):
+    """Return the verdicts, on which the default and the reference engine must agree."""
+    results = [check(network, engine=name, max_states=500) for name in ("tabled", "reference")]
+    default, reference = ([result[name].status for name in result] for result in results)
+    assert default == reference
+    assert results[0].stats.states == results[1].stats.states
+    return default
+
+
+def test_every_keyword_accepts_an_iterator():
+    def build(wrap):
+        return Network(
+            wrap([{"a": Recorder(), "b": Starter((("a", "x"),))}]),
+            wrap([wrap("ab")]),
+            wrap([wrap([Tell("a", 1), Tell("a", 2)])]),
+            at_once=wrap([wrap("ab")]),
+            leads_to=wrap([wrap([told_twice, untouched])]),
+            may=wrap([poke]),
+            at_most=1,
+            settles=wrap([]),
+            **{kind: wrap([untouched]) for kind in ("always", "at_rest", "at_last", "sometimes")},
+        )
+
+    assert build(iter) == build(list)
+    assert statuses(build(iter)) == ["violated", "violated", "violated", "never", "violated"]
+
+
+def test_one_iterator_can_serve_several_networks():
+    pairs = zip([untouched], [told_twice], strict=True)
+    for _ in range(2):
+        assert statuses(Network({"a": Recorder()}, leads_to=pairs)) == ["violated"]
+
+
+def test_infinite_iterator_is_refused():
+    with pytest.raises(ModelError, match="moves yields more than"):
+        Network({"a": Recorder()}, moves=repeat(poke))
+
+
+def test_set_of_moves_has_a_fixed_order():
+    moves = [Tell("a", letter) for letter in "uvwxyz"]
+    assert Network({"a": Recorder()}, moves=set(moves)).moves == moves
+
+
+@pytest.mark.parametrize("keyword", ["moves", "may", "settles"])
+def test_function_moves_with_one_name_are_distinct(keyword):
+    def advance(ground, phase):
+        return Change(tells=iter([("a", "x")]), ground=phase + 1) if ground == phase else "not now"
+
+    moves = {keyword: [partial(advance, phase=0), partial(advance, phase=1)]}
+    network = Network({"a": Recorder()}, ground=0, sometimes=[told_twice], **moves)
+    assert statuses(network) == ["comes-about"]
+
+
+@pytest.mark.parametrize("name", ["deliver", "deliver_mail", "lose", "timeout", "relink", "crash"])
+def test_function_move_may_be_named_like_a_built_in_step(name):
+    move = partial(poke)
+    move.__name__ = name
+    network = Network({"a": Recorder()}, moves=[move], always=[untouched])
+    assert name.replace("_", " ") in str(check(network)["untouched"].trace)
+    assert simulate(network, runs=2)["untouched"].runs == 2
+
+
+@pytest.mark.parametrize("optional", [1, "1"])
+def test_optional_move_does_not_stand_in_for_a_listed_one(optional):
+    @dataclass(frozen=True)
+    class Lamp:
+        on: bool = False
+        done: bool = False
+
+        def receive(self, sender, message):
+            return Lamp(not self.on, self.done or message == "end")
+
+    moves, may = [[Tell("a", 1), Tell("a", "end")]], [Tell("a", optional)]
+    network = Network({"a": Lamp()}, moves=moves, may=may, at_last=[lambda a: a.done])
+    assert statuses(network) == ["holds"]
+
+
+@pytest.mark.parametrize("moves", [{"moves": [poke]}, {"may": [poke], "at_most": 1}])
+def test_function_move_spends_its_budget(moves):
+    assert statuses(Network({"a": Recorder()}, sometimes=[told_twice], **moves)) == ["never"]
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        (Change(ground=1), "sets the ground, but there is none"),
+        (Change(tells=[("nobody", 1)]), "there is no node 'nobody'"),
+        (Change(falls=("a", "a")), "expected tuples of 2 items"),
+        (Change(forgets="a"), "expected a list"),
+    ],
+)
+def test_invalid_change_is_refused(change, message):
+    with pytest.raises(ModelError, match=message):
+        check(Network({"a": Recorder()}, moves=[lambda a: change]))
+
+
+@pytest.mark.parametrize("reset", [[Crash("a"), Restart("a")], forget])
+def test_node_restarts_in_the_initial_state_of_its_execution(reset):
+    initial = [{"a": Recorder((n,)), "b": Recorder((n,))} for n in (0, 1)]
+    assert statuses(Network(initial, moves=[reset], always=[lambda a, b: a == b])) == ["holds"]
+
+
+def test_start_runs_after_a_change_resets_the_node():
+    network = Network({"a": Starter()}, moves=[forget], always=[lambda a: a.started])
+    assert statuses(network) == ["holds"]
+
+
+def is_idle(p: Leader):
+    return not p.got
+
+
+def is_busy(p: Leader):
+    return bool(p.got)
+
+
+def swapped_roles(follower, **options):
+    return Network([{"a": Leader(), "b": follower}, {"a": follower, "b": Leader()}], **options)
+
+
+def test_class_parameter_covers_every_initial_state():
+    network = swapped_roles(Recorder(), moves=[Tell("b", "x")], always=[is_idle])
+    assert statuses(network) == ["violated"]
+
+
+def test_class_parameter_skips_a_node_while_it_has_another_class():
+    network = swapped_roles(
+        Recorder(("x",)),
+        within=is_idle,
+        always=[is_idle],
+        sometimes=[is_busy],
+        leads_to=[(is_busy, lambda: False), (lambda: True, is_idle)],
+    )
+    assert statuses(network) == ["holds", "never", "holds", "holds"]
+
+
+def test_class_parameter_can_stand_for_a_node_named_net():
+    assert statuses(Network({"net": Leader()}, always=[is_busy])) == ["violated"]
+
+
+@pytest.mark.parametrize("keyword", ["always", "at_rest", "at_last", "leads_to"])
+def test_property_that_matches_no_nodes_is_marked_vacuous(keyword):
+    def exclusive(p: Leader, q: Leader):
+        return False
+
+    prop = (exclusive, exclusive) if keyword == "leads_to" else exclusive
+    result = check(swapped_roles(Recorder(), **{keyword: [prop]}))
+    (name,) = result
+    assert "matches no nodes" in result[name].reason
+    assert any("matches no nodes" in warning for warning in result.warnings)
+
+
+def test_function_move_waits_for_a_crashed_node():
+    def build(*moves):
+        return Network({"a": Recorder()}, moves=[[Crash("a"), poke], *moves], at_last=[untouched])
+
+    assert statuses(build()) == ["holds"]
+    assert statuses(build(Restart("a"))) == ["violated"]
+
+
+def test_crashed_node_opens_no_link():
+    moves = [[Crash("a"), lambda a: Change(opens=[("a", "b")])]]
+    network = Network(
+        dict.fromkeys("ab", Recorder()), [], moves, always=[lambda net: not net.links]
+    )
+    assert statuses(network) == ["holds"]
+
+
+def test_at_once_message_to_a_crashed_node_does_not_arrive():
+    @dataclass(frozen=True)
+    class Monitor:
+        arrivals: int = 0
+
+        def arrived(self, sender, to, message):
+            return Monitor(self.arrivals + 1)
+
+    network = Network(
+        {"a": Starter((("b", "x"),)), "b": Recorder(), "monitor": Monitor()},
+        moves=[[Crash("b"), forget]],
+        at_once=[("a", "b")],
+        always=[lambda monitor: monitor.arrivals == 1],
+    )
+    assert statuses(network) == ["holds"]
+
+
+def test_timer_whose_only_effect_is_an_at_once_message_fires():
+    @dataclass(frozen=True)
+    class Beacon:
+        def timers(self):
+            return {"beat": 1}
+
+        def timeout(self, name):
+            return self, [("b", "alive")]
+
+    @dataclass(frozen=True)
+    class Listener:
+        heard: bool = False
+
+        def receive(self, sender, message):
+            return Listener(True)
+
+    nodes = {"a": Beacon(), "b": Listener()}
+    assert statuses(Network(nodes, at_once=[("a", "b")], at_last=[lambda b: b.heard])) == ["holds"]
+
+
+def test_node_starts_before_it_receives_an_at_once_message():
+    nodes = {"a": Starter((("b", "x"),)), "b": Starter((("a", "x"),))}
+    assert statuses(Network(nodes, at_once=[("a", "b")], rests=True)) == ["holds"]
+
+
+@pytest.mark.parametrize(
+    ("send", "message"), [(("b", "later"), "cannot start"), (Note("b", 1), "no method `noted`")]
+)
+def test_send_that_cannot_be_handled_is_refused(send, message):
+    with pytest.raises(ModelError, match=message):
+        check(Network({"a": Starter((send,)), "b": Starter()}, at_once=[("a", "b")]))

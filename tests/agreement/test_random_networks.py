@@ -1,0 +1,132 @@
+"""Relations between verdicts that must hold for every network, tested on seeded random ones."""
+
+import json
+from collections import defaultdict
+from functools import cache
+from itertools import pairwise
+
+import pytest
+
+from roamcheck import ALL, Timing, check, replay, search, simulate
+from roamcheck.checker.engines import default
+from support.commands import roamcheck
+from support.random_networks import PLAIN, Style, random_network
+
+SEEDS = 30
+SMALL = (8, 4)
+STYLES = {
+    "named_tuples": Style(named_tuples=True),
+    "generators": Style(generators=True),
+    "renamed": Style(names=("zz", "z", "fallen")),
+    "unread_field": Style(unread_field=True),
+}
+WITNESSED = ("violated", "comes-about")  # the verdicts that one execution establishes
+
+
+def seeds(fast, total=SEEDS):
+    """Parametrize a test by seed; only `fast` of the small networks are in the fast tier."""
+    marks = [() if seed in SMALL[:fast] else pytest.mark.integration for seed in range(total)]
+    return pytest.mark.parametrize("seed", [pytest.param(n, marks=m) for n, m in enumerate(marks)])
+
+
+def statuses(result):
+    assert result.failure is None
+    return {name: result[name].status for name in result}
+
+
+@cache
+def verdicts(seed, style=PLAIN, **overrides):
+    result = check(random_network(seed, style, **overrides))
+    assert result.stats.complete
+    return statuses(result)
+
+
+def witnessed(by_name):
+    return {name for name, status in by_name.items() if status in WITNESSED}
+
+
+@pytest.mark.integration
+def test_generator_covers_both_verdicts_of_every_property_and_the_main_actions():
+    outcomes, actions = defaultdict(set), set()
+    for seed in range(SEEDS):
+        result = check(random_network(seed))
+        for name, status in statuses(result).items():
+            outcomes[name].add(status)
+        actions |= {step.action for trace in result.traces.values() for step in trace.steps}
+    assert outcomes.pop("reachable") == {"comes-about", "never"}
+    assert len(outcomes) == 5
+    assert all(seen >= {"holds", "violated"} for seen in outcomes.values()), outcomes
+    assert actions >= {"deliver", "timeout", "crash", "restart", "walk", "relink", "poke"}
+
+
+@seeds(fast=2)
+@pytest.mark.parametrize("style", STYLES)
+def test_coding_style_changes_no_verdict(seed, style):
+    assert verdicts(seed, STYLES[style]) == verdicts(seed)
+
+
+@seeds(fast=1, total=12)
+@pytest.mark.parametrize("order", ["fifo", "any"])
+@pytest.mark.parametrize("fault", ["losses", "duplicates"])
+def test_more_faults_never_remove_a_violation(seed, order, fault):
+    found = [witnessed(verdicts(seed, order=order, **{fault: n})) for n in (0, 1, 2, ALL)]
+    assert all(fewer <= more for fewer, more in pairwise(found)), found
+
+
+@seeds(fast=2)
+def test_check_violates_whatever_search_violates(seed):
+    strategy = ("random", "swarm", "hypothesis")[seed % 3]
+    result = search(random_network(seed), strategy=strategy, examples=20, steps=30, seed=seed)
+    assert witnessed(statuses(result)) <= witnessed(verdicts(seed))
+
+
+@seeds(fast=2)
+def test_check_violates_whatever_simulate_violates(seed):
+    network = random_network(seed)
+    delay, loss = (0.001, 0.004), 0.2 if network.losses else 0.0
+    timing = Timing(latency=delay, notice=delay, moves=0.005, loss=loss, most=0.06)
+    result = simulate(network, runs=10, seed=seed, timing=timing)
+    assert {name for name in verdicts(seed) if result[name].runs} <= witnessed(verdicts(seed))
+
+
+@seeds(fast=0)
+def test_check_violates_whatever_run_violates(seed, tmp_path):
+    (tmp_path / "generated.py").write_text(
+        "from support.random_networks import random_network\n"
+        f"network = random_network({seed}, world='real', early=float('inf'))\n"
+    )
+    options = ["--tasks", "--times", 2, "--for", 0.15, "--json", "-"]
+    done = roamcheck("run", "generated.py:network", *options, cwd=tmp_path)
+    assert done.returncode != 2, done.stderr
+    runs = json.loads(done.stdout)["runs"]
+    assert runs
+    for run in runs:
+        assert run["verdict"] != "not a run of the model", run
+        assert set(run["breaches"]) <= witnessed(verdicts(seed, world="real", early=ALL))
+
+
+@seeds(fast=0)
+def test_reference_memoized_and_compiled_engines_agree(seed):
+    network = random_network(seed)
+    reference = check(network, engine="reference")
+    assert reference.stats.states < default.FEW  # so the default engine is the memoized one
+    for result in (check(network, reduce=False), check(network, reduce=False, debug=True)):
+        assert statuses(result) == statuses(reference)
+        for count in ("states", "transitions", "depth", "quiescent"):
+            assert getattr(result.stats, count) == getattr(reference.stats, count)
+
+
+@seeds(fast=0)
+def test_partial_order_reduction_changes_no_verdict(seed, monkeypatch):
+    safety = {"at_last": (), "leads_to": (), "rests": False}
+    expected = verdicts(seed, **safety)
+    monkeypatch.setattr(default, "FEW", 0)
+    assert statuses(check(random_network(seed, **safety), debug=True)) == expected
+
+
+@seeds(fast=1)
+def test_saved_traces_replay(seed, tmp_path):
+    for name, trace in check(random_network(seed)).traces.items():
+        trace.save(tmp_path / "trace.jsonl")
+        again = replay(tmp_path / "trace.jsonl", random_network(seed))
+        assert (again.property, again.length, again.warnings) == (name, trace.length, ())

@@ -20,6 +20,7 @@ from roamcheck.app.options import (
     refuse,
     set_option,
 )
+from roamcheck.checker.filenames import log_file_name
 from roamcheck.checker.files import FileError, read_text, writable
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
 from roamcheck.server.driver import Address
@@ -74,7 +75,7 @@ def serve(
         at = read_peers(peers, settings)
         if node not in settings:
             raise ModelError(f"{name} has no node {node!r}, only {', '.join(settings)}")
-        path = None if log is None else Path(log) / f"{node}.ndjson"
+        path = None if log is None else Path(log) / log_file_name(node)
         if path is not None:
             reject_newer_log(path)
             writable(path.parent)

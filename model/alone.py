@@ -47,10 +47,14 @@ class Alone:
         scenes = [*self.scene({}).reacts(self.me, event, *arguments)]
         return self.leaves(choose(scenes) if scenes[1:] else scenes[0]) if scenes else None
 
-    def ignores_timeout(self, name: str) -> bool:
-        """Return whether no alternative of the timeout handler has any effect."""
-        scenes = self.scene({}).reacts(self.me, "timeout", name)
-        return all(s.at[self.me] == self.place and not s.outcome().words for s in scenes)
+    def times_out(self, choose: Choose, name: str) -> Done | None:
+        """Fire a timer; return None if no alternative has an effect. Only effects are logged."""
+        scenes = [*self.scene({}).reacts(self.me, "timeout", name)]
+        effective = [s for s in scenes if s.at[self.me] != self.place or s.outcome().words]
+        if not effective:
+            return None
+        scene = choose(scenes)
+        return self.leaves(scene) if scene in effective else Done({}, [], [], None)
 
     def notices(self, other: str, under_way: Sequence[Any]) -> Done:
         """A link has fallen, and this was under way on it."""

@@ -169,11 +169,9 @@ class Node:
     def rings(self, name: str) -> None:
         """A wait is over; one that changes nothing is no step."""
         del self.timers[name]
-        if not self.held and name in self.of.timers(self.node.place):
-            if self.node.ignores_timeout(name):
-                self.vain.add(name)
-            else:
-                self.reacts("timeout", name)
+        is_due = not self.held and name in self.of.timers(self.node.place)
+        if is_due and not self.goes_on(self.node.times_out(self.draw.choice, name)):
+            self.vain.add(name)
         self.work()
 
     # ---- links -----------------------------------------------------------------------------------

@@ -20,7 +20,7 @@ from dataclasses import fields, is_dataclass
 from enum import Enum
 from functools import cache, cached_property, partial
 from itertools import count
-from operator import attrgetter
+from operator import attrgetter, is_
 from threading import get_ident
 from types import (
     BuiltinFunctionType,
@@ -44,9 +44,11 @@ SET = "\3"  # occurs in the encoding of a value that contains a frozenset
 CACHE_BYTES = 1 << 22
 ENTRY_BYTES = 200  # the approximate overhead of one cached encoding
 SCALARS = (NoneType, bool, int, float, complex, str, bytes)
+PLAIN = frozenset({NoneType, bool, int, str})  # their repr() is exact
 
 referents: dict[str, Any] = {}  # by serial; keeps the objects alive, so no address is reused
 _references: dict[int, str] = {}  # by address
+_dict_records: set[type] = set()  # dataclasses whose identity is that of their __dict__
 _serials = count()
 _recent: dict[int, tuple[str, Any]] = {}  # by address: the encoding, and the value itself
 _recent_bytes = 0
@@ -100,6 +102,25 @@ def clear_cache() -> None:
 
 def is_same(first: Any, second: Any) -> bool:
     return first is second or identity(first) == identity(second)
+
+
+def is_copy(first: Any, second: Any) -> bool:
+    """Return True if tuples and dataclasses visibly share their parts; False proves nothing."""
+    if first is second:
+        return True
+    kind = type(first)
+    if kind is not type(second):
+        return False
+    if kind is tuple:
+        return len(first) == len(second) and (
+            all(map(is_, first, second)) or all(map(is_copy, first, second))
+        )
+    if kind in PLAIN:
+        return bool(first == second)
+    if kind in _dict_records:
+        left, right = first.__dict__, second.__dict__
+        return [*left] == [*right] and all(map(is_copy, left.values(), right.values()))
+    return identity(first) == identity(second)
 
 
 def distinct(values: Iterable[T]) -> tuple[T, ...]:
@@ -202,6 +223,15 @@ def _sequence(items: Iterable[Any]) -> str:
     return f"({','.join(map(identity, items))})"
 
 
+def _tuple(items: tuple[Any, ...]) -> str:
+    if PLAIN.issuperset(map(type, items)):
+        try:
+            return repr(items)
+        except ValueError:  # an integer with too many digits
+            pass
+    return f"({','.join(map(identity, items))})"
+
+
 def _frozenset(value: frozenset[Any]) -> str:
     return f"{SET}({','.join(sorted(map(identity, frozenset.__iter__(value))))})"
 
@@ -213,7 +243,7 @@ def _float(value: float) -> str:
 
 # How to encode the built-in content of an instance of these types or of their subclasses.
 CONTENTS: dict[Any, Encoder] = {
-    tuple: lambda value: _sequence(tuple.__iter__(value)),
+    tuple: lambda value: _tuple((*tuple.__iter__(value),)),
     frozenset: _frozenset,
     str: str.__repr__,
     bytes: bytes.__repr__,
@@ -227,8 +257,8 @@ CONTENTS: dict[Any, Encoder] = {
     MappingProxyType: lambda value: _sequence(value) + _sequence(value.values()),
 }
 encoders: dict[type, Encoder] = {  # by exact type; filled on demand
-    tuple: _sequence,
-    ExactTuple: _sequence,
+    tuple: _tuple,
+    ExactTuple: _tuple,
     frozenset: _frozenset,
     float: _float,
     bytes: repr,
@@ -295,8 +325,10 @@ def _instance_encoder(kind: Any) -> Encoder:
 def _dataclass_encoder(kind: Any, fallback: Encoder) -> Encoder:
     """Return a fast encoder for instances that hold exactly their fields."""
     tag, names = _reference(kind), [field.name for field in fields(kind)]
-    read = attrgetter(*names) if names[1:] else lambda value: [getattr(value, n) for n in names]
+    read = attrgetter(*names) if names[1:] else lambda value: (*map(value.__getattribute__, names),)
     declared, has_dict = {*names, *_layout(kind)[1]}, bool(kind.__dictoffset__)
+    if has_dict and not _layout(kind)[0] and kind.__eq__ is not object.__eq__:
+        _dict_records.add(kind)
 
     def encode(value: Any) -> str:
         if has_dict and not declared.issuperset(value.__dict__):
@@ -305,7 +337,7 @@ def _dataclass_encoder(kind: Any, fallback: Encoder) -> Encoder:
             parts = read(value)
         except AttributeError:  # a field with init=False that has no value
             return fallback(value)
-        return f"{tag}({','.join(map(identity, parts))})"
+        return tag + _tuple(parts)
 
     return encode if declared.issuperset(_layout(kind)[0]) else fallback
 

@@ -50,7 +50,7 @@ from types import AsyncGeneratorType, CoroutineType, GeneratorType, MemberDescri
 from typing import Any, Final, TypeAlias, TypeVar
 
 from .errors import HandlerError, ModelError, RoamcheckError
-from .identity import SET, attributes, encoders, identity, node_identity
+from .identity import SET, attributes, encoders, identity, is_copy, node_identity
 from .mutation import MutationGuard, nested_code
 from .sends import FIFO, SendOrder
 from .sends import Close as Close
@@ -81,6 +81,7 @@ MUST_ANSWER: Final = (
 )  # to somebody who has no such method it is said
 MAY_WAIT: Final = ("receive", "timeout")  # LATER is an answer to these alone
 MAY_BRANCH: Final = ("start", "receive", "timeout")  # these may have several outcomes
+REQUESTS: Final = (Note, Open, Close)  # the sends that are not messages
 MAX_YIELDS: Final = 10_000  # outcomes or sends that one call may generate
 
 
@@ -170,10 +171,10 @@ class Place:
                     f"{where} answers {node!r}, which is no {kind}; answer a node, or (node, sends)"
                 )
             see_that_it_is_frozen(node, where)
-            possible: list[tuple[Place, tuple[Any, ...]]] = [(replace(self, node=node), ())]
+            possible: list[tuple[Place, tuple[Any, ...]]] = [(Place(node, self.links, self.up), ())]
             for send in sends:
                 see_that_it_is_frozen(send, where)
-                if isinstance(send, Note | Open | Close):
+                if isinstance(send, REQUESTS):
                     possible = [(then, (*out, send)) for then, out in possible]
                     continue
                 if known is not None and send[0] not in known:
@@ -199,8 +200,7 @@ class Place:
 
 
 def encode_place(place: Place) -> str:
-    rest = [identity(getattr(place, name)) for name in Place.__match_args__[1:]]
-    return f"Place({node_identity(place.node)},{','.join(rest)})"
+    return f"Place({node_identity(place.node)},{identity(place.links)},{place.up})"
 
 
 encoders[Place] = encode_place
@@ -248,7 +248,7 @@ def outcome_key(outcome: Outcome) -> str:
 
 
 def require_repeatable(where: HandlerCall, first: list[Outcome], second: list[Outcome]) -> None:
-    if [*map(outcome_key, first)] == [*map(outcome_key, second)]:
+    if is_copy((*first,), (*second,)) or [*map(outcome_key, first)] == [*map(outcome_key, second)]:
         return
     if shown(first) == shown(second) or " at 0x" in shown(first):
         raise ModelError(
@@ -353,7 +353,7 @@ def answers(answer: Any, node: Any, where: HandlerCall | str) -> list[tuple[Any,
         return [
             one for each in yielded(answer, where) or [None] for one in answers(each, node, where)
         ]
-    if isinstance(answer, CoroutineType | AsyncGeneratorType):
+    if type(answer) in (CoroutineType, AsyncGeneratorType):
         if isinstance(answer, CoroutineType):
             answer.close()
         raise ModelError(f"{where} answers later, by itself: write `def`, and not `async def`")
@@ -385,7 +385,7 @@ def bounded(items: Iterable[Any], where: HandlerCall | str, what: str) -> list[A
 
 def told(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
     """The sends of an answer.  Raises ModelError for what is none."""
-    if isinstance(sends, str | Note | Open | Close) or not isinstance(sends, Iterable):
+    if type(sends) is not list and (isinstance(sends, str) or not isinstance(sends, Iterable)):
         raise ModelError(f"{where} sends {sends!r}: a list of (to, message) is meant")
     found = tuple(sends if type(sends) in (list, tuple) else bounded(sends, where, "sends"))
     if type(sends) is set or type(sends) is frozenset:
@@ -395,7 +395,7 @@ def told(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
             raise order_error(where, "because it returns its sends to one node as a set")
     for send in found:
         pair = isinstance(send, tuple) and len(send) == 2
-        if (pair and isinstance(send[0], str)) or isinstance(send, Note | Open | Close):
+        if (pair and isinstance(send[0], str)) or isinstance(send, REQUESTS):
             continue
         if pair and send[0] is None:
             raise ModelError(f"{where} answers the outside: who tells a node something is None")

@@ -325,7 +325,9 @@ def _instance_encoder(kind: Any) -> Encoder:
 def _dataclass_encoder(kind: Any, fallback: Encoder) -> Encoder:
     """Return a fast encoder for instances that hold exactly their fields."""
     tag, names = _reference(kind), [field.name for field in fields(kind)]
-    read = attrgetter(*names) if names[1:] else lambda value: (*map(value.__getattribute__, names),)
+    read: Callable[[Any], tuple[Any, ...]] = (
+        attrgetter(*names) if names[1:] else lambda value: (*map(value.__getattribute__, names),)
+    )
     declared, has_dict = {*names, *_layout(kind)[1]}, bool(kind.__dictoffset__)
     if has_dict and not _layout(kind)[0] and kind.__eq__ is not object.__eq__:
         _dict_records.add(kind)

@@ -6,7 +6,6 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
 
-from roamcheck.checker.verdict import Holds, Never
 from roamcheck.model.interface import Model
 from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import RebuildModel, ReplayMismatch
@@ -24,6 +23,7 @@ from .verdict import (
     Counterexample,
     Exploration,
     Holds,
+    Never,
     Shown,
     Unknown,
     Verdict,

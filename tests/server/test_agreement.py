@@ -79,6 +79,7 @@ NETWORKS = {
     ),
     "unordered self-send": Network({"a": Countdown()}, moves=[Tell("a", 2)], order="any"),
     "lossy": Network(PAIR, losses=1, at_rest=[lambda reader: len(reader.got) <= 2]),
+    "unlimited duplicates": Network(PAIR, order="any", duplicates=ALL),
     "names with a prefix": Network({**PAIR, "ab": Reader()}),
     "crashed receiver": Network(
         {"a": Coin(), "reader": Reader()},

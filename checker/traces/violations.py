@@ -212,8 +212,8 @@ def why_unfair(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) 
         if not starved:
             return None
     assert starved
-    step = all_steps[min(starved.values())]
-    return f"the cycle is not fair: {step} stays enabled and is never taken"
+    first = all_steps[min(starved.values())]
+    return f"the cycle is not fair: {first} stays enabled and is never taken"
 
 
 def is_recurrent(model: Model, prop: Property, states: Sequence[State]) -> bool:

@@ -21,12 +21,12 @@ from roamcheck.checker.result import PropertyName, Result, property_name
 from roamcheck.checker.system import System
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Progress
-from roamcheck.simulator.pace import Timing
+from roamcheck.simulator.timing import Timing
 from roamcheck.spec.errors import UsageError
 
 if TYPE_CHECKING:
-    from roamcheck.checker.logs.judging import ValidationResult
-    from roamcheck.checker.runs.sampler import Sampled
+    from roamcheck.checker.logs.validation import ValidationResult
+    from roamcheck.checker.sampling.sampler import Sampled
 
     from .simulation import SimulationResult
 
@@ -71,7 +71,7 @@ def search(
     folder `database` and tries them first next time. `compare` searches that many states breadth
     first for the shortest length. Sampling can refute a property, but never proves one.
     """
-    from roamcheck.checker.runs.searching import search_system
+    from roamcheck.checker.sampling.search import search_system
 
     reject_keywords("search", [*unknown])
     folder = None if database is None else Path(database)
@@ -112,7 +112,7 @@ def validate(
 
     The logs of a network need its `target`; those of a scenario name their own.
     """
-    from roamcheck.checker.logs.judging import validate_logs
+    from roamcheck.checker.logs.validation import validate_logs
 
     reject_keywords("validate", [*unknown])
     return validate_logs(loader.load_for_logs(Path(logs), target), Path(logs))

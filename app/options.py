@@ -14,11 +14,11 @@ from roamcheck.app import report
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.factories import as_params
 from roamcheck.checker.loader import LOAD_OPTIONS, Target, load
-from roamcheck.checker.question import Question, question
+from roamcheck.checker.pubsub.config import Question, question
 from roamcheck.checker.system import System
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
-from roamcheck.simulator.pace import Span
+from roamcheck.simulator.timing import Span
 from roamcheck.spec.errors import (
     EngineSetupError,
     ModelError,

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from roamcheck.app.output import Output
-from roamcheck.checker.engines.room import resident
+from roamcheck.checker.engines.system_memory import resident
 from roamcheck.checker.files import writable_file, write_text
 from roamcheck.checker.jsonlines import encode_line
 from roamcheck.checker.stats import Stats
@@ -31,8 +31,8 @@ from roamcheck.spec.properties import PROPERTIES
 if TYPE_CHECKING:
     from rich.console import Console
 
-    from roamcheck.checker.lines.causes import Cause
-    from roamcheck.checker.scenarios.batch import Tally
+    from roamcheck.checker.pubsub.coverage.causes import Cause
+    from roamcheck.checker.pubsub.enumeration.batch import Tally
 
 SHOWN = 20  # causes in a table; JSON has all
 PIPE_WIDTH = 160
@@ -184,7 +184,7 @@ def tally(found: Tally, complete: bool, seconds: float, written: Mapping[Cause, 
     """What came of many scenarios: how many violate what, and the distinct
     causes with the smallest example of each.
     """
-    from roamcheck.checker.lines.margins import describe
+    from roamcheck.checker.pubsub.coverage.line_tags import describe
 
     console, extent = out(), "all" if complete else "the first"
     console.print(

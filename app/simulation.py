@@ -15,21 +15,21 @@ from roamcheck.checker.html import html_table
 from roamcheck.checker.interrupts import heed, held_back
 from roamcheck.checker.options import require_choice, require_integer
 from roamcheck.checker.result import PropertyName, property_name
-from roamcheck.checker.runs.lookup import Graph, Node, Raised
-from roamcheck.checker.runs.sampler import EXCEPTION
-from roamcheck.checker.runs.shrinking import shrink
-from roamcheck.checker.runs.told import Finding, Monitor, final_cycle
+from roamcheck.checker.sampling.lazy_graph import Graph, Node, Raised
+from roamcheck.checker.sampling.monitor import Finding, Monitor, final_cycle
+from roamcheck.checker.sampling.sampler import EXCEPTION
+from roamcheck.checker.sampling.shrinking import shrink
 from roamcheck.checker.system import System
 from roamcheck.checker.text import format_table
 from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Counterexample, ExitCode
+from roamcheck.model.compiler.layout import Places
 from roamcheck.model.interface import Disabled, Model, Scope, fire
-from roamcheck.model.places import Places
-from roamcheck.simulator.clocks import Clocks
-from roamcheck.simulator.pace import Timing
-from roamcheck.spec.breach import Breach
+from roamcheck.simulator.scheduler import Clocks
+from roamcheck.simulator.timing import Timing
 from roamcheck.spec.errors import ModelError, UsageError
+from roamcheck.spec.violation import Breach
 
 COLUMNS = ("property", "runs", "95% interval", "first seen")
 Z_95 = 1.96

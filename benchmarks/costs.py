@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.question import Question, question
+from roamcheck.checker.pubsub.config import Question, question
 from roamcheck.model.encoding import left_out
 from roamcheck.model.interface import Disabled, Model, State, fire
 from roamcheck.model.scenario import Scenario

@@ -1,5 +1,5 @@
 """How many scenarios there are within bounds: what the enumeration finds, against a count that
-knows nothing of Z3 (tests/support/brute.py).
+knows nothing of Z3 (tests/support/brute_force.py).
 
     python benchmarks/counts.py [--most N] [--alone N] [--keep]
 
@@ -26,13 +26,13 @@ from typing import Any
 ROOT = Path(__file__).parent.parent
 sys.path.insert(0, str(ROOT / "tests"))
 
-from roamcheck.checker.scenarios.choosing import enumerate_scenarios  # noqa: E402
-from roamcheck.checker.scenarios.enumeration import KINDS, USUAL, Bounds, Size, actions  # noqa: E402
-from support import brute  # noqa: E402
+from roamcheck.checker.pubsub.enumeration.generator import enumerate_scenarios  # noqa: E402
+from roamcheck.checker.pubsub.enumeration.space import KINDS, USUAL, Bounds, Size, actions  # noqa: E402
+from support import brute_force  # noqa: E402
 
 RESULTS = ROOT / "benchmarks" / "results" / "counts.json"
 SHAPES = {1: 1, 2: 1, 3: 2, 4: 4, 5: 9}  # rooted trees: as many overlays are looked at
-ORDERS = {n: sum(1 for _ in brute.orders(n)) for n in range(4)}
+ORDERS = {n: sum(1 for _ in brute_force.orders(n)) for n in range(4)}
 
 
 @dataclass(frozen=True)
@@ -73,7 +73,7 @@ def look(one: Case) -> dict[str, Any]:
     begun = time.monotonic()
     found = sum(1 for _ in enumerate_scenarios(one.bounds))
     between = time.monotonic()
-    counted = brute.count(one.bounds.sizes[0], one.bounds)
+    counted = brute_force.count(one.bounds.sizes[0], one.bounds)
     sign, seconds = "=" if found == counted else "≠", time.monotonic() - between
     print(
         f"{one.bounds}: {found:,} {sign} {counted:,}; {between - begun:.1f} s, {seconds:.1f} s",

@@ -35,12 +35,13 @@ from typing import Any
 
 from spin import pan as spin
 
-from roamcheck.checker.engines import compiled, reference
+from roamcheck.checker.engines import reference
+from roamcheck.checker.engines.compiled import engine as compiled
+from roamcheck.checker.engines.compiled.warmup import load
 from roamcheck.checker.engines.dispatch import executor_model
-from roamcheck.checker.engines.tabled.loading import load
 from roamcheck.checker.files import FileError, load_scenario
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.question import question
+from roamcheck.checker.pubsub.config import question
 from roamcheck.checker.verdict import Exploration
 
 ROOT = Path(__file__).parent.parent

@@ -15,9 +15,9 @@ import tempfile
 from pathlib import Path
 
 from roamcheck.app.commands.evaluate import cells, draw
-from roamcheck.app.commands.fields import middle
+from roamcheck.app.commands.radio_simulation import middle
 from roamcheck.checker.sweeps.grid import done
-from roamcheck.simulator.world import CONFIGURATIONS
+from roamcheck.simulator.parameters import CONFIGURATIONS
 
 ROOT = Path(__file__).parent.parent
 RESULTS = ROOT / "benchmarks" / "results" / "evaluation.json"

@@ -30,9 +30,9 @@ from typing import Any
 
 from scenario_families import Family, members
 
-from roamcheck.checker.engines.tabled.loading import load
-from roamcheck.checker.question import question
-from roamcheck.checker.scenarios.batch import Tally, Task, findings
+from roamcheck.checker.engines.compiled.warmup import load
+from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.pubsub.enumeration.batch import Tally, Task, findings
 from roamcheck.model.scenario import WORLDS, to_toml
 
 ROOT = Path(__file__).parent.parent

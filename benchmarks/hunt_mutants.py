@@ -1,5 +1,5 @@
 """Hunts the mutants over the bundled scenarios and writes what kills them to
-checker/lines/kills.toml.
+checker/pubsub/coverage/kills.toml.
 
 python benchmarks/hunt_mutants.py
         # every mutant that has no kill, or whose kill is none any more
@@ -15,7 +15,7 @@ import sys
 import time
 from pathlib import Path
 
-from roamcheck.checker.lines.mutants import MUTANTS, Kill, Mutant, hunt, is_killed
+from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, Kill, Mutant, hunt, is_killed
 
 FILE = Path(__file__).parent.parent / "checker" / "lines" / "kills.toml"
 

@@ -33,10 +33,10 @@ from typing import Any
 from roamcheck import load
 from roamcheck.checker.engines import reference
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.question import question
-from roamcheck.checker.runs import hypothesis_guide, random_runs
-from roamcheck.checker.runs.sampler import Enough, Sampler
-from roamcheck.checker.runs.shrinking import shrink
+from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.sampling import hypothesis_guide, random_walks
+from roamcheck.checker.sampling.sampler import Enough, Sampler
+from roamcheck.checker.sampling.shrinking import shrink
 from roamcheck.checker.traces.replay import build_trace
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.pubsub.build import build
@@ -58,8 +58,8 @@ EXAMPLES, LONGEST, APART = 2_000, 200, 1_000
 STRATEGIES = {
     "targets": hypothesis_guide.guided,
     "no-targets": lambda sampler, seed: hypothesis_guide.guided(sampler, seed, targets=False),
-    "random": random_runs.uniform,
-    "swarm": random_runs.swarm,
+    "random": random_walks.uniform,
+    "swarm": random_walks.swarm,
 }
 
 

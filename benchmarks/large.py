@@ -25,8 +25,8 @@ from typing import Any
 from roamcheck import load
 from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.options import SamplingOptions
-from roamcheck.checker.runs.sampler import Enough, Run, Sampler
-from roamcheck.checker.runs.searching import run
+from roamcheck.checker.sampling.sampler import Enough, Run, Sampler
+from roamcheck.checker.sampling.search import run
 from roamcheck.checker.traces.replay import build_trace
 from roamcheck.model.scenario import FORMAT, Scenario, from_data
 from roamcheck.spec.properties import PROPERTIES

@@ -16,7 +16,7 @@ from pathlib import Path
 import z3
 
 from roamcheck import __version__
-from roamcheck.checker.proofs.proving import Prover, as_record, asked_readings
+from roamcheck.checker.pubsub.proofs.prover import Prover, as_record, asked_readings
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 

@@ -47,7 +47,7 @@ import roaming
 from repaired_tables import PARTS
 
 from roamcheck.app.cli import commands as program
-from roamcheck.app.commands.fields import published_of
+from roamcheck.app.commands.radio_simulation import published_of
 from roamcheck.checker.files import load_scenario
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import OVERLAY, PROTOCOLS

@@ -21,7 +21,7 @@ from time import perf_counter
 from typing import Any
 
 from roamcheck import load
-from roamcheck.model.heard import NodeConfig
+from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.server.node import Node
 from roamcheck.server.processes import serve
 

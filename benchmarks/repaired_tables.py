@@ -17,7 +17,7 @@ sys.path.insert(0, str(ROOT / "tests"))
 
 from families import families as all_families  # noqa: E402
 
-from roamcheck.checker.lines.mutants import MUTANTS  # noqa: E402
+from roamcheck.checker.pubsub.coverage.mutants import MUTANTS  # noqa: E402
 from roamcheck.spec.readings import REPAIRED  # noqa: E402
 
 FAMILIES = ROOT / "benchmarks" / "results" / "families.json"

@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck import check
-from roamcheck.checker.costs import Chain, cost
 from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.question import Question, question
+from roamcheck.checker.pubsub.config import Question, question
+from roamcheck.checker.pubsub.costs import Chain, cost
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.scenario import Scenario
 from roamcheck.spec.readings import PHOENIX

@@ -19,8 +19,8 @@ from time import perf_counter
 from roamcheck import load
 from roamcheck.app.commands.run import play
 from roamcheck.checker.files import FileError, load_scenario
-from roamcheck.checker.lines.mutants import MUTANTS
-from roamcheck.checker.logs.judging import Verdict, validate_logs
+from roamcheck.checker.logs.validation import Verdict, validate_logs
+from roamcheck.checker.pubsub.coverage.mutants import MUTANTS
 from roamcheck.server.driver import Pace
 from roamcheck.spec.errors import ModelError
 

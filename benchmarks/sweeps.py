@@ -32,8 +32,8 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck.app.commands.enumerate import describe, name_of
-from roamcheck.checker.scenarios.choosing import enumerate_scenarios
-from roamcheck.checker.scenarios.enumeration import (
+from roamcheck.checker.pubsub.enumeration.generator import enumerate_scenarios
+from roamcheck.checker.pubsub.enumeration.space import (
     CLIENT_MOVE,
     LINK_DOWN,
     MIGRATE,
@@ -41,12 +41,12 @@ from roamcheck.checker.scenarios.enumeration import (
     Size,
     to_scenario,
 )
+from roamcheck.checker.pubsub.sweep.driver import Runner, Work, in_this_process, sweep
+from roamcheck.checker.pubsub.sweep.folder import Folder
+from roamcheck.checker.pubsub.sweep.jobs import Axes, Budget, Job, Radio, Source, questions
+from roamcheck.checker.pubsub.sweep.spark_executor import SETTINGS, on_spark
+from roamcheck.checker.pubsub.sweep.worker import known
 from roamcheck.checker.spark.session import spark_session
-from roamcheck.checker.sweeps.driving import Runner, Work, in_this_process, sweep
-from roamcheck.checker.sweeps.folder import Folder
-from roamcheck.checker.sweeps.jobs import Axes, Budget, Job, Radio, Source, questions
-from roamcheck.checker.sweeps.on_spark import SETTINGS, on_spark
-from roamcheck.checker.sweeps.running import known
 
 RESULTS = Path(__file__).parent / "results" / "sweeps.json"
 TABLE = RESULTS.with_name("sweep_table.json")

@@ -7,8 +7,8 @@ from dataclasses import replace
 from functools import partial
 
 from roamcheck.model.interface import Model
-from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import RebuildModel, ReplayMismatch
+from roamcheck.spec.violation import Breach
 
 from .engines import dispatch
 from .engines.dispatch import Observer

@@ -19,7 +19,7 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.filters import printable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
-from .question import KNOWN_READINGS
+from .pubsub.config import KNOWN_READINGS
 
 
 class FileError(UsageError):

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, TypeAlias, TypedDict, Unpack
 
 from roamcheck.model import formats
-from roamcheck.model.closing import EXPLICIT, PERSISTENT
+from roamcheck.model.compiler.steps import EXPLICIT, PERSISTENT
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.scenario import WORLDS, Scenario
 from roamcheck.spec.errors import ModelError, RoamcheckError, UsageError
@@ -26,10 +26,11 @@ from .networks import UNNAMED, NetworkSystem
 from .options import require_integer, require_known
 from .projects import Project, top_level
 from .pubsub import system as scenarios
+from .pubsub import trace_format
+from .pubsub.config import Question, question
 from .pubsub.system import ScenarioSystem
-from .question import Question, question
 from .system import System
-from .traces import network_format, scenario_format
+from .traces import network_format
 from .traces.folder import read_header
 from .traces.recording import Recording
 from .traces.replay import replay_recording, starts_in
@@ -220,7 +221,7 @@ def load_recording(path: str, target: Target | None = None) -> tuple[System, Rec
     target = os.fspath(target) if isinstance(target, os.PathLike) else target
     family = str(read_header(text).get("format")).partition("/")[0]
     if family != formats.NETWORK_TRACE.partition("/")[0]:
-        scenario = scenario_format.loads(text, path)
+        scenario = trace_format.loads(text, path)
         return system_for_scenario_trace(path, scenario.header.question(), target), scenario
     recording = network_format.loads(text, path)
     if not isinstance(target, NetworkSystem) and not is_python(target):

@@ -13,13 +13,13 @@ from roamcheck.checker.liveness.properties import (
     LIVENESS,
 )
 from roamcheck.model import formats
-from roamcheck.model.asking import narrow, questions, title, within
-from roamcheck.model.closing import Closing, TooFew
-from roamcheck.model.heard import NodeConfig, terms_of
+from roamcheck.model.compiler.execution import Relinks
+from roamcheck.model.compiler.layout import Places
+from roamcheck.model.compiler.properties import narrow, questions, title, within
+from roamcheck.model.compiler.steps import Closing, TooFew
 from roamcheck.model.interface import At, Kind, Layout, Model, Step
 from roamcheck.model.network import ALL, Network
-from roamcheck.model.places import Places
-from roamcheck.model.scene import Relinks
+from roamcheck.model.runtime.log import NodeConfig, terms_of
 from roamcheck.spec.errors import HandlerError, ModelError, RoamcheckError, UsageError
 
 from .failures import NO_EXCEPTION, format_error

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Self, TypeAlias
 
-from roamcheck.model.asking import title
+from roamcheck.model.compiler.properties import title
 from roamcheck.model.interface import Model
 from roamcheck.spec.errors import UsageError
 

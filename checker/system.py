@@ -13,9 +13,9 @@ from dataclasses import dataclass, replace
 from hashlib import sha256
 from typing import Any, ClassVar, Self, TypeVar
 
-from roamcheck.model.heard import NodeConfig
+from roamcheck.model.compiler.layout import Places
 from roamcheck.model.interface import Measure, Model
-from roamcheck.model.places import Places
+from roamcheck.model.runtime.log import NodeConfig
 
 from .traces.trace import Presenter, Trace
 from .verdict import Exploration, Verdict

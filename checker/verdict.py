@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from roamcheck.model.interface import Model, Property, Scope, Step
-from roamcheck.spec.breach import Breach
+from roamcheck.spec.violation import Breach
 
 from .exit_code import ExitCode as ExitCode
 

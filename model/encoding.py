@@ -18,7 +18,6 @@ from functools import cache
 from hashlib import blake2b
 from typing import Any, get_args, get_origin, get_type_hints
 
-from roamcheck.model.pubsub.claims import Budget
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.spec.filters import NAME, NAME_RULE, show
 from roamcheck.spec.messages import INFINITE, KINDS, Message
@@ -26,6 +25,7 @@ from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker
 
 from .interface import State, Value
+from .pubsub.budget import Budget
 from .scenario import JSON
 
 DIGEST = re.compile(r"[0-9a-f]{32}")  # what `digest` returns

@@ -17,14 +17,14 @@ from enum import Enum
 from typing import TYPE_CHECKING, Any
 from warnings import warn
 
-from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import (
     ModelError,
 )
 from roamcheck.spec.identity import ExactTuple
+from roamcheck.spec.violation import Breach
 
 from . import deprecated
-from .promises import NONE, Promises
+from .compiler.hints import NONE, Promises
 
 Slot = int  # an index into the state vector
 Value = Hashable  # what a slot holds; immutable

@@ -9,7 +9,7 @@ from typing import Any, cast
 
 from roamcheck.spec.errors import ModelError
 
-from .unordered import shown
+from .compiler.channels import shown
 
 MAX_ITEMS = 100_000
 

@@ -14,10 +14,10 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any
 
-from roamcheck.model.dialling import Queue, enqueue, serve
-from roamcheck.model.heard import NodeConfig
+from roamcheck.model.compiler.dialling import Queue, enqueue, serve
 from roamcheck.model.network import Change
-from roamcheck.model.outside import Outside, Possible, part_of, possible
+from roamcheck.model.runtime.log import NodeConfig
+from roamcheck.model.runtime.moves import Outside, Possible, part_of, possible
 from roamcheck.spec.errors import (
     ModelError,
 )

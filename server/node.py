@@ -11,12 +11,12 @@ from collections.abc import Callable
 from random import Random
 from typing import Any
 
-from roamcheck.model.alone import Alone, Done, timer_durations
-from roamcheck.model.heard import RAISED, NodeConfig
+from roamcheck.model.compiler.layout import ORIGIN, Places
 from roamcheck.model.network import Change, Crash, Restart
-from roamcheck.model.places import ORIGIN, Places
 from roamcheck.model.pubsub.world import World
-from roamcheck.model.words import Words, network_definitions
+from roamcheck.model.runtime.codec import Words, network_definitions
+from roamcheck.model.runtime.log import RAISED, NodeConfig
+from roamcheck.model.runtime.node import Alone, Done, timer_durations
 from roamcheck.spec.errors import (
     HandlerError,
     ModelError,

@@ -11,7 +11,7 @@ from multiprocessing import get_context
 from threading import Thread
 from typing import Any
 
-from roamcheck.model.heard import NodeConfig
+from roamcheck.model.runtime.log import NodeConfig
 
 from .driver import Address
 from .node import Node

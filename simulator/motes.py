@@ -25,7 +25,7 @@ from roamcheck.spec.pubsub import BrokerNode, Party, SubscriberNode
 from roamcheck.spec.readings import Readings
 from roamcheck.spec.state import Owed
 
-from .world import World
+from .parameters import World
 
 EVERYBODY = "*"
 

@@ -5,7 +5,7 @@ Source: github.com/ugaitz/MFTPubSubData.  TR19 section 7 and WN23 section 6 draw
 
 from __future__ import annotations
 
-from .measured import Measured
+from .metrics import Measured
 
 MFT_PUBSUB = {  # by configuration and speed in m/s
     ("C2", 2): Measured(979.8, 979.8, 2.001, 0.016, 1385, 5.4),

@@ -17,10 +17,10 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any, NamedTuple
 
-from .breach import Breach
 from .messages import BrokerId
 from .node import LATER, Close, Open, Sends
 from .readings import PRINTED, Readings
+from .violation import Breach
 
 
 class Heartbeat(NamedTuple):

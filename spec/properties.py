@@ -18,7 +18,6 @@ from typing import Protocol as Interface_
 
 from roamcheck.spec.repaired.state import ArrowBroker
 
-from .breach import Breach
 from .fields import names
 from .messages import (
     LOST,
@@ -40,6 +39,7 @@ from .messages import (
 from .protocols import OVERLAY, Protocol
 from .rules import Rules
 from .state import Broker, Publisher, Subscriber
+from .violation import Breach
 
 
 @dataclass(frozen=True, slots=True)

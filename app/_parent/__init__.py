@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from roamcheck.app.api import simulate as simulate
     from roamcheck.app.api import validate as validate
     from roamcheck.app.simulation import SimulationResult as SimulationResult
-    from roamcheck.checker.logs.judging import ValidationResult as ValidationResult
+    from roamcheck.checker.logs.validation import ValidationResult as ValidationResult
     from roamcheck.checker.options import EngineOptions as EngineOptions
     from roamcheck.checker.result import PropertyResult as PropertyResult
     from roamcheck.checker.result import Result as Result
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from roamcheck.model.network import Restart as Restart
     from roamcheck.model.network import Tell as Tell
     from roamcheck.model.network import Walk as Walk
-    from roamcheck.simulator.pace import Timing as Timing
+    from roamcheck.simulator.timing import Timing as Timing
     from roamcheck.spec.errors import EngineSetupError as EngineSetupError
     from roamcheck.spec.errors import ModelError as ModelError
     from roamcheck.spec.errors import ReplayMismatch as ReplayMismatch
@@ -84,9 +84,9 @@ _EXPORTS = {
     "roamcheck.checker.stats": ("Stats",),
     "roamcheck.checker.options": ("EngineOptions",),
     "roamcheck.checker.traces.trace": ("Trace",),
-    "roamcheck.checker.logs.judging": ("ValidationResult",),
+    "roamcheck.checker.logs.validation": ("ValidationResult",),
     "roamcheck.app.simulation": ("SimulationResult",),
-    "roamcheck.simulator.pace": ("Timing",),
+    "roamcheck.simulator.timing": ("Timing",),
 }
 _MODULES = {name: module for module, names in _EXPORTS.items() for name in names}
 

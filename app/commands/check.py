@@ -29,10 +29,10 @@ from roamcheck.app.options import (
 )
 from roamcheck.checker import loader
 from roamcheck.checker.check import check_system
-from roamcheck.checker.costs import see_that_it_counts
 from roamcheck.checker.engines.dispatch import checkpoint_file
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.options import ENGINES, EngineOptions
+from roamcheck.checker.pubsub.costs import see_that_it_counts
 from roamcheck.checker.result import Result
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.checker.verdict import ExitCode

@@ -7,8 +7,8 @@ from typing import Any
 import click
 
 from roamcheck.app import report
-from roamcheck.checker.costs import MOST, Cost, cost
-from roamcheck.checker.question import Question
+from roamcheck.checker.pubsub.config import Question
+from roamcheck.checker.pubsub.costs import MOST, Cost, cost
 
 cost_option = click.option(
     "--cost",

@@ -30,7 +30,7 @@ from roamcheck.app.options import (
 from roamcheck.checker.check import check_system
 from roamcheck.checker.interrupts import heed, held_back
 from roamcheck.checker.options import EngineOptions
-from roamcheck.checker.scenarios.enumeration import (
+from roamcheck.checker.pubsub.enumeration.space import (
     KINDS,
     LINKS,
     NONE,
@@ -44,7 +44,7 @@ from roamcheck.checker.scenarios.enumeration import (
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.scenario import Scenario, to_toml
-from roamcheck.model.scenario.writing import as_json_output
+from roamcheck.model.scenario.serializer import as_json_output
 from roamcheck.spec.errors import (
     EngineSetupError,
     RoamcheckError,
@@ -195,8 +195,8 @@ def to_bounds(options: EnumerationOptions) -> Bounds:
 
 def enumerated(options: EnumerationOptions) -> Iterator[Scenario]:
     """The scenarios, in order.  Raises BoundsError, PhraseError, Undecided."""
-    from roamcheck.checker.scenarios import choosing as solving
-    from roamcheck.checker.scenarios.phrases import constraint
+    from roamcheck.checker.pubsub.enumeration import generator as solving
+    from roamcheck.checker.pubsub.enumeration.constraints import constraint
 
     bounds, constraints = to_bounds(options), tuple(constraint(text) for text in options["where"])
     bounded = options["yes"] or options["at_most"] is not None
@@ -261,7 +261,7 @@ def outcome(task: Callable[[], int], options: EnumerationOptions) -> ExitCode | 
         return refuse(error)
     from concurrent.futures.process import BrokenProcessPool
 
-    from roamcheck.checker.solving import Undecided
+    from roamcheck.checker.pubsub.solver import Undecided
 
     try:
         with held_back():
@@ -281,8 +281,8 @@ def outcome(task: Callable[[], int], options: EnumerationOptions) -> ExitCode | 
 
 def nothing_found(options: EnumerationOptions) -> str:
     """Why there is no scenario: a constraint that nothing meets, or all of them together."""
-    from roamcheck.checker.scenarios import choosing as solving
-    from roamcheck.checker.scenarios.phrases import constraint
+    from roamcheck.checker.pubsub.enumeration import generator as solving
+    from roamcheck.checker.pubsub.enumeration.constraints import constraint
 
     bounds = to_bounds(options)
     for text in options["where"]:
@@ -335,7 +335,7 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
     what, and the distinct causes; exits.
     """
     from roamcheck.checker.files import writable
-    from roamcheck.checker.scenarios import batch
+    from roamcheck.checker.pubsub.enumeration import batch
 
     lines, began, tally, written = (
         report.JsonLines(json_to),

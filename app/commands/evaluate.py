@@ -18,13 +18,13 @@ from roamcheck.checker.sweeps import grid
 from roamcheck.checker.sweeps.grid import RUNS
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.model import formats
-from roamcheck.simulator.world import CONFIGURATIONS
+from roamcheck.simulator.parameters import CONFIGURATIONS
 from roamcheck.spec.errors import (
     RoamcheckError,
     UsageError,
 )
 
-from .fields import SAID, Asked, known, middle, once, published_of, row
+from .radio_simulation import SAID, Asked, known, middle, once, published_of, row
 from .sweep import need_parquet
 
 PROTOCOLS = ("mft-pubsub", "mft-pubsub amended", "mft-pubsub-r", "aodv")

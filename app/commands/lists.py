@@ -121,7 +121,7 @@ def scenario_rows() -> list[dict[str, Any]]:
 
 def mutant_rows() -> list[dict[str, Any]]:
     """A row for each mutant."""
-    from roamcheck.checker.lines.mutants import as_rows
+    from roamcheck.checker.pubsub.coverage.mutants import as_rows
 
     return as_rows()
 

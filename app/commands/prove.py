@@ -116,7 +116,7 @@ def prove(
 def prove_all(protocols: tuple[str, ...], lines: Any, options: ProveOptions) -> ExitCode:
     """Every property of every protocol.  Raises UsageError."""
     from roamcheck.app import report
-    from roamcheck.checker.proofs import proving
+    from roamcheck.checker.pubsub.proofs import prover as proving
 
     for name in options["properties"]:
         if name not in proving.PROVABLE:
@@ -162,11 +162,11 @@ def exit_code(proofs: Sequence[Any]) -> ExitCode:
 def tell(proofs: Sequence[Any], seconds: float) -> None:
     """The table, what was assumed, and each reaction that does not preserve its property."""
     from roamcheck.app import report
-    from roamcheck.checker.proofs import arrow_links, next_hops
-    from roamcheck.checker.proofs.induction import ASSUMED
-    from roamcheck.checker.proofs.next_hops import NO_HOP_CYCLE
-    from roamcheck.checker.proofs.proving import ARROW, EXCEPTED, STRENGTHENED, told
-    from roamcheck.checker.proofs.universe import SAYS
+    from roamcheck.checker.pubsub.proofs import arrow_links, next_hops
+    from roamcheck.checker.pubsub.proofs.induction import ASSUMED
+    from roamcheck.checker.pubsub.proofs.next_hops import NO_HOP_CYCLE
+    from roamcheck.checker.pubsub.proofs.prover import ARROW, EXCEPTED, STRENGTHENED, told
+    from roamcheck.checker.pubsub.proofs.universe import SAYS
 
     rows = [
         [
@@ -222,7 +222,7 @@ def tell(proofs: Sequence[Any], seconds: float) -> None:
 
 def remark(proof: Any) -> str:
     """What the table says beside the verdict."""
-    from roamcheck.checker.proofs.witness import Reached
+    from roamcheck.checker.pubsub.proofs.witness import Reached
 
     parts = [proof.why] if proof.why else []
     if isinstance(proof.reached, Reached):
@@ -244,7 +244,7 @@ def compare_filters(name: str, lines: Any) -> ExitCode:
     """How the filters of a scenario lie to each other.  Raises what load_scenario raises."""
     from roamcheck.app import report
     from roamcheck.checker.files import load_scenario
-    from roamcheck.checker.proofs.filter_logic import relations
+    from roamcheck.checker.pubsub.proofs.filter_logic import relations
     from roamcheck.spec.filters import describe
 
     scenario = load_scenario(name)

@@ -57,7 +57,7 @@ def reach_one(
 ) -> ExitCode:
     """One scenario; a bad one is told and the rest go on."""
     from roamcheck.app import report
-    from roamcheck.checker.reach import reaching
+    from roamcheck.checker.pubsub.reach import search
 
     began = monotonic()
 
@@ -67,7 +67,7 @@ def reach_one(
     try:
         asked = to_question(load_scenario(name), options)
         with report.progress(asked.scenario.name) as observe, held_back():
-            found = reaching.reach(
+            found = search.reach(
                 asked,
                 text,
                 solutions=options["examples"],
@@ -82,7 +82,7 @@ def reach_one(
     if found.trace is not None and folder is not None:
         stem = f"{asked.scenario.name}.{asked.protocol}.reach"
         path = TraceFolder(Path(folder)).save(found.trace, stem)
-    lines.add(reaching.as_record(found, path))
+    lines.add(search.as_record(found, path))
     if not lines.quiet:
         where = "" if path is None else f"  {path}"
         tried = f"orders tried: {found.solutions:,}, runs among them: {found.replayed:,}"

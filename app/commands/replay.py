@@ -28,7 +28,7 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.filters import printable
 from roamcheck.spec.messages import describe
 
-from .stepping import Session
+from .interactive_replay import Session
 
 FORMS = {"mermaid": export.mermaid, "itf": export.itf}
 PAGES = ("html", "svg", "shiviz")
@@ -115,7 +115,7 @@ def validate_options(step: int | None, interactive: bool, form: str, is_json: bo
 
 def open_page(trace: Trace, path: Path) -> None:
     """Write the trace's page beside its file, and open it."""
-    from roamcheck.app.explorer import forms
+    from roamcheck.app.explorer import export as forms
 
     try:
         with report.aside():
@@ -148,7 +148,7 @@ def print_recording(
 
 def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
     if form in PAGES:
-        from roamcheck.app.explorer import forms
+        from roamcheck.app.explorer import export as forms
 
         with report.aside():
             text = forms.render(trace, form, path)

@@ -29,15 +29,15 @@ from roamcheck.checker.exit_code import worst
 from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.filenames import log_file_name
 from roamcheck.checker.files import write_text
-from roamcheck.checker.logs.judging import ValidationResult, validate_logs
-from roamcheck.checker.logs.judging import Verdict as Is
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
+from roamcheck.checker.logs.validation import ValidationResult, validate_logs
+from roamcheck.checker.logs.validation import Verdict as Is
 from roamcheck.checker.system import System
 from roamcheck.checker.verdict import ExitCode, Holds, Verdict, Violated
-from roamcheck.model.heard import NodeConfig
+from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.server.driver import Address, Driver, Pace, Ran
 from roamcheck.server.processes import start, start_tasks
-from roamcheck.simulator.pace import Span
+from roamcheck.simulator.timing import Span
 from roamcheck.spec.errors import (
     HandlerError,
     ModelError,

@@ -19,7 +19,7 @@ from roamcheck.checker.loader import require_scenario
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.scenario import to_toml
 from roamcheck.model.scenario import warnings as scenario_warnings
-from roamcheck.model.scenario.writing import as_json_output
+from roamcheck.model.scenario.serializer import as_json_output
 from roamcheck.spec.errors import (
     RoamcheckError,
 )

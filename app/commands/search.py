@@ -27,7 +27,7 @@ from roamcheck.app.options import (
 from roamcheck.checker import loader
 from roamcheck.checker.options import MAX_RUN_LENGTH, STRATEGIES
 from roamcheck.checker.result import Result
-from roamcheck.checker.runs.sampler import Sampled
+from roamcheck.checker.sampling.sampler import Sampled
 from roamcheck.checker.verdict import ExitCode
 
 from .results import Reporter

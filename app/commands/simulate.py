@@ -27,13 +27,13 @@ from roamcheck.app.simulation import COLUMNS, SimulationResult, simulate_system
 from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.files import writable
 from roamcheck.checker.traces.folder import TraceFolder
-from roamcheck.simulator.pace import Span, Timing
-from roamcheck.simulator.world import CONFIGURATIONS
+from roamcheck.simulator.parameters import CONFIGURATIONS
+from roamcheck.simulator.timing import Span, Timing
 from roamcheck.spec.errors import (
     RoamcheckError,
 )
 
-from .fields import FEW, known, simulate_field
+from .radio_simulation import FEW, known, simulate_field
 
 USUAL = Timing()
 DEFAULT_RUNS = 200

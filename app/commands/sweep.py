@@ -238,8 +238,8 @@ def sweep(
     from roamcheck.app import report
 
     need_parquet()
-    from roamcheck.checker.sweeps.driving import outcomes
-    from roamcheck.checker.sweeps.folder import Folder
+    from roamcheck.checker.pubsub.sweep.driver import outcomes
+    from roamcheck.checker.pubsub.sweep.folder import Folder
 
     if not scenarios and options["generate"] is None and not options["enumerating"]:
         raise click.UsageError("name SCENARIOs, or give --generate N, or --enumerate and bounds")
@@ -308,7 +308,7 @@ def need_parquet() -> None:
 
 def gather(scenarios: tuple[str, ...], options: SweepOptions) -> tuple[list[Any], ExitCode | None]:
     """The jobs, and what ended the gathering too early."""
-    from roamcheck.checker.sweeps.jobs import Source, questions
+    from roamcheck.checker.pubsub.sweep.jobs import Source, questions
 
     sources: list[Source] = []
 
@@ -329,8 +329,8 @@ def gather(scenarios: tuple[str, ...], options: SweepOptions) -> tuple[list[Any]
 
 def given(scenarios: tuple[str, ...], options: SweepOptions) -> Iterator[Any]:
     """Yield the named scenarios, then the generated ones."""
-    from roamcheck.checker.runs.generating import Bounds
-    from roamcheck.checker.sweeps.sources import generated, named
+    from roamcheck.checker.pubsub.random_scenarios import Bounds
+    from roamcheck.checker.pubsub.sweep.sources import generated, named
 
     yield from named(scenarios)
     if options["generate"] is not None:
@@ -344,7 +344,7 @@ def given(scenarios: tuple[str, ...], options: SweepOptions) -> Iterator[Any]:
 
 def to_axes(options: SweepOptions) -> Any:
     """Raises UsageError."""
-    from roamcheck.checker.sweeps.jobs import Axes, to_radio
+    from roamcheck.checker.pubsub.sweep.jobs import Axes, to_radio
 
     def several(given: tuple[str, ...], every: Any = ()) -> tuple[str | None, ...]:
         chosen = tuple(every) if ALL in given else given
@@ -395,8 +395,8 @@ def done(
 ) -> ExitCode | None:
     """Do the jobs; what ended it too early."""
     from roamcheck.app import report
-    from roamcheck.checker.sweeps.driving import Work
-    from roamcheck.checker.sweeps.jobs import Budget
+    from roamcheck.checker.pubsub.sweep.driver import Work
+    from roamcheck.checker.pubsub.sweep.jobs import Budget
 
     seeds = tuple(range(options["seed"], options["seed"] + options["seeds"]))
     budget = Budget(
@@ -404,7 +404,7 @@ def done(
     )
     try:
         if options["strategy"] == "hypothesis":
-            from roamcheck.checker.runs.searching import import_hypothesis_guide
+            from roamcheck.checker.sampling.search import import_hypothesis_guide
 
             import_hypothesis_guide()
         if resume and folder.manifest() is None:
@@ -444,14 +444,14 @@ def run_all(
 
     Raises what doing a job raises, UsageError, EngineSetupError, SparkFailed, KeyboardInterrupt.
     """
-    from roamcheck.checker.sweeps.driving import in_this_process
-    from roamcheck.checker.sweeps.driving import sweep as do_all
+    from roamcheck.checker.pubsub.sweep.driver import in_this_process
+    from roamcheck.checker.pubsub.sweep.driver import sweep as do_all
 
     if options["master"] == NONE:
         do_all(work, jobs, in_this_process, observe)
         return
+    from roamcheck.checker.pubsub.sweep.spark_executor import SETTINGS, on_spark
     from roamcheck.checker.spark.session import spark_session
-    from roamcheck.checker.sweeps.on_spark import SETTINGS, on_spark
 
     observe("start", "Spark")
     with spark_session(

@@ -20,7 +20,7 @@ from roamcheck.app.options import (
 )
 from roamcheck.checker.files import FileError, writable, write_text
 from roamcheck.checker.interrupts import held_back
-from roamcheck.checker.lines.margins import Lines, describe
+from roamcheck.checker.pubsub.coverage.line_tags import Lines, describe
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.spec.errors import (
     RoamcheckError,
@@ -92,9 +92,9 @@ def summarized(
 ) -> tuple[dict[str, Any], list[dict[str, Any]], list[str]]:
     """Return the summary, the causes of violations, and the figures."""
     from roamcheck.app import report
-    from roamcheck.checker.sweeps.folder import Folder
+    from roamcheck.checker.pubsub.sweep.folder import Folder
+    from roamcheck.checker.pubsub.sweep.summary import Summary, trace_path
     from roamcheck.checker.sweeps.grid import RESULTS
-    from roamcheck.checker.sweeps.summary import Summary, trace_path
 
     there = Folder(folder.absolute())
     if there.manifest() is None:

@@ -16,7 +16,7 @@ from roamcheck.app.options import (
     warn_unused,
 )
 from roamcheck.checker import loader
-from roamcheck.checker.logs.judging import validate_logs
+from roamcheck.checker.logs.validation import validate_logs
 from roamcheck.spec.errors import (
     RoamcheckError,
 )

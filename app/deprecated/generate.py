@@ -15,11 +15,11 @@ from roamcheck.app.options import (
     load_target,
 )
 from roamcheck.checker.files import write_text
-from roamcheck.checker.runs import searching
-from roamcheck.checker.runs.generating import Bounds, draw
+from roamcheck.checker.pubsub.random_scenarios import Bounds, draw
+from roamcheck.checker.sampling import search
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.model.scenario import Scenario, to_toml
-from roamcheck.model.scenario.writing import as_json_output
+from roamcheck.model.scenario.serializer import as_json_output
 from roamcheck.spec.errors import (
     UsageError,
 )
@@ -48,7 +48,7 @@ def draw_scenarios(options: SearchOptions) -> list[Scenario]:
     bounds = Bounds(count, options["brokers"], options["subscribers"], options["budget"])
     make = partial(draw, bounds=bounds, protocol=protocol)
     if options["strategy"] == "hypothesis":
-        scenarios: list[Scenario] = searching.import_hypothesis_guide().drawn(
+        scenarios: list[Scenario] = search.import_hypothesis_guide().drawn(
             make, count, options["seed"]
         )
     else:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from roamcheck.checker.html import escape
 from roamcheck.checker.traces.fates import FATES, GONE, LOST, RETURNED, TAKEN
 
-from .picture import Arrow, Picture, Row, cut
+from .view import Arrow, Picture, Row, cut
 
 Point = tuple[float, float]
 ENDS = {LOST: "lost", GONE: "gone", RETURNED: "comes back"}

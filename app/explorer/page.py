@@ -15,7 +15,7 @@ from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces.fates import FATES
 
 from .chart import ARROWS, Chart, row_height
-from .picture import Net, Picture
+from .view import Net, Picture
 
 HERE = files(__package__)
 LEGEND = (

@@ -20,11 +20,11 @@ from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
 import bottle
 
 from roamcheck.checker.check import failure_of
-from roamcheck.checker.engines import default
+from roamcheck.checker.engines import auto
 from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.reach.endings import ASKED, LIVENESS, Endings
+from roamcheck.checker.outlook import ASKED, LIVENESS, Endings
 from roamcheck.checker.result import Result
-from roamcheck.checker.runs.lookup import Graph
+from roamcheck.checker.sampling.lazy_graph import Graph
 from roamcheck.checker.system import T
 from roamcheck.checker.traces.replay import (
     Execution,
@@ -38,18 +38,18 @@ from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.checker.verdict import Violated
 from roamcheck.checker.watchdog import CallTimeout
 from roamcheck.model.interface import Kind, Model, Predicate, Property, Scope, State
-from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import (
     RebuildModel,
     ReplayMismatch,
     RoamcheckError,
     UsageError,
 )
+from roamcheck.spec.violation import Breach
 
 from . import page
 from .condition import ConditionError, an_example, parse
-from .forms import picture_of
-from .picture import Picture, Row
+from .export import picture_of
+from .view import Picture, Row
 
 LOOK = 200_000  # steps that are tried to tell what can come of one, so that a page is soon there
 FAR = 200_000  # to find a state of which a condition holds
@@ -307,7 +307,7 @@ class Explorer:
         every = tuple(range(len(self.model.layout.slots)))
         wanted = Property("found", Scope.EVERY_STATE, (Predicate(every, check),))
         model = replace(self.model, initial_states=(state,), properties=(wanted,))
-        explored = default.explore(model, max_states=FAR, first=True)
+        explored = auto.explore(model, max_states=FAR, first=True)
         failure = failure_of(model, explored)  # may raise RebuildModel
         found = explored.verdicts["found"]
         if isinstance(found, Violated):

@@ -14,7 +14,7 @@ from urllib.parse import quote
 from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces.fates import TAKEN
 
-from .picture import Picture
+from .view import Picture
 
 PARSER = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})"
 

@@ -11,7 +11,7 @@ import pytest
 from roamcheck.app import api
 from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.loader import Target
-from roamcheck.checker.logs.judging import ValidationResult, Verdict
+from roamcheck.checker.logs.validation import ValidationResult, Verdict
 from roamcheck.checker.result import PropertyName, property_name
 
 from .claims import attempt, fail

@@ -12,7 +12,7 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.question import question
+from roamcheck.checker.pubsub.config import question
 from roamcheck.checker.system import System
 from roamcheck.model.scenario import Expectation, Expected, Scenario
 from roamcheck.spec.errors import RoamcheckError, UsageError

@@ -16,7 +16,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from roamcheck.checker.files import FileError, load_scenario
-from roamcheck.checker.question import question
+from roamcheck.checker.pubsub.config import question
 from roamcheck.model.pubsub.overlay import Overlay, initial_overlay
 from roamcheck.model.scenario import Assumptions, Free, Scenario, ScenarioError
 from roamcheck.spec.filters import matches

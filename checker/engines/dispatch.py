@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, TypeAlias
 
-from roamcheck.checker import tested
+from roamcheck.checker import vacuity
 from roamcheck.checker.files import FileError
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.sources import version
@@ -19,7 +19,7 @@ from roamcheck.checker.verdict import AGAIN, Exploration, Progress
 from roamcheck.model.interface import Model
 from roamcheck.spec.errors import UsageError
 
-from . import default, reference
+from . import auto, reference
 
 LOG = logging.getLogger("roamcheck")
 Observer: TypeAlias = Callable[[Progress], None]
@@ -38,7 +38,7 @@ def explore(
         first=options.first,
         observe=progress,
     )
-    return tested.explored(engine, model) if model.declares_quiescence else engine(model)
+    return vacuity.explored(engine, model) if model.declares_quiescence else engine(model)
 
 
 def reference_engine(system: System, model: Model, options: EngineOptions) -> Engine:
@@ -55,12 +55,12 @@ def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engin
                     raise UsageError(problem)
                 LOG.warning("warning: %s", problem)
     elif options.checkpoint is not None:
-        from .tabled.checkpoint import Checkpoint  # loads numpy
+        from .compiled.checkpoint import Checkpoint  # loads numpy
 
         inputs = checkpoint_inputs(system, model, reduce, options.fingerprint_bits)
         checkpoint = Checkpoint(Path(options.checkpoint), inputs, options.resume)
     return partial(
-        default.explore,
+        auto.explore,
         workers=options.workers,
         wide=options.fingerprint_bits == 128,
         reduce=reduce,
@@ -73,7 +73,7 @@ def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engin
 def spark_engine(system: System, model: Model, options: EngineOptions) -> Engine:
     if not model.declares_quiescence:
         raise UsageError("--engine spark applies only to TOML scenarios; use `roamcheck sweep`")
-    from . import spark
+    from .distributed import engine as spark
 
     folder = None if options.checkpoint is None else Path(options.checkpoint)
     inputs = checkpoint_inputs(system, model, False, 64)
@@ -89,7 +89,7 @@ ENGINES = {"tabled": tabled_engine, "reference": reference_engine, "spark": spar
 
 def executor_model(system: System) -> Model:
     """Return the model as the engines explore it, with its vacuity checks."""
-    return system.with_model(tested.with_premises)
+    return system.with_model(vacuity.with_premises)
 
 
 def checkpoint_inputs(system: System, model: Model, reduce: bool, bits: int) -> dict[str, Any]:
@@ -109,7 +109,7 @@ def checkpoint_file(options: EngineOptions) -> Path | None:
     """Return the manifest in the checkpoint folder, or None if there is none."""
     if options.checkpoint is None:
         return None
-    from .tabled.manifest import MANIFEST
+    from .compiled.manifest import MANIFEST
 
     path = Path(options.checkpoint) / MANIFEST
     return path if path.exists() else None
@@ -123,8 +123,8 @@ def prepare_checkpoint(system: System, options: EngineOptions) -> None:
             " 'package.module:function' instead of an object"
         )
     if (path := checkpoint_file(options)) is not None:
-        from .tabled.manifest import read_checkpoint
-        from .tabled.store import StoreError
+        from .compiled.manifest import read_checkpoint
+        from .compiled.store import StoreError
 
         with suppress(FileError, StoreError):  # the engine reports a damaged checkpoint
             system.branching(read_checkpoint(path)[1]["about"].get(BRANCHING))

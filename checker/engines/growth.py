@@ -10,9 +10,9 @@ from time import monotonic
 from typing import Any
 
 from roamcheck.checker.verdict import Progress
-from roamcheck.model.left import Left
+from roamcheck.model.compiler.budget import Left
 
-from .rows import Rows
+from .memo_tables import Rows
 
 LOG = logging.getLogger("roamcheck")
 SECONDS_BEFORE_NOTE = 10

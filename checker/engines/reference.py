@@ -36,9 +36,9 @@ from roamcheck.checker.verdict import (
     judge,
 )
 from roamcheck.model.interface import Disabled, Kind, Model, Predicate, Property, Scope, State, fire
-from roamcheck.spec.breach import Breach
+from roamcheck.spec.violation import Breach
 
-from .room import LITTLE, OUT_OF_MEMORY, available
+from .system_memory import LITTLE, OUT_OF_MEMORY, available
 
 EVERYWHERE = {Scope.EVERY_STATE, Scope.SOMETIMES}
 OFTEN = 0.1  # seconds between two reports of progress

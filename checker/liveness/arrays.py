@@ -9,8 +9,8 @@ from typing import Any, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
-from roamcheck.checker.engines.tabled import trimming
-from roamcheck.checker.engines.tabled.alike import alike, failing
+from roamcheck.checker.engines.compiled import scc as trimming
+from roamcheck.checker.engines.compiled.predicates import alike, failing
 from roamcheck.model.interface import Model, Predicate, seen
 
 from .fairness import Fairness

@@ -9,8 +9,8 @@ from functools import cache
 from typing import Any, Protocol
 
 from roamcheck.model.interface import Model, Predicate, State, seen
-from roamcheck.spec.breach import Breach
 from roamcheck.spec.identity import ExactTuple
+from roamcheck.spec.violation import Breach
 
 from .fairness import Fairness
 from .lasso import Edge, FairRegion

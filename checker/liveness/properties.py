@@ -12,7 +12,7 @@ from typing import Any, TypeAlias
 
 from roamcheck.checker.verdict import Counterexample, goes_on_for_ever
 from roamcheck.model.interface import Model, Predicate, Property, Scope, state_after
-from roamcheck.spec.breach import Breach
+from roamcheck.spec.violation import Breach
 
 from .fairness import Fairness
 from .lasso import FairRegion, shortest_lasso

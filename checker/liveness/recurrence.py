@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from roamcheck.checker.verdict import AGAIN, Counterexample
 from roamcheck.model.interface import Kind, Property, Scope
-from roamcheck.spec.breach import Breach
+from roamcheck.spec.violation import Breach
 
 from .graph import Search, cyclic_sccs
 

@@ -9,16 +9,16 @@ from operator import eq
 from typing import Any, NamedTuple
 
 from roamcheck.checker.failures import format_error, is_handler_failure, summarize
-from roamcheck.model.heard import RAISED, Terms, actor_of, line_of
+from roamcheck.model.compiler.channels import Gone
+from roamcheck.model.compiler.layout import GROUND, Places
 from roamcheck.model.interface import At, Disabled, Kind, Model, State, Step, asked
-from roamcheck.model.places import GROUND, Places
 from roamcheck.model.pubsub.world import World
-from roamcheck.model.unordered import Gone
-from roamcheck.model.words import matches
+from roamcheck.model.runtime.codec import matches
+from roamcheck.model.runtime.log import RAISED, Terms, actor_of, line_of
 from roamcheck.spec.errors import HandlerError
 from roamcheck.spec.identity import ExactTuple
 
-from .reading import Line, Log
+from .reader import Line, Log
 
 MOST = 100_000  # reactions that are remembered
 BY_LINE = {  # steps that a single node takes: the line that tells them, and whom it names

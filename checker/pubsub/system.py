@@ -9,27 +9,27 @@ from types import ModuleType
 from typing import Any, Self
 
 from roamcheck.checker.failures import NO_EXCEPTION, format_error
-from roamcheck.checker.lines.guards import GuardCoverage, never
-from roamcheck.checker.question import Question, select_properties
 from roamcheck.checker.system import System, T, json_digest
-from roamcheck.checker.traces import scenario_format
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Exploration, NotApplicable, Verdict
-from roamcheck.model.heard import NodeConfig, terms_of
+from roamcheck.model.compiler.layout import Places
 from roamcheck.model.interface import Kind, Measure, Model
-from roamcheck.model.places import Places
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.initial import initial_state
 from roamcheck.model.pubsub.measures import measures
 from roamcheck.model.pubsub.world import World, in_force
+from roamcheck.model.runtime.log import NodeConfig, terms_of
 from roamcheck.model.scenario import as_data, to_toml
 from roamcheck.model.scenario import warnings as scenario_warnings
 from roamcheck.spec.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 
-from .labels import assumptions_text, readings_label, readings_text
-from .presenter import PubSubPresenter
+from . import trace_format
+from .config import Question, select_properties
+from .coverage.guards import GuardCoverage, never
+from .presenter.labels import assumptions_text, readings_label, readings_text
+from .presenter.trace import PubSubPresenter
 
 LOG_MANIFEST = "scenario.toml"
 ALTERNATIVES = (
@@ -62,7 +62,7 @@ class ScenarioSystem(System):
             "protocol": self.config.protocol,
             "readings": self.config.chosen(),
             "world": self.world,
-            "assumptions": scenario_format.assumptions_data(self.config.assume),
+            "assumptions": trace_format.assumptions_data(self.config.assume),
             **({} if self.mutant is None else {"mutant": self.mutant}),
         }
 
@@ -91,7 +91,7 @@ class ScenarioSystem(System):
     def new_world(self) -> World:
         if self.mutant is None:
             return self.config.world(self.algorithms)
-        from roamcheck.checker.lines.mutants import apply  # parses the mutant registry
+        from .coverage.mutants import apply  # parses the mutant registry
 
         return self.config.world(apply(self.mutant))
 
@@ -174,7 +174,7 @@ class ScenarioSystem(System):
     def encode(self, trace: Trace) -> str:
         if self.mutant is not None:
             raise UsageError("a mutant's trace cannot be saved: replay uses the printed algorithms")
-        return scenario_format.dumps(scenario_format.record(self.config, trace))
+        return trace_format.dumps(trace_format.record(self.config, trace))
 
     # ---- running over sockets, and validating logs -----------------------------------------------
 

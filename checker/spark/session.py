@@ -40,7 +40,7 @@ QUIET = {
     # by it, queries would have Python processes apart from those of RDDs
     "spark.sql.execution.pyspark.udf.simplifiedTraceback.enabled": "false",
 }
-DAEMON = "roamcheck.checker.sweeps.daemon"
+DAEMON = "roamcheck.checker.pubsub.sweep.daemon"
 GATEWAY = ("PYSPARK_GATEWAY_PORT", "PYSPARK_GATEWAY_SECRET")
 
 

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
+from roamcheck.model.compiler.channels import in_words
 from roamcheck.model.interface import Model, State, Value
-from roamcheck.model.pubsub.claims import Budget
+from roamcheck.model.pubsub.budget import Budget
 from roamcheck.model.pubsub.heartbeats import Heartbeats
 from roamcheck.model.pubsub.overlay import Overlay, link
-from roamcheck.model.unordered import in_words
 from roamcheck.spec.identity import is_same
 from roamcheck.spec.messages import KINDS, Timestamp, describe, hops
 from roamcheck.spec.repaired.state import ArrowBroker

@@ -8,10 +8,11 @@ from typing import Any
 
 from roamcheck.checker.failures import INDENT
 from roamcheck.checker.jsonlines import encode_line
+from roamcheck.checker.pubsub.trace_migration import with_legacy_keys
 from roamcheck.checker.text import escape_controls
 from roamcheck.model.encoding import MAPS, to_data
 from roamcheck.model.interface import State
-from roamcheck.model.pubsub.claims import Budget
+from roamcheck.model.pubsub.budget import Budget
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.spec.messages import KINDS
 from roamcheck.spec.state import Broker, Subscriber
@@ -19,7 +20,6 @@ from roamcheck.spec.state import Broker, Subscriber
 from . import fates
 from .changes import show
 from .fates import FATES, GONE, RETURNED
-from .migration import with_legacy_keys
 from .trace import Trace, TraceStep
 
 ACTORS = (

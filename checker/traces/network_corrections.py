@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from roamcheck.model.closing import MOVE_SUFFIX
-from roamcheck.model.dialling import enqueue
+from roamcheck.model.compiler.dialling import enqueue
+from roamcheck.model.compiler.steps import MOVE_SUFFIX
 from roamcheck.model.interface import State, Step, seen
 
 from .recording import RecordedStep

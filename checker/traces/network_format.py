@@ -18,12 +18,12 @@ from roamcheck.checker import jsonlines
 from roamcheck.checker.files import FileError
 from roamcheck.checker.manifests import reject_newer
 from roamcheck.checker.verdict import RESTLESS
+from roamcheck.model.compiler.channels import as_text
+from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.formats import NETWORK_TRACE
 from roamcheck.model.interface import Model, State
-from roamcheck.model.places import without_origin
-from roamcheck.model.unordered import as_text
-from roamcheck.spec.breach import Breach
 from roamcheck.spec.identity import canonical
+from roamcheck.spec.violation import Breach
 
 from .network_corrections import former_states, had_label
 from .recording import RecordedHeader, RecordedStep, Recording

@@ -7,10 +7,10 @@ from dataclasses import fields, is_dataclass
 from typing import Any
 
 from roamcheck.checker.failures import INDENT
+from roamcheck.model.compiler.budget import Left
+from roamcheck.model.compiler.channels import shown
+from roamcheck.model.compiler.validation import NUMBERS
 from roamcheck.model.interface import Model, State, Step, Value, extend, seen
-from roamcheck.model.left import Left
-from roamcheck.model.sense import NUMBERS
-from roamcheck.model.unordered import shown
 from roamcheck.spec.identity import identity, index_of, is_same, node_identity
 from roamcheck.spec.node import Place
 

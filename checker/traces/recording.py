@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.model.interface import Model, State
-from roamcheck.spec.breach import Breach
+from roamcheck.spec.violation import Breach
 
 from .trace import TraceStep
 

@@ -9,8 +9,8 @@ from roamcheck.checker.failures import NO_EXCEPTION, is_handler_failure, summari
 from roamcheck.checker.system import System
 from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
-from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import ReplayMismatch
+from roamcheck.spec.violation import Breach
 
 from .recording import Recording, is_same_violation
 from .trace import Presenter, Trace, TraceSource, TraceStep

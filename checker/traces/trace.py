@@ -20,8 +20,8 @@ from roamcheck.checker.files import write_text
 from roamcheck.checker.html import html_table
 from roamcheck.checker.text import escape_controls
 from roamcheck.model.interface import Model, Scope, State, Step, Value
-from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import HandlerError
+from roamcheck.spec.violation import Breach
 
 from .changes import Change
 from .fates import Message, channels

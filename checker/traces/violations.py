@@ -24,8 +24,8 @@ from roamcheck.model.interface import (
     fire,
     seen,
 )
-from roamcheck.spec.breach import Breach
 from roamcheck.spec.errors import HandlerError
+from roamcheck.spec.violation import Breach
 
 S = TypeVar("S", bound=Hashable)
 

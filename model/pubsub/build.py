@@ -7,7 +7,10 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from roamcheck.model.closing import Here
+from roamcheck.model.compiler.execution import Outcome, Scene
+from roamcheck.model.compiler.hints import Promises
+from roamcheck.model.compiler.layout import GROUND, LEFT, Name, Way
+from roamcheck.model.compiler.steps import Here
 from roamcheck.model.interface import (
     At,
     Disabled,
@@ -21,21 +24,18 @@ from roamcheck.model.interface import (
     Value,
     extend,
 )
-from roamcheck.model.places import GROUND, LEFT, Name, Way
-from roamcheck.model.promises import Promises
 from roamcheck.model.scenario import Scenario
-from roamcheck.model.scene import Outcome, Scene
 from roamcheck.spec.messages import EVENTFUL, Earlier, Frame, kind
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.pubsub import Due
 
-from .claims import Claim
-from .commuting import narrows, unordered
-from .happening import Happening
+from .action import Happening
+from .budget import Claim
+from .commutativity import narrows, unordered
 from .initial import initial_state
 from .moves import moves, turn
 from .overlay import Overlay
-from .questions import bind
+from .properties import bind
 from .rounds import Round, Rounds
 from .world import World
 

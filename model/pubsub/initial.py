@@ -7,14 +7,14 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from roamcheck.model.compiler.execution import Scene
+from roamcheck.model.compiler.layout import GROUND, LEFT, Name
 from roamcheck.model.interface import State
-from roamcheck.model.places import GROUND, LEFT, Name
-from roamcheck.model.scene import Scene
 from roamcheck.spec.messages import NOBODY, BrokerId, FilterId, PublisherId, SubscriberId
 from roamcheck.spec.repaired.frames import LayeredPublisher, LayeredSubscriber
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .claims import Budget, free_budget
+from .budget import Budget, free_budget
 from .heartbeats import initial
 from .overlay import Overlay
 from .world import World

@@ -10,15 +10,15 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import combinations, permutations
 
+from roamcheck.model.compiler.layout import GROUND
 from roamcheck.model.network import Change, Never
-from roamcheck.model.places import GROUND
 from roamcheck.model.scenario import Move
 from roamcheck.spec.messages import BrokerId, FilterId
 from roamcheck.spec.pubsub import ANEW, Wish
 
+from .action import Happening, settled
 from .bounds import may_attach, may_come_up, may_fall, may_merge, possible_parents
-from .claims import Claim
-from .happening import Happening, settled
+from .budget import Claim
 from .overlay import Overlay
 from .rounds import Rounds
 from .world import World

@@ -11,14 +11,14 @@ from functools import partial
 from itertools import combinations
 from typing import NamedTuple
 
+from roamcheck.model.compiler.layout import GROUND
 from roamcheck.model.interface import Kind
 from roamcheck.model.network import Change
-from roamcheck.model.places import GROUND
 from roamcheck.spec.heartbeats import Heartbeat, Member
 from roamcheck.spec.messages import BrokerId
 
-from .claims import PERIODS, Claim
-from .happening import Happening, settled
+from .action import Happening, settled
+from .budget import PERIODS, Claim
 from .heartbeats import Heartbeats, Way
 from .overlay import link
 from .world import World

@@ -2,7 +2,7 @@
 overlay is its ground.
 
 The slots hold the local states of the papers, and a step takes them as nodes (`spec/pubsub.py`).
-What a step does follows from the network, as for anybody's nodes (`model/closing.py`).  Here stands
+What a step does follows from the network, as for anybody's nodes (`model/compiler/steps.py`).  Here stands
 what the papers assume of links, and what their steps touch.
 """
 
@@ -13,10 +13,10 @@ from dataclasses import replace
 from types import ModuleType
 from typing import Any
 
-from roamcheck.model.closing import Closing
+from roamcheck.model.compiler.layout import GROUND, LEFT, Name, Touched, Way
+from roamcheck.model.compiler.steps import Closing
 from roamcheck.model.interface import Kind
 from roamcheck.model.network import Change, Network
-from roamcheck.model.places import GROUND, LEFT, Name, Touched, Way
 from roamcheck.model.scenario import Assumptions, Scenario
 from roamcheck.model.scenario.data import BROKERS_APART
 from roamcheck.spec.filters import matches

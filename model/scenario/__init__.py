@@ -5,7 +5,6 @@ assumptions.
 as JSON.
 """
 
-from .checking import warnings
 from .data import (
     ASSUMPTIONS,
     FORMAT,
@@ -25,8 +24,9 @@ from .data import (
     ScenarioError,
     Subscriber,
 )
-from .reading import from_data, parse_scenario
-from .writing import as_data, assumed_values, to_toml
+from .parser import from_data, parse_scenario
+from .serializer import as_data, assumed_values, to_toml
+from .validation import warnings
 
 __all__ = [
     "ASSUMPTIONS",

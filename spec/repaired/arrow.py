@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from roamcheck.spec.breach import Breach
 from roamcheck.spec.messages import (
     BmigOnce,
     BsubClaim,
@@ -21,6 +20,7 @@ from roamcheck.spec.messages import (
     Turn,
     UnsSince,
 )
+from roamcheck.spec.violation import Breach
 
 from .state import JOINER, ArrowBroker
 

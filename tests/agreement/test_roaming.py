@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from roaming import RESULTS, asked, roams, row_of
 
-from roamcheck.checker.engines.plain import Search
+from roamcheck.checker.engines.memoized import Search
 from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.model.pubsub.build import build
 

@@ -15,8 +15,9 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.engines import default
-from roamcheck.checker.engines.tabled import memory, paying, workers
+from roamcheck.checker.engines import auto
+from roamcheck.checker.engines.compiled import memory, workers
+from roamcheck.checker.engines.compiled.reduction import heuristic
 from roamcheck.checker.files import bundled
 from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.model.scenario import WORLDS
@@ -113,7 +114,7 @@ def row_of(result):
 @pytest.fixture
 def engine(request, monkeypatch):
     """The tabled engine is two: plain Python, or compiled loops."""
-    monkeypatch.setattr(default, "FEW", 0 if request.param == "compiled" else 10**9)
+    monkeypatch.setattr(auto, "FEW", 0 if request.param == "compiled" else 10**9)
     return "reference" if request.param == "reference" else "tabled"
 
 
@@ -174,7 +175,7 @@ def test_many_batches_at_once_agree_with_the_table(monkeypatch, keys, engine):
 
 @pytest.mark.parametrize(("keys", "engine"), list(cases("compiled")), indirect=["engine"])
 def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, keys, engine):
-    monkeypatch.setattr(paying, "MOST", 2)  # also where it leaves out little
+    monkeypatch.setattr(heuristic, "MOST", 2)  # also where it leaves out little
     for key in keys:
         result = check(load_row(key), engine=engine)
         found, row = row_of(result), TABLE[key]

@@ -13,8 +13,8 @@ import pytest
 import roamcheck
 from roamcheck import Network, Tell
 from roamcheck.checker import watchdog
-from roamcheck.checker.engines import reference, room
-from roamcheck.checker.engines.tabled import memory
+from roamcheck.checker.engines import reference, system_memory
+from roamcheck.checker.engines.compiled import memory
 from roamcheck.checker.sweeps.grid import grid
 from roamcheck.spec.errors import ModelError, UsageError
 
@@ -101,14 +101,14 @@ def test_invalid_timeout_is_refused(value, monkeypatch):
 
 def test_default_share_applies_to_the_container(tmp_path, monkeypatch):
     (tmp_path / "memory.max").write_text("1000")
-    monkeypatch.setattr(room, "resident", lambda: 700)
-    assert room.available(tmp_path) == 50
+    monkeypatch.setattr(system_memory, "resident", lambda: 700)
+    assert system_memory.available(tmp_path) == 50
 
 
 @pytest.mark.parametrize("options", [{}, {"engine": "reference"}, {"debug": True}], ids=str)
 def test_search_stops_at_the_default_share(options, monkeypatch):
     monkeypatch.setattr(reference, "OFTEN", 0)
-    monkeypatch.setattr(room, "resident", lambda: 0.76 * room.total())
+    monkeypatch.setattr(system_memory, "resident", lambda: 0.76 * system_memory.total())
     stats = roamcheck.check(counter(), max_states=100, **options).stats
     assert not stats.complete
     assert "75%" in stats.stopped

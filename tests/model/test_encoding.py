@@ -20,7 +20,7 @@ from roamcheck.model.encoding import (
     message_from_data,
     to_data,
 )
-from roamcheck.model.pubsub.claims import Budget
+from roamcheck.model.pubsub.budget import Budget
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.spec.messages import (
     INFINITE,
@@ -44,7 +44,7 @@ from roamcheck.spec.messages import (
 )
 from roamcheck.spec.state import Broker
 from support import naive
-from support.asking import question
+from support.ideal_world import question
 from support.toys import TwoPhase
 
 NAMES: Any = st.sampled_from(["b1", "s1", "f.1", "e_2"])

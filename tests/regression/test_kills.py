@@ -12,13 +12,13 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.engines import compiled
-from roamcheck.checker.engines.tabled.checkpoint import Checkpoint
+from roamcheck.checker.engines.compiled import engine as compiled
+from roamcheck.checker.engines.compiled.checkpoint import Checkpoint
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.verdict import Exploration
-from support import plain_cluster
-from support.asking import question
-from support.sweeping import rows, small_jobs, swept
+from support import local_cluster
+from support.ideal_world import question
+from support.sweeps import rows, small_jobs, swept
 
 KILLS = 67  # of each kind: 200 together
 
@@ -34,7 +34,7 @@ def tabled(folder: Path) -> Any:
 
 def distributed(folder: Path) -> Any:
     model = question(load_scenario("free-star")).model()
-    return told(plain_cluster.explore(model, folder, resume=True))
+    return told(local_cluster.explore(model, folder, resume=True))
 
 
 def sweep(folder: Path) -> Any:

@@ -17,12 +17,12 @@ import pytest
 
 from roamcheck import ALL, Crash, LinkUp, Network, Restart, Tell, check, load, validate
 from roamcheck.app.commands.run import play
-from roamcheck.checker.logs import judging
-from roamcheck.checker.logs.judging import Verdict
+from roamcheck.checker.logs import validation
+from roamcheck.checker.logs.validation import Verdict
 from roamcheck.server.driver import Pace
 from roamcheck.spec.identity import is_same
 from support.commands import roamcheck
-from support.own import Reader, Sender
+from support.networks import Reader, Sender
 from support.random_networks import random_network
 
 
@@ -240,7 +240,7 @@ def test_validate_checks_every_state_of_a_long_log(length, tmp_path, monkeypatch
     def at_50(a):
         return a.last == 50
 
-    monkeypatch.setattr(judging, "MAX_CACHED_STATES", length // 10)
+    monkeypatch.setattr(validation, "MAX_CACHED_STATES", length // 10)
     write_logs(tmp_path, a=[take("a" if k else None, length - k) for k in range(length + 1)])
     network = Network({"a": Countdown()}, moves=[Tell("a", length)], always=[never_30])
     result = validate(tmp_path, replace(network, leads_to=[(at_40, at_5), (at_40, at_50)]))

@@ -17,7 +17,7 @@ import pytest
 from roamcheck import load
 from roamcheck.app.commands.run import play
 from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.logs.judging import ValidationResult, Verdict
+from roamcheck.checker.logs.validation import ValidationResult, Verdict
 from roamcheck.model.scenario import Free
 from roamcheck.server.driver import Pace, Ran
 from roamcheck.server.processes import start

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 from roamcheck import ALL, ModelError, Network, Tell, Timing, check, simulate
-from support.own import Heart, Listener, Reader, Sender, Worker
+from support.networks import Heart, Listener, Reader, Sender, Worker
 
 
 @dataclass(frozen=True)

@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from roamcheck.simulator.air import Air, Frame, error_rate
-from roamcheck.simulator.field import Run
-from roamcheck.simulator.measured import Measured
-from roamcheck.simulator.places import Walkers
-from roamcheck.simulator.world import CONFIGURATIONS, World
+from roamcheck.simulator.experiment import Run
+from roamcheck.simulator.metrics import Measured
+from roamcheck.simulator.mobility import Walkers
+from roamcheck.simulator.parameters import CONFIGURATIONS, World
+from roamcheck.simulator.radio import Air, Frame, error_rate
 from roamcheck.spec.readings import PRINTED
 
 WORLD = World(shadow=0.0)

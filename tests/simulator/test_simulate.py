@@ -12,7 +12,7 @@ import pytest
 from roamcheck import Network, Tell, load, simulate
 from roamcheck.app.simulation import simulate_system
 from roamcheck.checker.files import bundled
-from roamcheck.simulator.pace import Timing
+from roamcheck.simulator.timing import Timing
 from support.commands import roamcheck
 
 TABLE = json.loads((Path(__file__).parents[1] / "agreement" / "real.json").read_text())

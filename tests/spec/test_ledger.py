@@ -8,7 +8,7 @@ from collections import Counter
 
 import pytest
 
-from roamcheck.checker.lines.recompiled import Printed, claims, source, tags
+from roamcheck.checker.pubsub.coverage.instrumentation import Printed, claims, source, tags
 from roamcheck.spec.protocols import ALGORITHMS
 
 PRINTED = {  # the algorithms as printed, with their first and last line

@@ -19,7 +19,7 @@ from roamcheck.spec.repaired import custody, frames
 from roamcheck.spec.repaired.frames import FRESH, Line, Taken, acknowledged, send, take
 from roamcheck.spec.repaired.state import ArrowBroker, Kept
 from roamcheck.spec.state import Send
-from support.asking import question
+from support.ideal_world import question
 from support.messages import turned
 
 ONE, TWO, THREE = turned("s1"), turned("s2"), turned("s3")  # type: ignore[arg-type]

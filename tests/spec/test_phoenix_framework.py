@@ -12,7 +12,7 @@ import pytest
 
 from roamcheck import check, load, replay
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.question import question
+from roamcheck.checker.pubsub.config import question
 from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.model.scenario import ScenarioError, parse_scenario, to_toml
 from roamcheck.spec.algorithms import alg1_mobile_clients as alg1

@@ -44,7 +44,7 @@ from roamcheck.spec.messages import (
 )
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import OVERLAY, PROTOCOLS
-from support.asking import question
+from support.ideal_world import question
 from support.messages import turned
 
 SCENARIO = """\

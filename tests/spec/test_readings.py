@@ -42,7 +42,7 @@ from roamcheck.spec.protocols import PROTOCOLS, behaviour
 from roamcheck.spec.readings import PRINTED, READINGS, Readings
 from roamcheck.spec.rules import EndlessStep, Rules
 from roamcheck.spec.state import Broker, Send
-from support.asking import question
+from support.ideal_world import question
 from support.runs import FAR, TWO, Run
 
 MATCHING: Any = {"e1": frozenset({"f1", "f2"})}

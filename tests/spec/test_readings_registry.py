@@ -9,7 +9,7 @@ import pytest
 from roamcheck.checker.files import load_scenario
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import AMENDED, NAMED_SETS, PRINTED, READINGS, ReadingError, Readings
-from support.asking import question
+from support.ideal_world import question
 
 TABLE = """
 queue: per-entry, per-subscriber•

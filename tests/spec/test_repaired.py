@@ -1,5 +1,5 @@
 """The repaired protocol holds where something comes of each of its planted faults
-(tests/quality/test_mutants.py), and has the states that an independent exploration counted.
+(tests/checker/pubsub/coverage/test_mutants.py), and has the states that an independent exploration counted.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from roamcheck.model.scenario import Move, Publisher, Scenario
 from roamcheck.spec.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.readings import REPAIRED
-from support.asking import question
+from support.ideal_world import question
 
 SCENARIOS = (  # one for each ingredient, without which it fails there
     "broker-moves-under-shared-filter",

@@ -11,9 +11,9 @@ MODELS = {"scenario": FOLDER / "tiny.toml", "network": FOLDER / "tiny.py"}
 MUTANT = "tr19-1-l14-no-match"
 
 # Where an option must arrive if, by design, it does not change the result.
-ENGINE = "roamcheck.checker.engines.default.explore"
-SPARK_ENGINE = "roamcheck.checker.engines.spark.Where"
-SAMPLER = "roamcheck.checker.runs.searching.Sampler"
+ENGINE = "roamcheck.checker.engines.auto.explore"
+SPARK_ENGINE = "roamcheck.checker.engines.distributed.engine.Where"
+SAMPLER = "roamcheck.checker.sampling.search.Sampler"
 
 VOLATILE = re.compile(
     r"""[\d.]+\ s\b | "seconds":\ ?[\d.e-]+ | \d+\.\d+$ | [\d,]+\ states/s

@@ -24,7 +24,7 @@ from roamcheck.spec.messages import (
     Stamped,
     Timestamp,
 )
-from support.asking import question
+from support.ideal_world import question
 from support.messages import turned
 
 Item = str | tuple[str, str, Any]

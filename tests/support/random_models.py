@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from hypothesis import strategies as st
 
+from roamcheck.model.compiler.hints import Promises
 from roamcheck.model.interface import (
     At,
     Disabled,
@@ -22,8 +23,7 @@ from roamcheck.model.interface import (
     Value,
     Word,
 )
-from roamcheck.model.promises import Promises
-from roamcheck.spec.breach import Breach
+from roamcheck.spec.violation import Breach
 from support.toys import Edge, digraph
 
 CELLS = (0, 1)  # slots that hold 0, 1 or 2

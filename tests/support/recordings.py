@@ -1,8 +1,8 @@
 """Replay a scenario's trace that is not in a file."""
 
 from roamcheck.checker.loader import scenario_system
+from roamcheck.checker.pubsub.trace_format import ScenarioRecording
 from roamcheck.checker.traces.replay import replay_recording
-from roamcheck.checker.traces.scenario_format import ScenarioRecording
 from roamcheck.checker.traces.trace import Trace
 
 

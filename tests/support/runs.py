@@ -7,8 +7,8 @@ from typing import Any
 from roamcheck.model.interface import Disabled, Kind, Model, State, Step, fire
 from roamcheck.model.scenario import from_data
 from roamcheck.spec.messages import Pub
-from support.asking import question
 from support.footprints import enabled
+from support.ideal_world import question
 
 CHAIN = [["b1", "b2"], ["b2", "b3"]]
 FORK = [["b1", "b2"], ["b1", "b3"]]

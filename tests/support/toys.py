@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any
 
+from roamcheck.model.compiler.hints import Promises
 from roamcheck.model.interface import (
     At,
     Disabled,
@@ -26,8 +27,7 @@ from roamcheck.model.interface import (
     Value,
     Word,
 )
-from roamcheck.model.promises import Promises
-from roamcheck.spec.breach import Breach
+from roamcheck.spec.violation import Breach
 
 
 def never(

@@ -14,8 +14,11 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import pyarrow.parquet as pq
 
-from roamcheck.checker.engines.tabled import returning, trimming
-from roamcheck.checker.engines.tabled.lasso import (
+from roamcheck.checker.engines.compiled import cycle_candidates, scc
+from roamcheck.checker.engines.compiled.cycle_candidates import Changes
+from roamcheck.checker.engines.compiled.search import Search
+from roamcheck.checker.engines.compiled.store import Chunk, StoreError
+from roamcheck.checker.engines.compiled.termination import (
     Cycles,
     Edges,
     budget_spent,
@@ -23,9 +26,6 @@ from roamcheck.checker.engines.tabled.lasso import (
     no_cycles,
     sort_out,
 )
-from roamcheck.checker.engines.tabled.returning import Changes
-from roamcheck.checker.engines.tabled.search import Search
-from roamcheck.checker.engines.tabled.store import Chunk, StoreError
 from roamcheck.model.interface import Kind
 
 from .files import BLOCK, Change, read_frontier
@@ -93,7 +93,7 @@ def may_return(changes: Collection[Change]) -> list[Change]:
         np.array(before, np.int64),
         np.array(after, np.int64),
     )
-    alive = returning.may_return(ways, len(changes), len(numbers))
+    alive = cycle_candidates.may_return(ways, len(changes), len(numbers))
     return [change for change, returns in zip(changes, alive.tolist(), strict=True) if returns]
 
 
@@ -118,7 +118,7 @@ def turning(search: Frontier, files: list[str], count: int) -> tuple[Any, Any, A
     inside = states[np.minimum(place, len(states) - 1)] == target
     order = np.argsort(at[inside], kind="stable")
     at, to = at[inside][order], place[inside][order]
-    component = trimming.components(at, to, len(states))
+    component = scc.components(at, to, len(states))
     cyclic = np.bincount(component, minlength=1)[component] > 1
     cyclic[at[at == to]] = True
     chosen = first[cyclic]

@@ -9,16 +9,16 @@ from typing import Any
 
 import numpy as np
 
-from roamcheck.checker.engines.loops import frontier as kernels
-from roamcheck.checker.engines.loops.rows import materialise
-from roamcheck.checker.engines.tabled.loading import load
-from roamcheck.checker.engines.tabled.search import Search
-from roamcheck.checker.engines.tabled.settling import settle
-from roamcheck.checker.engines.tabled.store import Chunk
+from roamcheck.checker.engines.compiled.commit import settle
+from roamcheck.checker.engines.compiled.kernels import frontier as kernels
+from roamcheck.checker.engines.compiled.kernels.rows import materialise
+from roamcheck.checker.engines.compiled.search import Search
+from roamcheck.checker.engines.compiled.store import Chunk
+from roamcheck.checker.engines.compiled.warmup import load
 from roamcheck.model.interface import Kind, Model
 
+from .blocks import Block, decode, encode
 from .files import Change
-from .rows import Block, decode, encode
 from .values import Translation
 
 SENT = range(10, 23)  # bits: of how many fingerprints a task remembers that it has sent them

@@ -26,11 +26,11 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcheck.checker.engines.tabled.manifest import FOLDERS, Manifest
-from roamcheck.checker.engines.tabled.store import told
+from roamcheck.checker.engines.compiled.manifest import FOLDERS, Manifest
+from roamcheck.checker.engines.compiled.store import told
 from roamcheck.model import formats
 
-from .rows import CELLS, Block, block_of
+from .blocks import CELLS, Block, block_of
 from .values import Content, Damaged
 
 BLOCK = 1 << 15  # states of a block

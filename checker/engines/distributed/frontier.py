@@ -20,15 +20,16 @@ from uuid import uuid4
 
 import numpy as np
 
-from roamcheck.checker.engines.tabled.estimate import expected
-from roamcheck.checker.engines.tabled.manifest import CheckpointError
-from roamcheck.checker.engines.tabled.search import Enough
-from roamcheck.checker.engines.tabled.store import StoreError
+from roamcheck.checker.engines.compiled.estimate import expected
+from roamcheck.checker.engines.compiled.manifest import CheckpointError
+from roamcheck.checker.engines.compiled.search import Enough
+from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.interrupts import heed
 from roamcheck.checker.spark.failures import versions
 from roamcheck.checker.verdict import Counterexample, Progress, StepFailed
 from roamcheck.model.interface import Model, Scope, State, fire, state_after
 
+from .blocks import encode
 from .expander import Expander, Recipe
 from .files import (
     Change,
@@ -42,7 +43,6 @@ from .files import (
     write_run,
     write_values,
 )
-from .rows import encode
 from .tasks import Job, Report, part_of
 from .values import Content, Damaged, Shared
 

@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.engines.tabled.store import StoreError
+from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.interrupts import heed
 from roamcheck.checker.spark.failures import failure, versions
 from roamcheck.spec.errors import (

@@ -20,11 +20,12 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from roamcheck.checker.engines.loops import frontier as kernels
-from roamcheck.checker.engines.tabled.loading import TWO_STATES, load
-from roamcheck.checker.engines.tabled.store import StoreError
+from roamcheck.checker.engines.compiled.kernels import frontier as kernels
+from roamcheck.checker.engines.compiled.store import StoreError
+from roamcheck.checker.engines.compiled.warmup import TWO_STATES, load
 from roamcheck.checker.spark.failures import agree
 
+from .blocks import CELLS, Block, block_of, encode, unified
 from .expander import Expander, Recipe, expander_of
 from .files import (
     Change,
@@ -37,7 +38,6 @@ from .files import (
     write_frontier,
     write_run,
 )
-from .rows import CELLS, Block, block_of, encode, unified
 from .values import Damaged, joined
 
 RUNS = 8  # files of fingerprints of a partition, beyond which they are made one

@@ -19,8 +19,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from roamcheck.checker.engines.tabled.contents import keys
-from roamcheck.checker.engines.tabled.tables import Tables
+from roamcheck.checker.engines.compiled.content_keys import keys
+from roamcheck.checker.engines.compiled.tables import Tables
 from roamcheck.model.interface import Slot, Value
 from roamcheck.spec.errors import ModelError
 from roamcheck.spec.identity import is_same

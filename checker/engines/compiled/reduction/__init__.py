@@ -1,0 +1,1 @@
+"""Partial-order reduction with stubborn sets."""

@@ -1,0 +1,1 @@
+"""Describe results in the papers' notation."""

@@ -1,0 +1,1 @@
+"""Compile a `Network` into a `Model`."""

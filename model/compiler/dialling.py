@@ -1,0 +1,61 @@
+"""A node's queue of `Close` and `Open` requests, shared by the checker and by `run`."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Sequence
+from itertools import chain
+
+from roamcheck.model.interface import Value
+from roamcheck.model.network import Change
+from roamcheck.spec.node import Close, Open
+
+# The peers to close, the peers to open and, only if there are any, the peers to close afterwards.
+# Plain tuples, because requests enter the digests of stored traces.
+Request = tuple[tuple[str, ...], ...]
+Queue = tuple[Request, ...]
+
+
+def make_request(sends: Sequence[Open | Close]) -> Request:
+    """Combine one handler's sends. The last send that names a peer decides how its link ends up."""
+    closes: list[str] = []
+    opens: list[str] = []
+    last = {send.other: send for send in sends}
+    for send in sends:
+        if isinstance(send, Open):
+            opens.append(send.other)
+        elif send.other not in opens or isinstance(last[send.other], Open):
+            closes.append(send.other)
+    afterwards = tuple(peer for peer in opens if isinstance(last[peer], Close))
+    return (tuple(closes), tuple(opens), *([afterwards] if afterwards else []))
+
+
+def enqueue(queue: Value, requests: Iterable[Request]) -> Queue:
+    """Append each request, unless it equals the latest pending one that names any of its peers."""
+    assert isinstance(queue, tuple)
+    for request in requests:
+        peers = set(chain(*request))
+        related = (other for other in reversed(queue) if not peers.isdisjoint(chain(*other)))
+        if next(related, None) != request:
+            queue = (*queue, request)
+    return queue
+
+
+def serve(
+    node: str, queue: Queue, links: Container[str], down: Container[str]
+) -> tuple[Change, Queue]:
+    """Return the effect of the first request, and the remaining queue.
+
+    A link changes at most once per step; further changes to it stay at the head of the queue.
+    """
+    closes, opens, afterwards = (tuple(dict.fromkeys(peers)) for peers in (*queue[0], ())[:3])
+    redials = [peer for peer in opens if peer in closes and peer in links]
+    dials = [peer for peer in opens if peer not in links and peer != node]
+    deferred = [peer for peer in afterwards if peer in (*redials, *dials)]
+    closes += tuple(peer for peer in afterwards if peer not in deferred)
+    change = Change(
+        falls=[(node, peer) for peer in closes],
+        opens=[(node, peer) for peer in dials if peer not in down],
+        failed_opens=[(node, peer) for peer in dials if peer in down],
+    )
+    rest = make_request([*map(Open, redials), *map(Close, deferred)])
+    return change, (rest, *queue[1:]) if any(rest) else queue[1:]

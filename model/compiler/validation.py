@@ -1,0 +1,93 @@
+"""What a network may not be, and what to say of it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import fields, is_dataclass
+from typing import Any
+
+from roamcheck.model.network import ALL, CHANGE_LISTS, NETWORK_LISTS, Change, Move, Network
+from roamcheck.spec.errors import (
+    ModelError,
+)
+
+WORDS = {"order": ("fifo", "any"), "world": ("real", "ideal")}
+NUMBERS = ("at_most", "losses", "duplicates", "early")
+
+
+def see_to_nodes(nodes: Mapping[str, Any]) -> None:
+    """Raises ModelError for a name or a node that cannot be meant."""
+    for name, node in nodes.items():
+        if not isinstance(name, str):
+            raise ModelError(f"a node is called {name!r}: names are text, such as 'n{name}'")
+        if not name:
+            raise ModelError("a node has no name: it is called ''")
+        if isinstance(node, type):
+            raise ModelError(
+                f"{name} is the class {node.__name__} itself: write {node.__name__}(…)"
+            )
+        for field in fields(node) if is_dataclass(node) else ():
+            value, meant = getattr(node, field.name), str(field.type)
+            if isinstance(value, str) and meant.startswith("tuple[") and "|" not in meant:
+                raise ModelError(
+                    f"{name}: {field.name}={value!r} is text, and no tuple: write ({value!r},)"
+                )
+
+
+def see_to_words(net: Network) -> None:
+    """Raises ModelError where a field of the network holds what cannot be meant."""
+    for name, known in WORDS.items():
+        if getattr(net, name) not in known:
+            raise ModelError(f"{name}={getattr(net, name)!r}: choose from {', '.join(known)}")
+    for name in NUMBERS:
+        value = getattr(net, name)
+        whole = isinstance(value, int) and not isinstance(value, bool) and value >= 0
+        if not whole and value != ALL:
+            raise ModelError(f"{name}={value!r}: a number from 0 on, or ALL, is meant")
+    for name in (*NETWORK_LISTS, "at_once", *(() if net.links is None else ("links",))):
+        value = getattr(net, name)
+        if isinstance(value, Move | str) or not isinstance(value, Iterable):
+            short = getattr(value, "__name__", repr(value))
+            raise ModelError(f"{name}={short}: a list is meant, {name}=[…]")
+    for pair in net.leads_to:
+        if not isinstance(pair, tuple | list) or len(pair) != 2:
+            raise ModelError("leads_to holds pairs: leads_to=[(first, then)]")
+    several = [net.nodes] if isinstance(net.nodes, Mapping) else net.nodes
+    if not isinstance(several, list | tuple) or not all(
+        isinstance(nodes, Mapping) for nodes in several
+    ):
+        raise ModelError(
+            "nodes are given by name: {'a': A(), 'b': B()}, or a list of such mappings"
+        )
+
+
+def validate_change(change: Change, move: str, nodes: Collection[str], has_ground: bool) -> None:
+    """Raise ModelError if a function move returned a change that cannot be applied."""
+    if change.ground is not None and not has_ground:
+        raise ModelError(f"{move} sets the ground, but there is none; pass Network(ground=...)")
+    for field in CHANGE_LISTS:
+        where, items = f"{move}: Change({field}=...)", getattr(change, field)
+        if not isinstance(items, tuple):
+            raise ModelError(f"{where}: expected a list, got {items!r}")
+        sizes = {"forgets": (1,), "opens": (2, 3), "follows": (3,)}.get(field, (2,))
+        for item in items:
+            parts = (item,) if field == "forgets" else item
+            if not isinstance(parts, tuple) or len(parts) not in sizes:
+                raise ModelError(f"{where}: expected tuples of {sizes[0]} items, got {item!r}")
+            for name in parts[: 1 if field == "tells" else 2]:
+                if not isinstance(name, str) or name not in nodes:
+                    raise ModelError(f"{where}: there is no node {name!r}, only {', '.join(nodes)}")
+
+
+def listed(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:
+    """The moves, and of each the one that it comes after."""
+    found: list[Any] = []
+    before: list[int | None] = []
+    for one in moves:
+        sequence = one if isinstance(one, list | tuple) else [one]
+        if not all(isinstance(move, Move) or callable(move) for move in sequence):
+            raise ModelError(f"{one!r} is no move: Tell, Walk, LinkUp, LinkDown, Crash or Restart")
+        for place, move in enumerate(sequence):
+            before.append(len(found) - 1 if place else None)
+            found.append(move)
+    return found, before

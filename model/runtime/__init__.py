@@ -1,0 +1,1 @@
+"""What running nodes share with the checker."""

@@ -1,0 +1,200 @@
+"""Encode the messages of user-defined nodes as JSON, and decode them with their exact types.
+
+    Ping(3)          {"kind": "Ping", "n": 3}
+    ("put", 1)       ["put", 1]
+    frozenset({2})   {"kind": "frozenset", "of": [2]}
+
+Unlike pickle, the decoder builds only standard value types and what the network's code mentions.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import fields, is_dataclass
+from enum import Enum
+from importlib import import_module
+from math import isfinite, nan
+from typing import Any
+
+from roamcheck.model.compiler.channels import sort_key
+from roamcheck.model.compiler.layout import Places
+from roamcheck.spec.errors import ModelError
+from roamcheck.spec.identity import attributes, is_same, memoize
+
+from .definitions import definitions, is_reference
+
+TYPE = "$type"  # replaces the key "kind" where a field has that name
+MAX_PLAIN_INT_BITS = 4096  # Python refuses to parse very long decimal numbers
+VALUE_MODULES = ("datetime", "decimal", "fractions", "ipaddress", "pathlib", "uuid")
+Conversion = Callable[[Any], Any]
+# The types that are written as {"kind": name, "of": content}: to the content, and back.
+BUILT_IN: dict[type, tuple[Conversion, Conversion]] = {
+    frozenset: (lambda value: tuple(sorted(value, key=sort_key)), frozenset),
+    set: (lambda value: tuple(sorted(value, key=sort_key)), set),
+    list: (tuple, list),
+    dict: (lambda value: tuple(value.items()), dict),
+    bytes: (bytes.hex, bytes.fromhex),
+    int: (hex, lambda text: int(text, 16)),
+    float: (repr, lambda text: nan if text == "nan" else float(text)),
+    complex: (lambda value: (value.real, value.imag), lambda parts: complex(*parts)),
+    range: (lambda value: (value.start, value.stop, value.step), lambda parts: range(*parts)),
+    re.Pattern: (lambda value: (value.pattern, value.flags), lambda parts: re.compile(*parts)),
+    type(...): (lambda _: None, lambda _: ...),
+}
+DECODERS = {kind.__name__: decode for kind, (_, decode) in BUILT_IN.items()}
+BASES = (tuple, frozenset, str, bytes, int, float, dict)  # that user classes may extend
+
+
+class Words:
+    """A codec that knows the given classes and constants. Namesakes are numbered: `Ping#2`."""
+
+    def __init__(self, known: Iterable[Any]) -> None:
+        self.by_name: dict[str, Any] = {}
+        self.names: dict[int, str] = {}  # by address
+        counts = Counter[str]()
+        for value in {id(value): value for value in known}.values():
+            name = getattr(value, "__name__", f"{type(value).__name__} object")
+            counts[name] += 1
+            name = name if counts[name] == 1 else f"{name}#{counts[name]}"
+            self.by_name[name], self.names[id(value)] = value, name
+        self.encoded_instance = memoize(self.encode_instance, 5_000)
+
+    def encode(self, value: Any) -> Any:
+        """Return JSON data. Raises ModelError if another process could not rebuild the value."""
+        kind = type(value)
+        if kind is str or kind is bool or value is None or (kind is float and isfinite(value)):
+            return value
+        if kind is int and value.bit_length() <= MAX_PLAIN_INT_BITS:
+            return value
+        if kind is tuple:
+            return [self.encode(part) for part in value]
+        if kind in BUILT_IN:
+            return {"kind": kind.__name__, "of": self.encode(BUILT_IN[kind][0](value))}
+        if id(value) in self.names:
+            return {"$ref": self.names[id(value)]}
+        return self.encoded_instance(value)
+
+    def encode_instance(self, value: Any) -> dict[str, Any]:
+        kind = type(value)
+        name, module = self.names.get(id(kind)), kind.__module__.partition(".")[0]
+        if module in VALUE_MODULES:
+            name = f"{module}.{kind.__name__}"
+        for parts in () if name is None else decompositions(value):
+            if rebuilds(value, parts):
+                data = {key: self.encode(part) for key, part in parts.items()}
+                return {TYPE if "kind" in parts else "kind": name, **data}
+        raise ModelError(
+            f"{value!r} cannot be sent: another process cannot rebuild this {kind.__name__};"
+            " use a frozen dataclass or a module-level constant"
+        )
+
+    def decode(self, data: Any) -> Any:
+        """Return the value. Raises ValueError for unknown types and wrong fields."""
+        if isinstance(data, list):
+            return tuple([self.decode(part) for part in data])
+        if not isinstance(data, dict):
+            return data
+        if "$ref" in data:
+            return self.resolve(str(data["$ref"]))
+        tag = TYPE if TYPE in data else "kind"
+        name = str(data.get(tag))
+        parts = {key: self.decode(part) for key, part in data.items() if key != tag}
+        try:
+            if name in DECODERS and parts.keys() == {"of"}:
+                return DECODERS[name](parts["of"])
+            return build(self.resolve(name), parts)
+        except Exception as error:  # a constructor may raise anything
+            raise ValueError(f"invalid value of kind {name!r}: {error}") from None
+
+    def resolve(self, name: str) -> Any:
+        module, _, member = name.partition(".")
+        kind = getattr(import_module(module), member, None) if module in VALUE_MODULES else None
+        if isinstance(kind, type):
+            return kind
+        if name not in self.by_name:
+            raise ValueError(f"no kind is called {name!r}")
+        return self.by_name[name]
+
+
+def decompositions(value: Any) -> Iterator[dict[str, Any]]:
+    """Yield the parts from which `build` might rebuild the value, the most readable first."""
+    kind = type(value)
+    if isinstance(value, Enum):
+        yield {"name": value.name}
+        yield {"$args": (value.value,)}  # a combination of flags
+    elif not is_reference(value):
+        if (names := field_names(kind)) is not None:
+            yield {name: getattr(value, name) for name in names}
+        state = {"$state": tuple(sorted(attributes(value).items()))}
+        if base := base_of(kind):
+            state["$content"] = str.__str__(value) if base is str else base(value)  # type: ignore[assignment]
+        if kind.__module__.partition(".")[0] not in VALUE_MODULES:
+            yield state
+        yield {"$args": (str(value),)}
+        with suppress(TypeError):
+            yield {"$args": value.__reduce_ex__(4)[1]}
+        yield state
+
+
+def build(kind: Any, parts: Mapping[str, Any]) -> Any:
+    """Return an instance of a value type. `$state` bypasses its constructor."""
+    if not isinstance(kind, type) or not is_value_type(kind):
+        raise ValueError("expected a class whose instances compare by value")
+    if "$args" in parts:
+        return kind(*parts["$args"])
+    if issubclass(kind, Enum):
+        return kind[parts["name"]]
+    if "$state" in parts:
+        base = base_of(kind)
+        value: Any = base.__new__(kind, parts["$content"]) if base else object.__new__(kind)
+        if base is dict:
+            dict.update(value, parts["$content"])
+        for name, part in parts["$state"]:
+            object.__setattr__(value, name, part)
+        return value
+    names = field_names(kind) or ()
+    if parts.keys() != set(names):
+        raise ValueError(f"{kind.__name__} has {', '.join(names) or 'no fields'}")
+    return kind(**parts)
+
+
+def rebuilds(value: Any, parts: Mapping[str, Any]) -> bool:
+    try:
+        return is_same(build(type(value), parts), value)
+    except Exception:  # a constructor may raise anything
+        return False
+
+
+def is_value_type(kind: Any) -> bool:
+    return issubclass(kind, Enum) or kind.__eq__ is not object.__eq__
+
+
+def base_of(kind: type) -> Any:
+    return next((base for base in BASES if issubclass(kind, base)), None)
+
+
+def field_names(kind: type) -> tuple[str, ...] | None:
+    """Return the constructor's fields of a dataclass or NamedTuple; None for other classes."""
+    if is_dataclass(kind):
+        return tuple(field.name for field in fields(kind) if field.init)
+    return getattr(kind, "_fields", None)
+
+
+def network_definitions(layout: Places) -> list[Any]:
+    """Return the classes and constants that the network's nodes and moves can send."""
+    nodes = [node for initial in layout.first for node in initial.values()]
+    return definitions(nodes, layout.moves, layout.may, layout.net.settles, layout.net.ground)
+
+
+def matches(logged: Any, expected: Any) -> bool:
+    """Compare JSON data. Booleans are not numbers, and a log may omit `$type`."""
+    if isinstance(logged, dict) and isinstance(expected, dict):
+        return logged.keys() | {TYPE} == expected.keys() | {TYPE} and all(
+            matches(value, expected.get(key)) for key, value in logged.items()
+        )
+    if isinstance(logged, list) and isinstance(expected, list):
+        return len(logged) == len(expected) and all(map(matches, logged, expected))
+    return bool(logged == expected) and isinstance(logged, bool) == isinstance(expected, bool)

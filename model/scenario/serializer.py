@@ -1,0 +1,130 @@
+"""Writes scenarios: the tables of the canonical file, as JSON or as TOML."""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import fields, replace
+
+from roamcheck.spec.filters import filter_table
+
+from .data import ASSUMPTIONS, FORMAT, JSON, Assumptions, Free, Heartbeats, Move, Scenario
+from .expectations import expectations_data
+from .parser import DEPTH, dashed
+
+
+def assumed_values(assume: Assumptions) -> dict[str, JSON]:
+    """Every assumption by its name."""
+    return {name: getattr(assume, name.replace("-", "_")) for name in ASSUMPTIONS}
+
+
+def as_data(scenario: Scenario) -> dict[str, JSON]:
+    """The tables of the canonical file; what has its default value is left
+    out where the format has a place for it.
+    """
+    s, assume = scenario, scenario.assume
+    assumed: dict[str, JSON] = {
+        key: value
+        for key, value in {"world": assume.world, **assumed_values(assume)}.items()
+        if value is not None
+    }
+    data: dict[str, JSON] = {
+        "format": FORMAT,
+        "name": s.name,
+        "title": s.title,
+        "source": s.source,
+        "protocol": s.protocol,
+        "network": {
+            "brokers": [*s.brokers],
+            "leaders": [*s.leaders],
+            "links": [[*link] for link in s.links],
+        },
+        "overlay": {} if s.overlay is None else _overlay_table(s.overlay),
+        "filters": {name: filter_table(f) for name, f in s.filters},
+        "subscribers": {
+            c.name: {**({"at": c.at} if c.at else {}), "filters": [*c.filters]}
+            for c in s.subscribers
+        },
+        "publishers": {c.name: {"at": c.at} if c.at else {} for c in s.publishers},
+        "events": {
+            e.name: {"from": e.publisher, "attributes": dict(e.attributes)} for e in s.events
+        },
+        "start": {"subscriptions": "settled" if s.settled else "none"},
+        "moves": [_move_table(move) for move in s.moves],
+        "free": {
+            dashed(field.name): budget
+            for field in fields(Free)
+            if (budget := getattr(s.free, field.name))
+        },
+        "assume": assumed | ({"lossy": [*assume.lossy]} if assume.lossy else {}),
+        "readings": dict(s.readings),
+        "expect": expectations_data(s.expect),
+    }
+    return {key: value for key, value in data.items() if value not in ("", {}, [])}
+
+
+def as_json_output(scenario: Scenario) -> dict[str, JSON]:
+    """Return the scenario as `--json` prints it: `assume.bounce` always has its effective value."""
+    assume = replace(scenario.assume, bounce=scenario.assume.settled().bounce)
+    return as_data(replace(scenario, assume=assume))
+
+
+def _overlay_table(overlay: Heartbeats) -> dict[str, JSON]:
+    budgets = {
+        "lost": overlay.lost or None,
+        "late": overlay.late or None,
+        "periods": overlay.periods,
+    }
+    return {
+        "kind": "heartbeat",
+        "radio": [[*pair] for pair in overlay.radio],
+        "misses": overlay.misses,
+        **{name: budget for name, budget in budgets.items() if budget is not None},
+    }
+
+
+def _move_table(move: Move) -> JSON:
+    given = {
+        field.name: getattr(move, field.name)
+        for field in fields(Move)
+        if getattr(move, field.name) not in (None, (), field.default)
+    }
+    return {key: [*value] if isinstance(value, tuple) else value for key, value in given.items()}
+
+
+def to_toml(scenario: Scenario) -> str:
+    """The canonical file; parses back to an equal scenario."""
+    lines: list[str] = []
+    for section, value in as_data(scenario).items():
+        if isinstance(value, list):
+            for table in value:
+                lines += ["", f"[[{section}]]", *_pairs(table)]
+        elif not isinstance(value, dict):
+            lines += _pairs({section: value})
+        elif DEPTH[section] == 2:
+            for name, table in value.items():
+                lines += ["", f"[{section}.{_key(name)}]", *_pairs(table)]
+        else:
+            lines += ["", f"[{section}]", *_pairs(value)]
+    return "\n".join(lines) + "\n"
+
+
+def _pairs(table: JSON) -> list[str]:
+    return (
+        [f"{_key(key)} = {_inline(value)}" for key, value in table.items()]
+        if isinstance(table, dict)
+        else []
+    )
+
+
+def _key(name: str) -> str:
+    return name if re.fullmatch(r"[A-Za-z0-9_-]+", name) else _inline(name)
+
+
+def _inline(value: JSON) -> str:
+    if isinstance(value, dict):
+        return f"{{ {', '.join(_pairs(value))} }}" if value else "{}"
+    if isinstance(value, list):
+        return f"[{', '.join(map(_inline, value))}]"
+    # of the rest, JSON and TOML write it alike
+    return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")

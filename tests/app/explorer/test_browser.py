@@ -1,0 +1,140 @@
+"""The pages in a browser, by the keys and clicks of somebody who reads them."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from test_pages import hostile_page
+
+from roamcheck import check, load, replay
+from roamcheck.app.explorer import export
+from roamcheck.app.explorer.server import serve
+from roamcheck.checker.files import write_text
+
+CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "chrome"))), None)
+playwright = pytest.importorskip("playwright.sync_api", reason="playwright is not installed")
+pytestmark = [
+    pytest.mark.integration,
+    pytest.mark.skipif(CHROMIUM is None, reason="no Chromium is on the path"),
+]
+
+
+@pytest.fixture(scope="module")
+def browser() -> Iterator[Any]:
+    with playwright.sync_playwright() as driver:
+        found = driver.chromium.launch(executable_path=CHROMIUM)
+        yield found
+        found.close()
+
+
+@pytest.fixture
+def tab(browser: Any) -> Iterator[Any]:
+    """A page that must ask nobody else for anything, and say nothing on the console."""
+    tab = browser.new_page(viewport={"width": 1400, "height": 900})
+    heard, asked = [], []
+    tab.on("console", lambda message: heard.append(message.text))
+    tab.on("pageerror", lambda error: heard.append(str(error)))
+    tab.on("dialog", lambda dialog: heard.append(dialog.message))
+    tab.on("request", lambda request: asked.append(request.url))
+    yield tab
+    assert heard == []
+    assert [url for url in asked if not url.startswith(("file:", "data:", "http://127."))] == []
+    tab.close()
+
+
+@pytest.fixture(scope="module")
+def breach(tmp_path_factory: pytest.TempPathFactory) -> str:
+    """The page of the first thing that one sees in the README."""
+    result = check(load("child-above-parent", world="ideal"), properties="delivered")
+    trace = tmp_path_factory.mktemp("page") / "trace.jsonl"
+    result.traces["delivered"].save(trace)
+    written = trace.with_suffix(".html")
+    write_text(written, export.render(replay(trace), "html", trace))
+    return written.as_uri()
+
+
+def test_a_breach_is_stepped_through(tab: Any, breach: str) -> None:
+    tab.goto(breach)
+    assert tab.locator("h1").inner_text() == "Event e1 never reaches subscriber s1."
+    assert tab.locator(".wide .m .cross").count() == 2
+    trees = set()
+    for key in ["Home", *["ArrowRight"] * 6, *["ArrowLeft"] * 3]:
+        tab.keyboard.press(key)
+        label = tab.locator("#net svg").get_attribute("aria-label")
+        trees.add(re.sub(r", s1.*", "", label))
+    assert tab.locator("#where").inner_text() == "3 of 6"
+    assert len(trees) == 3
+
+
+def test_each_thing_that_can_be_clicked_tells_more(tab: Any, breach: str) -> None:
+    tab.goto(breach)
+    tab.locator('.heads [data-node="b4"]').click()
+    assert tab.locator("#more h2").inner_text() == "b4 after step 6"
+    assert tab.locator("#more ins").count() > 0
+    tab.locator(".wide text", has_text="PUB e1 comes back").click()
+    assert "came back" in tab.locator("#more").inner_text()
+    tab.locator('#more button[data-step="5"]').click()
+    assert tab.locator("#where").inner_text() == "5 of 6"
+    tab.locator('ol button[data-step="6"]').click()
+    tab.locator("#now details summary").click()
+    assert "TR19 Alg. 6" in tab.locator("#now pre").inner_text()
+    tab.keyboard.press("Escape")
+    assert tab.locator("#more").inner_text() == ""
+
+
+def test_hostile_names_do_nothing(tab: Any, tmp_path: Path) -> None:
+    write_text(tmp_path / "page.html", hostile_page())
+    tab.goto((tmp_path / "page.html").as_uri())
+    tab.locator(".heads button").first.click()
+    tab.keyboard.press("ArrowLeft")
+    assert "<script>alert(1)</script>" in tab.locator("#more h2").inner_text()
+
+
+@pytest.fixture
+def served() -> Iterator[str]:
+    result = check(load("child-above-parent", world="ideal"), properties="delivered")
+    server, address = serve(result, 0)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    yield address
+    server.shutdown()
+    server.server_close()
+
+
+def test_one_clicks_ones_way_to_the_breach(tab: Any, served: str) -> None:
+    tab.goto(served)
+    for step in (
+        "b4 moves to b1",
+        "p1 publishes e1",
+        "b1 takes PUB e1",
+        "b1 takes BMIG s1",
+        "b3 moves to b4",
+        "b4 takes BMIG s1",
+    ):
+        assert tab.locator("h1.bad").count() == 0
+        with tab.expect_navigation():
+            tab.locator(".coming a", has_text=step).click()
+    assert tab.locator("h1").inner_text() == "Event e1 never reaches subscriber s1."
+    with tab.expect_navigation():
+        tab.get_by_text("take the last step back").click()
+    assert tab.locator("h1.bad").count() == 0
+    with tab.expect_navigation():
+        tab.get_by_role("link", name="delivered").first.click()
+    assert tab.locator("h1.bad").count() == 1
+
+
+def test_one_goes_to_where_a_condition_holds(tab: Any, served: str) -> None:
+    tab.goto(served)
+    tab.locator("input[name=where]").fill('"e1" in s1.received')
+    with tab.expect_navigation():
+        tab.keyboard.press("Enter")
+    assert "s1 receives e1" in tab.locator("#now").inner_text()
+    tab.locator("input[name=where]").fill("len(s1.received) > 1")
+    with tab.expect_navigation():
+        tab.keyboard.press("Enter")
+    assert "No state after this one" in tab.locator(".side").inner_text()

@@ -1,0 +1,112 @@
+"""The marks and the HTTP server of `explore`."""
+
+import re
+import socket
+from contextlib import closing, contextmanager
+from dataclasses import dataclass
+from html import unescape
+from http.client import HTTPConnection
+from threading import Thread
+from urllib.parse import urlsplit
+
+from roamcheck import Network, Tell, check
+from roamcheck.app.explorer.server import Explorer, serve
+from roamcheck.checker.traces.replay import Execution
+from support.networks import Lamp, Worker
+
+
+@dataclass(frozen=True)
+class Player:
+    other: str
+
+    def receive(self, sender, ball):
+        return self, [(self.other, ball)]
+
+
+@dataclass(frozen=True)
+class Forker:
+    """Has several alternatives only after the fifth message."""
+
+    n: int = 0
+
+    def receive(self, sender, message):
+        for step in (1, 2, 3) if self.n == 5 else (1,):
+            yield Forker(self.n + step), [("a", "next")] * (self.n < 5)
+
+
+PLAYERS = {"a": Player("b"), "b": Player("a")}
+
+
+def marks(network, moves=0):
+    """Return the marks of the next steps after the first `moves` moves."""
+    result = check(network)
+    steps = [i for i, step in enumerate(result.model.steps) if step.action == "tell"][:moves]
+    page = Explorer(result, "t").page(Execution(tuple(steps)), "")
+    return re.findall(r'</em> <i class="\w*">([^<]*)</i>', page)
+
+
+def test_a_step_into_a_livelock_must_fail():
+    for nodes in (PLAYERS, {"a": Player("a")}):
+        network = Network(nodes, moves=[Tell("a", 0)], at_last=[lambda net: not net.under_way])
+        assert marks(network) == ["must fail"]
+
+
+def test_an_unfair_cycle_is_no_failure():
+    moves = [[Tell("a", 0), Tell("c", "on")]]
+    network = Network({**PLAYERS, "c": Lamp()}, moves=moves, at_last=[lambda c: c.on])
+    assert marks(network) == ["safe"]
+
+
+def test_no_step_is_safe_after_an_invariant_was_violated():
+    moves = [[Tell("a", "on"), Tell("a", "off")]]
+    network = Network({"a": Lamp()}, moves=moves, always=[lambda a: not a.on])
+    assert marks(network, 1) == ["must fail"]
+
+
+def test_a_bounded_look_ahead_is_not_called_safe():
+    network = Network({"a": Worker()}, within=lambda a: a.tried < 3, always=[lambda a: a.tried < 9])
+    assert marks(network) == ["no failure within bounds"]
+
+
+@contextmanager
+def serving():
+    """Serve a model of which little has been searched; yield its port, its root and a client."""
+    result = check(Network({"a": Forker()}, moves=[Tell("a", "go")]), max_states=2, reduce=False)
+    server, address = serve(result, 0)
+
+    def get(path):
+        with closing(HTTPConnection("127.0.0.1", server.server_port, timeout=30)) as connection:
+            connection.request("GET", path)
+            response = connection.getresponse()
+            assert response.status in (200, 303)
+            return response.getheader("Location") or response.read().decode()
+
+    with server:
+        Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        try:
+            yield server.server_port, urlsplit(address).path, get
+        finally:
+            server.shutdown()
+
+
+def next_links(page):
+    return [*map(unescape, re.findall(r'<li><a href="([^"]*)"><b>\+', page))]
+
+
+def test_an_idle_connection_does_not_block_the_server():
+    with serving() as (port, root, get), socket.create_connection(("127.0.0.1", port)):
+        assert "At the start" in get(root)
+
+
+def test_addresses_survive_a_rebuild_with_more_branches():
+    with serving() as (_, root, get):
+        paths = [root]
+        for _ in range(5):
+            paths += next_links(get(paths[-1]))
+        assert ["After 6 steps" in get(path) for path in next_links(get(paths[5]))] == [True] * 3
+        assert next_links(get(paths[1])) == [paths[2]]
+
+
+def test_find_rebuilds_the_model():
+    with serving() as (_, root, get):
+        assert "After 6 steps" in get(get(f"{root}find?where=a.n%3D%3D8"))

@@ -1,0 +1,361 @@
+"""Every explored step is held to its footprint, over random walks through
+bundled scenarios; steps that cheat are found out.
+"""
+
+from __future__ import annotations
+
+import itertools
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from roamcheck.checker.files import load_scenario
+from roamcheck.model.compiler.hints import NONE, Promises
+from roamcheck.model.interface import (
+    At,
+    Disabled,
+    Footprint,
+    Kind,
+    Layout,
+    Model,
+    Slot,
+    SlotSpec,
+    State,
+    Step,
+    seen,
+)
+from roamcheck.model.scenario import Move
+from support.footprints import Cheat, check_step, check_walk, enabled, name_of, walk
+from support.ideal_world import question
+
+# scenario, options, actions that must be seen to fire
+CASES: dict[str, tuple[str, dict[str, Any], set[str]]] = {
+    "client and broker move": (
+        "free-star",
+        {"protocol": "mft-pubsub"},
+        {"publish", "detach subscriber", "attach subscriber", "migrate", "deliver"},
+    ),
+    "client and broker move, instant": (
+        "free-star",
+        {"protocol": "mft-pubsub", "assumptions": {"client-links": "instant"}},
+        {"publish", "detach subscriber", "attach subscriber", "migrate", "deliver"},
+    ),
+    "client and broker move, late returns": (
+        "free-star",
+        {"readings": "amended", "assumptions": {"bounce": "later"}},
+        {"detach subscriber", "attach subscriber", "migrate", "return"},
+    ),
+    "late return to a detached client, instant": (
+        "free-star",
+        {"protocol": "modular", "assumptions": {"bounce": "later", "client-links": "instant"}},
+        {"migrate", "deliver"},
+    ),
+    "merge": (
+        "free-merge",
+        {"protocol": "mft-pubsub"},
+        {"merge", "turn", "publish", "attach subscriber"},
+    ),
+    "merge, instant": (
+        "free-merge",
+        {"readings": "amended", "assumptions": {"client-links": "instant", "bounce": "later"}},
+        {"merge", "turn", "publish"},
+    ),
+    "merge, the joiner alone migrates": (
+        "free-merge",
+        {"protocol": "modular", "reading": {"reroot": "joiner-only"}},
+        {"merge", "turn"},
+    ),
+    "cut and merge": (
+        "free-cut-and-merge",
+        {"protocol": "modular"},
+        {"link-down", "merge", "turn", "return"},
+    ),
+    "cut and merge without queues": (
+        "free-cut-and-merge",
+        {"protocol": "modular-2016"},
+        {"link-down", "merge"},
+    ),
+    "durable crash": ("free-crash", {"protocol": "mft-pubsub"}, {"crash", "migrate", "publish"}),
+    "durable crash, instant, late returns": (
+        "free-crash",
+        {"readings": "amended", "assumptions": {"client-links": "instant", "bounce": "later"}},
+        {"crash", "migrate", "return"},
+    ),
+    "volatile crash": (
+        "crash-volatile",
+        {"protocol": "mft-pubsub", "assumptions": {"bounce": "later"}},
+        {"crash", "migrate"},
+    ),
+    "detected loss": ("loss-detected", {"protocol": "mft-pubsub"}, {"lose", "publish", "deliver"}),
+    "detected loss, late returns": (
+        "loss-detected",
+        {"protocol": "phoenix", "assumptions": {"bounce": "later"}},
+        {"lose", "return"},
+    ),
+    "silent loss": (
+        "loss-silent-control",
+        {"protocol": "mft-pubsub"},
+        {"lose", "subscribe", "detach subscriber", "attach subscriber"},
+    ),
+    "publisher roams": (
+        "publisher-roams",
+        {"protocol": "phoenix"},
+        {"detach publisher", "attach publisher", "publish"},
+    ),
+    "publisher roams, instant": (
+        "publisher-roams",
+        {"protocol": "mft-pubsub", "assumptions": {"client-links": "instant"}},
+        {"detach publisher", "attach publisher"},
+    ),
+    "from scratch": (
+        "subscribe-from-scratch",
+        {"protocol": "simple-routing"},
+        {"unsubscribe", "publish", "deliver"},
+    ),
+    "filters change": (
+        "filters-change-while-away",
+        {"protocol": "mft-pubsub"},
+        {"subscribe", "unsubscribe", "attach subscriber"},
+    ),
+    "filters change, instant": (
+        "filters-change-while-away",
+        {"protocol": "phoenix-2016", "assumptions": {"client-links": "instant"}},
+        {"subscribe", "unsubscribe"},
+    ),
+    "noticed apart": (
+        "free-star",
+        {"readings": "amended", "assumptions": {"notice": "apart"}},
+        {"migrate", "notice", "deliver"},
+    ),
+    "cut and merge, noticed apart": (
+        "free-cut-and-merge",
+        {"readings": "amended", "assumptions": {"notice": "apart", "bounce": "later"}},
+        {"link-down", "merge", "notice"},
+    ),
+    "durable crash, noticed apart": (
+        "free-crash",
+        {"protocol": "mft-pubsub-r", "assumptions": {"notice": "apart"}},
+        {"crash", "notice", "migrate"},
+    ),
+    "two branches": (
+        "figure-1b-concurrent",
+        {"protocol": "modular"},
+        {"link-down", "migrate", "deliver"},
+    ),
+}
+ACTIONS = {
+    "deliver",
+    "return",
+    "turn",
+    "lose",
+    "publish",
+    "subscribe",
+    "unsubscribe",
+    "attach subscriber",
+    "attach publisher",
+    "detach subscriber",
+    "detach publisher",
+    "link-down",
+    "migrate",
+    "merge",
+    "crash",
+    "notice",
+}
+
+
+def model_of(case: str) -> Model:
+    scenario, options, _ = CASES[case]
+    return question(load_scenario(scenario), **options).model()
+
+
+@pytest.mark.parametrize("case", CASES)
+@pytest.mark.integration
+def test_every_step_of_a_walk_keeps_to_its_footprint_and_is_pure(case: str) -> None:
+    model = model_of(case)
+    states = list(dict.fromkeys((*walk(model, seed=1, states=30), *walk(model, seed=3, states=30))))
+    exercised = check_walk(model, states)
+    assert exercised >= CASES[case][2]
+
+
+def test_every_action_is_exercised_by_some_case() -> None:
+    assert set().union(*(actions for _, _, actions in CASES.values())) == ACTIONS
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_no_scenario_has_an_action_that_is_not_in_the_list(case: str) -> None:
+    assert {step.action for step in model_of(case).steps} <= {
+        name.partition(" ")[0] for name in ACTIONS
+    }
+
+
+# ---- effects that walks seldom meet: what comes back and is sent again, or told later ------------
+
+# scenario, more moves, options, what is seen to append where
+RARE: dict[str, tuple[str, tuple[Move, ...], dict[str, Any], set[tuple[str, str]]]] = {
+    "a migrant's old parent sends again": (
+        "free-star",
+        (),
+        {"readings": "amended", "assumptions": {"client-links": "instant"}},
+        {("migrate", "channel"), ("migrate", "ghost")},
+    ),
+    "a migrant's old parent learns later": (
+        "free-star",
+        (),
+        {"readings": "amended", "assumptions": {"client-links": "instant", "bounce": "later"}},
+        {("migrate", "returned"), ("return", "channel"), ("return", "ghost")},
+    ),
+    "one end of a fallen link sends again": (
+        "client-migration-publish",
+        (Move("cut", "link-down", link=("b1", "b2")),),
+        {"readings": "amended", "assumptions": {"client-links": "instant"}},
+        {("link-down", "channel")},
+    ),
+    "a neighbour of a crash sends again": (
+        "client-migration-publish",
+        (Move("crash", "crash", broker="b1", state="durable"),),
+        {"readings": "amended", "assumptions": {"client-links": "instant"}},
+        {("crash", "channel")},
+    ),
+    "a crashed broker learns later of its clients": (
+        "crash-durable",
+        (),
+        {"assumptions": {"bounce": "later"}},
+        {("crash", "returned")},
+    ),
+    "a client leaves a broker that sends again": (
+        "child-above-parent",
+        (Move("leave", "detach", subscriber="s1"),),
+        {"reading": {"on-return": "reroute"}},
+        {("detach subscriber", "channel")},
+    ),
+    "a client leaves a broker that learns later": (
+        "client-migration-publish",
+        (),
+        {"readings": "amended", "assumptions": {"bounce": "later"}},
+        {("detach subscriber", "returned"), ("return", "channel")},
+    ),
+    "a loss that is detected is sent again": (
+        "loss-detected",
+        (),
+        {"readings": "amended"},
+        {("lose", "channel")},
+    ),
+    "a filter over an instant link": (
+        "loss-silent-control",
+        (),
+        {"assumptions": {"client-links": "instant"}},
+        {("subscribe", "channel"), ("attach subscriber", "channel")},
+    ),
+}
+
+
+def within_reach(model: Model, most: int) -> list[State]:
+    """The states nearest to the start."""
+    states = dict.fromkeys(model.initial_states)
+    frontier = list(states)
+    for state in frontier:  # grows
+        for _, after in enabled(model, state):
+            if after not in states and len(states) < most:
+                states[after] = None
+                frontier.append(after)
+    return frontier
+
+
+def sort_of(model: Model, slot: Slot) -> str:
+    name = model.layout.slots[slot].name
+    return "returned" if name.startswith("returned ") else "channel" if "→" in name else "ghost"
+
+
+@pytest.mark.parametrize("case", RARE)
+@pytest.mark.integration
+def test_every_combination_of_slots_that_a_step_appends_to_is_declared(case: str) -> None:
+    scenario, more, options, expected = RARE[case]
+    loaded = load_scenario(scenario)
+    model = question(replace(loaded, moves=(*loaded.moves, *more)), **options).model()
+    states = within_reach(model, 2000)
+    known, sorts = set[tuple[str, tuple[Slot, ...]]](), set[tuple[str, str]]()
+    for state in states:
+        for step, _ in enabled(model, state):
+            at = seen(step, state)
+            assert step.act(at) is None
+            slots = tuple(at.sent)
+            if (str(step), slots) not in known:
+                known.add((str(step), slots))
+                sorts |= {(name_of(step), sort_of(model, slot)) for slot in slots}
+                assert check_step(model, step, state)
+    assert sorts >= expected
+
+
+# ---- cheats --------------------------------------------------------------------------------------
+# Slots: 0 and 1 hold numbers, 2 and 3 are channels.  The honest step takes from 2, adds the head to
+# 0 and passes it on to 3.
+
+STATES: list[State] = [
+    (a, b, c, d)
+    for a, b, c, d in itertools.product((0, 1), (5, 6), ((1,), (2,), (1, 2)), ((), (9,), (8, 9)))
+]
+HONEST = Footprint(takes=2, reads=(0,), appends=(3,))
+
+
+def honest(at: At) -> None:
+    at[0] += at.head
+    at.send(3, at.head)
+
+
+STEP = Step("deliver", (("from", "x"), ("to", "y")), Kind.PROTOCOL, honest, HONEST)
+
+
+def toy(step: Step, promises: Promises = NONE) -> Model:
+    layout = Layout(tuple(map(SlotSpec, "abcd")))
+    return Model("toy", layout, (STATES[0],), (step,), (), lambda *_: True, promises=promises)
+
+
+def narrow(footprint: Footprint) -> Promises:
+    """A promise that the step touches no more."""
+    return Promises({(STEP.action, STEP.arguments): (1, lambda value: footprint)})
+
+
+def test_an_honest_step_passes() -> None:
+    assert all(check_step(toy(STEP), STEP, state) for state in STATES)
+    assert all(check_step(toy(STEP, narrow(HONEST)), STEP, state) for state in STATES)
+
+
+CALLS = itertools.count()
+
+
+@pytest.mark.parametrize(
+    ("step", "promises", "said"),
+    [
+        (replace(STEP, act=lambda at: at.update({0: next(CALLS)})), NONE, "different answers"),
+        (replace(STEP, act=lambda at: at.update({0: [1]})), NONE, "unhashable"),
+        (replace(STEP, act=lambda at: at.send(3, {})), NONE, "unhashable"),
+        (replace(STEP, act=lambda at: at.send(1, 7)), NONE, "does not declare"),
+        (replace(STEP, act=lambda at: at.update({1: 7})), NONE, "does not declare"),
+        (replace(STEP, act=lambda at: at.update({0: at[1]})), NONE, "slot 1 is not declared"),
+        (replace(STEP, act=lambda at: at.update({0: "text"})), NONE, "leaves a str in a"),
+        (replace(STEP, touches=replace(HONEST, appends=(4,))), NONE, "that is not there"),
+        (replace(STEP, claims=(0, lambda left: left)), NONE, "sees what it claims of"),
+        (STEP, narrow(replace(HONEST, appends=())), "goes beyond what it promises"),
+        (STEP, narrow(replace(HONEST, reads=())), "goes beyond what it promises"),
+        (STEP, narrow(replace(HONEST, reads=(0, 1))), "goes beyond what it promises"),
+    ],
+)
+def test_a_cheating_step_is_found_out(step: Step, promises: Promises, said: str) -> None:
+    model = toy(step, promises)
+    with pytest.raises(Cheat, match=said):
+        check_walk(model, STATES)
+
+
+def test_a_step_of_the_model_that_remembers_is_found_out() -> None:
+    model = model_of("client and broker move")
+    states = walk(model, seed=7, states=30)
+    number = next(k for k, step in enumerate(model.steps) if step.action == "publish")
+    step = model.steps[number]
+
+    def forgetful(at: At) -> Any:
+        return step.act(at) if next(CALLS) % 2 else Disabled("forgotten")
+
+    steps = (*model.steps[:number], replace(step, act=forgetful), *model.steps[number + 1 :])
+    with pytest.raises(Cheat, match="publish"):
+        check_walk(replace(model, steps=steps), states)

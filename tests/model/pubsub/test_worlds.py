@@ -1,0 +1,293 @@
+"""The two worlds: which assumptions they stand for, who overrules whom, and what
+a real network does that an ideal one does not.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from roamcheck import check, load
+from roamcheck.checker.engines import reference
+from roamcheck.checker.engines.compiled import engine as compiled
+from roamcheck.checker.files import load_scenario
+from roamcheck.checker.loader import scenario_system
+from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.vacuity import explored
+from roamcheck.checker.verdict import Exploration, Holds, Unknown, Violated
+from roamcheck.model.interface import Predicate, Property, Scope
+from roamcheck.model.scenario import from_data
+from support.runs import Run
+from support.toys import ping_pong
+
+
+def asked(assume: dict[str, Any], **options: Any) -> Any:
+    """A question about a scenario whose file assumes this."""
+    data: dict[str, Any] = {
+        "format": "roamcheck-scenario/1",
+        "name": "mine",
+        "network": {"brokers": ["b1", "b2"], "leaders": ["b1"], "links": [["b1", "b2"]]},
+        "filters": {"f1": {"x": 1}},
+        "subscribers": {"s1": {"at": "b2", "filters": ["f1"]}},
+        "assume": assume,
+    }
+    return question(from_data(data, "mine"), **options)
+
+
+@pytest.mark.parametrize(
+    ("assume", "options", "told"),
+    [
+        ({}, {}, "real"),
+        ({"world": "ideal"}, {}, "ideal"),
+        ({"world": "ideal"}, {"world": "real"}, "real"),
+        ({"bounce": "atomic"}, {}, "real, but bounce = atomic"),
+        ({"bounce": "atomic"}, {"world": "ideal"}, "ideal"),
+        ({"bounce": "later"}, {"world": "ideal"}, "ideal, but bounce = later"),
+        ({"bounce": "later"}, {"world": "ideal", "assumptions": {"bounce": "atomic"}}, "ideal"),
+        (
+            {"world": "ideal"},
+            {"assumptions": {"notice": "apart", "bounce": "later"}},
+            "ideal, but notice = apart, bounce = later",
+        ),
+    ],
+)
+def test_a_single_assumption_wins_over_a_world_and_an_option_over_the_file(
+    assume: Any, options: Any, told: str
+) -> None:
+    assert asked(assume, **options).assume.world_text() == told
+
+
+# ---- clients that leave --------------------------------------------------------------------------
+
+ROAMS = ("a: publish e1", "b: detach s1", "c: attach s1 b1 after b", "d: attach s1 b2 after c")
+REAL = {"notice": "apart", "bounce": "later"}
+
+
+def roaming(client_links: str, **options: Any) -> Run:
+    """s1 is at b2, two events are published at b1, and s1 goes away."""
+    subscribers = {"s1": {"at": "b2", "filters": ["f1"]}}
+    return Run(
+        [["b1", "b2"]], subscribers, ROAMS, assume={**REAL, "client-links": client_links}, **options
+    )
+
+
+@pytest.mark.parametrize("client_links", ["queued", "instant"])
+def test_a_broker_sends_to_a_subscriber_that_has_gone_until_it_notices(client_links: str) -> None:
+    run = roaming(client_links).do("detach s1")
+    assert not run["s1"].attached
+    assert run["b2"].is_up("s1")
+    run.do(
+        "publish p1 e1", *(["deliver p1 b1"] if client_links == "queued" else []), "deliver b1 b2"
+    )
+    assert run["b2"].queue("s1") == ()
+    assert not run.quiescent
+    run.do("notice b2 s1", "return s1 b2")
+    assert (run["b2"].is_up("s1"), run["b2"].queue("s1"), run["s1"].received) == (
+        False,
+        ("e1",),
+        (),
+    )
+
+
+def test_a_subscriber_comes_back_to_a_broker_that_has_noticed_that_it_left() -> None:
+    run = Run(
+        [["b1", "b2"]],
+        {"s1": {"at": "b2", "filters": ["f1"]}},
+        ("b: detach s1", "c: attach s1 b2 after b"),
+        assume=REAL,
+    ).do("detach s1")
+    assert run.refused("attach s1 b2") == "b2 has noticed that its link to s1 has fallen"
+    assert run.do("notice b2 s1", "attach s1 b2")["s1"].attached
+
+
+def test_a_broker_that_crashes_has_nothing_left_to_notice_of_its_clients() -> None:
+    moves = ("b: detach s1", "c: crash b2 durable", "d: attach s1 b2 after c")
+    run = Run([["b1", "b2"]], {"s1": {"at": "b2", "filters": ["f1"]}}, moves, assume=REAL).do(
+        "detach s1", "crash b2"
+    )
+    assert run.offered("notice") == ["notice b1 b2"]
+    assert run.do("attach s1 b2")["b2"].is_up("s1")
+
+
+CRASH = ("a: publish e1 after b", "b: crash b1 durable", "c: detach p1", "d: attach p1 b1 after b")
+
+
+@pytest.mark.parametrize("client_links", ["queued", "instant"])
+def test_a_client_speaks_to_a_broker_that_has_crashed_until_it_notices(client_links: str) -> None:
+    assume = {**REAL, "client-links": client_links}
+    run = Run([["b1", "b2"]], {"s1": {"at": "b2", "filters": ["f1"]}}, CRASH, assume=assume).do(
+        "crash b1", "publish p1 e1", "notice b2 b1"
+    )
+    assert (run["p1"].attached, run["p1"].published, run.offered("deliver"), run.quiescent) == (
+        True,
+        ("e1",),
+        [],
+        False,
+    )
+    run.do("notice p1 b1")
+    assert (run["p1"].attached, run.quiescent) == (False, True)
+    assert run.do("attach p1 b1").offered("deliver") == []
+
+
+@pytest.mark.parametrize("client_links", ["queued", "instant"])
+def test_a_client_that_leaves_a_broker_that_has_crashed_has_nothing_to_notice(
+    client_links: str,
+) -> None:
+    assume = {**REAL, "client-links": client_links}
+    run = Run([["b1", "b2"]], {"s1": {"at": "b2", "filters": ["f1"]}}, CRASH, assume=assume).do(
+        "crash b1", "publish p1 e1", "detach p1"
+    )
+    assert (run.offered("notice"), run.offered("deliver")) == (["notice b2 b1"], [])
+
+
+def test_a_subscriber_changes_its_mind_at_a_broker_that_has_crashed() -> None:
+    for client_links in ("queued", "instant"):
+        moves = ("a: crash b2 durable", "b: unsubscribe s1 f1", "c: attach s1 b2 after b")
+        run = Run(
+            [["b1", "b2"]],
+            {"s1": {"at": "b2", "filters": ["f1"]}},
+            moves,
+            assume={**REAL, "client-links": client_links},
+        )
+        run.do("crash b2", "unsubscribe s1 f1")
+        assert (run["s1"].wants, run.offered("deliver")) == ((), [])
+        assert [f for f, _, _ in run["b2"].routing] == ["f1"]
+        assert run.do("notice s1 b2", "attach s1 b2")["b2"].is_up("s1")
+
+
+def test_a_publisher_that_leaves_is_noticed_too() -> None:
+    run = Run(
+        [["b1", "b2"]],
+        {"s1": {"at": "b2", "filters": ["f1"]}},
+        ("b: detach p1", "c: attach p1 b1 after b"),
+        assume=REAL,
+    ).do("detach p1")
+    assert run.refused("attach p1 b1") == "b1 has noticed that its link to p1 has fallen"
+    assert run.do("notice b1 p1", "attach p1 b1").quiescent
+
+
+# ---- what only a real network shows --------------------------------------------------------------
+
+
+def lengths(found: Exploration) -> dict[str, int]:
+    """How long the counterexamples are."""
+    return {
+        name: len(verdict.counterexample.steps)
+        for name, verdict in found.verdicts.items()
+        if isinstance(verdict, Violated)
+    }
+
+
+@pytest.mark.parametrize(
+    ("scenario", "protocol", "readings", "found"),
+    [
+        ("client-migration-publish", "phoenix", "printed", {"delivered": 10}),
+        ("client-migration-publish", "phoenix", "amended", {}),
+        ("client-migration-publish", "mft-pubsub-r", "printed", {}),
+        ("broker-migration-publish", "mft-pubsub", "printed", {"delivered": 6}),
+    ],
+)
+def test_events_that_are_lost_while_nobody_has_noticed(
+    scenario: str, protocol: str, readings: str, found: dict[str, int]
+) -> None:
+    options: dict[str, Any] = {
+        "protocol": protocol,
+        "readings": readings,
+        "properties": ("delivered",),
+    }
+    apart = question(
+        load_scenario(scenario), assumptions={"notice": "apart", "bounce": "atomic"}, **options
+    )
+    assert (
+        lengths(reference.explore(apart.model()))
+        == lengths(compiled.explore(apart.model()))
+        == found
+    )
+    assert (
+        lengths(
+            reference.explore(question(load_scenario(scenario), world="ideal", **options).model())
+        )
+        == {}
+    )
+
+
+def test_a_storm_that_only_a_notice_would_end_is_a_breach() -> None:
+    """Two brokers send each other TURN, each of which was overtaken by newer news,
+    until one of them notices that the subscriber has left.
+    """
+    storm = "eventual-quiescence"
+    mutated = load("client-migration", protocol="mft-pubsub-r", mutant="mftr-1-l3-old-news")
+    result = check(mutated, properties=storm)
+    assert isinstance(result.verdicts[storm], Violated)
+    trace = result.traces[storm]
+    turn = trace.steps[trace.loop_start :]
+    assert {type(step.message).__name__ for step in turn} == {"Turn"}
+    assert check(load("client-migration", protocol="mft-pubsub-r"), properties=storm).traces == {}
+
+
+# ---- in-flight = doubtful ------------------------------------------------------------------------
+
+DOUBTFUL = {"in-flight": "doubtful"}
+
+
+def test_what_was_handled_last_comes_back_or_does_not() -> None:
+    run = Run(
+        [["b1", "b2"]],
+        {"s1": {"at": "b2", "filters": ["f1"]}},
+        ("a: publish e1", "b: publish e2", "c: link-down b1 b2"),
+        assume=DOUBTFUL,
+    )
+    run.do(
+        "publish p1 e1",
+        "publish p1 e2",
+        "deliver p1 b1",
+        "deliver p1 b1",
+        "deliver b1 b2",
+        "deliver b1 b2",
+    )
+    assert run.refused("doubt b2 b1") == "b1 has lost its link to b2"
+    run.do("link-down b1–b2")
+    before = run.state
+    assert run.do("doubt b2 b1")["b1"].queue("s1") == ("e2",)
+    run.state = before
+    assert run.do("acknowledge b2 b1")["b1"].queue("s1") == ()
+
+
+def test_a_broker_that_forgets_everything_forgets_what_is_in_doubt() -> None:
+    run = Run(
+        [["b1", "b2"]],
+        {"s1": {"at": "b2", "filters": ["f1"]}},
+        ("a: publish e1", "b: crash b1 volatile"),
+        assume=DOUBTFUL,
+    )
+    run.do("publish p1 e1", "deliver p1 b1", "deliver b1 b2", "crash b1")
+    assert run.offered("doubt", "acknowledge") == []
+
+
+def test_then_no_protocol_delivers_once_and_the_engines_agree() -> None:
+    for protocol in ("phoenix", "mft-pubsub-r"):
+        model = question(
+            load_scenario("client-migration-publish"), protocol=protocol, assumptions=DOUBTFUL
+        ).model()
+        slow, fast = reference.explore(model), compiled.explore(model)
+        assert slow.counts == fast.counts
+        assert lengths(slow) == lengths(fast)
+        assert "no-duplicate" in lengths(slow)
+
+
+# ---- a `holds` that was not put to the test ------------------------------------------------------
+
+
+def test_a_property_that_nothing_tested_says_so() -> None:
+    assert check(scenario_system(asked({}))).verdicts["delivered"] == Holds(
+        "nothing was owed to anybody attached in the end"
+    )
+
+
+def test_what_is_asked_in_no_state_is_not_said_to_hold() -> None:
+    """The ball flies for ever, so that nothing is quiescent."""
+    quiet = Property("quiet", Scope.QUIESCENT, (Predicate((0,), lambda _: None),))
+    assert explored(reference.explore, ping_pong(quiet)).verdicts["quiet"] == Unknown(
+        "it was asked in no state: no run comes to rest"
+    )

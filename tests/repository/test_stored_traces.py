@@ -1,0 +1,46 @@
+"""Every trace in traces/ replays; there is one for each figure and each violated pair
+(protocol, property).
+"""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from roamcheck import replay
+from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.trace_format import dumps, loads
+from support.figures import FIGURES, OVERLAYS
+
+ROOT = Path(__file__).parent.parent.parent
+TRACES = sorted((ROOT / "traces").glob("*.jsonl"))
+TABLE = json.loads((ROOT / "tests" / "agreement" / "real.json").read_text())
+
+
+@pytest.mark.parametrize("path", TRACES, ids=lambda path: path.stem)
+def test_it_replays_with_its_breach_and_is_written_back_byte_for_byte(path):
+    text = path.read_text(encoding="utf-8")
+    trace = loads(text, path.name)
+    found = replay(path)
+    assert len(found.steps) == trace.header.length > 0
+    assert dumps(trace) == text
+
+
+@pytest.mark.integration
+def test_there_is_a_shortest_one_for_each_figure_and_each_violated_pair():
+    shortest: dict[str, int] = {}
+    for key, row in TABLE.items():
+        scenario, protocol, readings = key.split()
+        by_messages = load_scenario(scenario).overlay is not None
+        if readings == "printed" and by_messages == (protocol == "none"):
+            for prop, length in row["violated"].items():
+                name = f"{protocol}.{prop}"
+                shortest[name] = min(shortest.get(name, length), length)
+    found = {
+        path.stem: loads(path.read_text(encoding="utf-8"), path.name).header.length
+        for path in TRACES
+    }
+    assert {name: found[name] for name in shortest} == shortest
+    assert set(found) == {*shortest, *FIGURES, *OVERLAYS}

@@ -1,9 +1,0 @@
-"""Questions on an ideal network: its counts and shortest runs are
-those that independent explorations found.
-"""
-
-from functools import partial
-
-from roamcheck.checker.question import question as ask
-
-question = partial(ask, world="ideal")

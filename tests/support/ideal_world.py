@@ -1,0 +1,9 @@
+"""Questions on an ideal network: its counts and shortest runs are
+those that independent explorations found.
+"""
+
+from functools import partial
+
+from roamcheck.checker.pubsub.config import question as ask
+
+question = partial(ask, world="ideal")

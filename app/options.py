@@ -14,7 +14,7 @@ from roamcheck.app import report
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.factories import as_params
 from roamcheck.checker.loader import LOAD_OPTIONS, Target, load
-from roamcheck.checker.pubsub.config import Question, question
+from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.system import System
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
@@ -421,7 +421,7 @@ def load_target(target: Target, options: Mapping[str, Any], params: Sequence[str
         return load(target, **load_options(options, params)).select(options.get("properties", ()))
 
 
-def to_question(scenario: Scenario, options: QuestionOptions) -> Question:
+def to_question(scenario: Scenario, options: QuestionOptions) -> ScenarioConfig:
     """Return the configuration for the features that apply only to scenarios."""
     keywords = {k: v for k, v in load_options(options).items() if k not in ("params", "mutant")}
-    return question(scenario, properties=options["properties"], **keywords)
+    return make_config(scenario, properties=options["properties"], **keywords)

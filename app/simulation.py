@@ -25,11 +25,11 @@ from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Counterexample, ExitCode
 from roamcheck.model.compiler.layout import Places
-from roamcheck.model.interface import Disabled, Model, Scope, fire
+from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.simulator.scheduler import Clocks
 from roamcheck.simulator.timing import Timing
 from roamcheck.spec.errors import ModelError, UsageError
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 COLUMNS = ("property", "runs", "95% interval", "first seen")
 Z_95 = 1.96
@@ -212,7 +212,9 @@ def simulate_system(
         raise UsageError(f"timing must be a roamcheck.Timing, got {timing!r}")
 
     def simulate_model(model: Model, layout: Places) -> SimulationResult:
-        properties = {p.name: Occurrences(p.scope is Scope.SOMETIMES) for p in model.properties}
+        properties = {
+            p.name: Occurrences(p.scope is PropertyKind.SOMETIMES) for p in model.properties
+        }
         result, graph = SimulationResult(system, model, seed, timing, properties), Graph(model)
         starts = [i for i, s in enumerate(model.initial_states) if graph.is_within(graph.of(s))]
         if not starts:
@@ -243,7 +245,7 @@ def add_run(result: SimulationResult, graph: Graph, clocks: Clocks, initial: int
         steps.append(step)
         times.append(clocks.now)
         if isinstance(target, Exception):
-            monitor.findings[NO_EXCEPTION] = Finding(len(steps), Breach(summarize(target)))
+            monitor.findings[NO_EXCEPTION] = Finding(len(steps), Violation(summarize(target)))
             break
         monitor.observe(target)
         if target is node and final_cycle(graph, node) == tuple(graph.enabled(node)):

@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.pubsub.config import Question, question
+from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.model.encoding import left_out
 from roamcheck.model.interface import Disabled, Model, State, fire
 from roamcheck.model.scenario import Scenario
@@ -61,10 +61,10 @@ def carried(message: Message) -> tuple[int, int]:
     return items, 1 + sum(n for _, n in counted) + 2 * items
 
 
-def asked(scenario: Scenario, contender: str) -> Question:
+def asked(scenario: Scenario, contender: str) -> ScenarioConfig:
     """The scenario under a contender."""
     protocol, _, readings = contender.partition(":")
-    return question(scenario, protocol=protocol, readings=readings, world="ideal")
+    return make_config(scenario, protocol=protocol, readings=readings, world="ideal")
 
 
 def run(model: Model, brokers: frozenset[str], chance: random.Random) -> Counter[str]:

@@ -41,7 +41,7 @@ from roamcheck.checker.engines.compiled.warmup import load
 from roamcheck.checker.engines.dispatch import executor_model
 from roamcheck.checker.files import FileError, load_scenario
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.verdict import Exploration
 
 ROOT = Path(__file__).parent.parent
@@ -153,7 +153,7 @@ def run_roamcheck(contender: str, scenario: str) -> Run:
 
 def searched(explore: Callable[..., Exploration], scenario: str) -> Run:
     """A search in this process, the compiled loops being loaded.  Raises FileError."""
-    asked = question(load_scenario(scenario), protocol="mft-pubsub", readings="printed")
+    asked = make_config(load_scenario(scenario), protocol="mft-pubsub", readings="printed")
     model = executor_model(scenario_system(asked))
     load()
     found = explore(model)

@@ -31,7 +31,7 @@ from typing import Any
 from scenario_families import Family, members
 
 from roamcheck.checker.engines.compiled.warmup import load
-from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.enumeration.batch import Tally, Task, findings
 from roamcheck.model.scenario import WORLDS, to_toml
 
@@ -175,7 +175,7 @@ def explored(family: Family, contender: str, seconds: float | None) -> dict[str,
     """
     protocol, _, readings = contender.partition(":")
     ask = partial(
-        question, protocol=protocol, readings=readings or None, reading=dict(family.reading)
+        make_config, protocol=protocol, readings=readings or None, reading=dict(family.reading)
     )
     task, tally, largest = Task(ask, reduce=False), Tally(), 0
     load()

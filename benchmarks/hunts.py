@@ -33,7 +33,7 @@ from typing import Any
 from roamcheck import load
 from roamcheck.checker.engines import reference
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.sampling import hypothesis_guide, random_walks
 from roamcheck.checker.sampling.sampler import Enough, Sampler
 from roamcheck.checker.sampling.shrinking import shrink
@@ -65,7 +65,7 @@ STRATEGIES = {
 
 def hunt(name: str, prop: str, strategy: str, seed: int) -> Sampler:
     """One search."""
-    world = question(load_scenario(name), properties=(prop,), world="ideal").world()
+    world = make_config(load_scenario(name), properties=(prop,), world="ideal").world()
     sampler = Sampler(
         build(world, (prop,)), measures=measures(world), examples=EXAMPLES, longest=LONGEST
     )
@@ -82,7 +82,7 @@ def lengths(name: str, sampler: Sampler, prop: str) -> tuple[int, int]:
     for around in (4_000, 0):
         shrunk = shrink(sampler.graph, 0, sampler.found[prop].counterexample, around)
         trace = build_trace(system, sampler.model, shrunk, prop, engine="hypothesis")
-        assert trace.violation == shrunk.breach
+        assert trace.violation == shrunk.violation
         both.append(shrunk.length)
     return both[0], both[1]
 
@@ -90,7 +90,7 @@ def lengths(name: str, sampler: Sampler, prop: str) -> tuple[int, int]:
 def shortest(name: str, prop: str) -> int:
     """Of all counterexamples, breadth first."""
     verdict = reference.explore(
-        question(load_scenario(name), properties=(prop,), world="ideal").model()
+        make_config(load_scenario(name), properties=(prop,), world="ideal").model()
     ).verdicts[prop]
     assert isinstance(verdict, Violated)
     return verdict.counterexample.length

@@ -179,7 +179,7 @@ def searched(scenarios: list[Scenario], contender: str, examples: int) -> dict[s
         for name, hit in sampler.found.items():
             trace = build_trace(system, model, hit.counterexample, name, engine="swarm")
             assert name != NO_EXCEPTION, trace
-            assert trace.violation == hit.counterexample.breach
+            assert trace.violation == hit.counterexample.violation
         total.update({"networks": 1, "failing": bool(sampler.found), "runs": sampler.done})
         total.update({"steps": sampler.steps, "states": len(sampler.graph.nodes)})
         if sampler.found:

@@ -16,7 +16,7 @@ from typing import Any
 from roamcheck import check
 from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.config import Question, question
+from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.pubsub.costs import Chain, cost
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.scenario import Scenario
@@ -33,11 +33,11 @@ def roams(scenario: Scenario) -> bool:
     return scenario.free.client_moves > 0 or any(moves)
 
 
-def asked(key: str) -> Question:
+def asked(key: str) -> ScenarioConfig:
     """The question of a row: scenario, protocol, replay and matching."""
     name, protocol, replay, matching = key.split()
     reading = {"replay": replay, "matching": matching}
-    return question(load_scenario(name), protocol=protocol, reading=reading)
+    return make_config(load_scenario(name), protocol=protocol, reading=reading)
 
 
 def row_of(key: str) -> dict[str, Any]:
@@ -102,7 +102,7 @@ def handoffs(_: str) -> str:
     for name, what in HANDOFFS.items():
         cells = []
         for protocol in CONTENDERS:
-            of = question(load_scenario(name), protocol=protocol, world="ideal")
+            of = make_config(load_scenario(name), protocol=protocol, world="ideal")
             found = "" if of.why_not_applicable() else cost(of)
             if isinstance(found, str):
                 cells.append("–")

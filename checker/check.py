@@ -8,7 +8,7 @@ from functools import partial
 
 from roamcheck.model.interface import Model
 from roamcheck.spec.errors import RebuildModel, ReplayMismatch
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .engines import dispatch
 from .engines.dispatch import Observer
@@ -23,9 +23,9 @@ from .verdict import (
     Counterexample,
     Exploration,
     Holds,
-    Never,
-    Shown,
+    Reachable,
     Unknown,
+    Unreachable,
     Verdict,
     Violated,
     path_of,
@@ -85,7 +85,7 @@ def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
         return None
     if not is_handler_failure(model, failed.cause):
         raise failed.cause
-    violation = Breach(summarize(failed.cause))
+    violation = Violation(summarize(failed.cause))
     return Counterexample(failed.initial, (*failed.steps, failed.index), None, violation)
 
 
@@ -122,7 +122,7 @@ def make_result(
                 verdict = Unknown(f"a run was found that does not replay: {mismatch}")
                 disagreements.append(f"{name}: {verdict.why}")
             else:
-                verdict = Shown(path) if trace.is_witness else verdict
+                verdict = Reachable(path) if trace.is_witness else verdict
                 if trace.steps and (error := trace.steps[-1].error) is not None:
                     failure = StepFailure(original(error), trace)
         required = system.is_required(name) or name in system.selected
@@ -131,7 +131,7 @@ def make_result(
             trace,
             bool(trace) and name in shortest,
             required,
-            bounded=stats.bounded and isinstance(verdict, Holds | Never),
+            bounded=stats.bounded and isinstance(verdict, Holds | Unreachable),
         )
     warnings = tuple(system.warnings(model, exploration))
     return Result(system, engine, properties, stats, model, failure, warnings, tuple(disagreements))

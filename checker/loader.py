@@ -27,7 +27,7 @@ from .options import require_integer, require_known
 from .projects import Project, top_level
 from .pubsub import system as scenarios
 from .pubsub import trace_format
-from .pubsub.config import Question, question
+from .pubsub.config import ScenarioConfig, make_config
 from .pubsub.system import ScenarioSystem
 from .system import System
 from .traces import network_format
@@ -125,7 +125,7 @@ def require_scenario(target: str, feature: str) -> None:
         )
 
 
-def scenario_system(config: Question, **fields: Any) -> System:
+def scenario_system(config: ScenarioConfig, **fields: Any) -> System:
     """Return the system of a scenario that is already configured."""
     return ScenarioSystem(config, **fields)
 
@@ -150,7 +150,7 @@ def configure_scenario(
             f"readings takes the name of a set ({sets}); single values go into reading"
         )
     mutant = options.pop("mutant", None)
-    return ScenarioSystem(question(scenario, **options), mutant, file=file)
+    return ScenarioSystem(make_config(scenario, **options), mutant, file=file)
 
 
 def locate(target: str) -> tuple[Project, str, str]:
@@ -244,7 +244,7 @@ def load_recording(path: str, target: Target | None = None) -> tuple[System, Rec
     return next(matching, system), recording
 
 
-def system_for_scenario_trace(path: str, config: Question, target: Target | None) -> System:
+def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target | None) -> System:
     if is_python(target) or isinstance(target, NetworkSystem):
         raise UsageError(f"{path}: is a trace of a scenario, which it contains; leave out --model")
     if isinstance(target, System):

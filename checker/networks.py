@@ -16,8 +16,8 @@ from roamcheck.model import formats
 from roamcheck.model.compiler.execution import Relinks
 from roamcheck.model.compiler.layout import Places
 from roamcheck.model.compiler.properties import narrow, questions, title, within
-from roamcheck.model.compiler.steps import Closing, TooFew
-from roamcheck.model.interface import At, Kind, Layout, Model, Step
+from roamcheck.model.compiler.steps import NetworkCompiler, TooFew
+from roamcheck.model.interface import Layout, Model, Step, StepContext, StepKind
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.runtime.log import NodeConfig, terms_of
 from roamcheck.spec.errors import HandlerError, ModelError, RoamcheckError, UsageError
@@ -53,7 +53,7 @@ class NetworkSystem(System):
     overrides_losses: bool = False
     # What the searches so far have learned; every `replace` starts afresh.
     branch_limits: dict[str, int] = field(default_factory=dict, init=False, compare=False)
-    compilers: list[Closing] = field(default_factory=list, init=False, compare=False)
+    compilers: list[NetworkCompiler] = field(default_factory=list, init=False, compare=False)
 
     default_max_states: ClassVar[int] = 5_000_000  # a network's state space may be infinite
 
@@ -106,7 +106,7 @@ class NetworkSystem(System):
         with self.imports():
             while True:
                 try:
-                    compiler = Closing(
+                    compiler = NetworkCompiler(
                         self.network, self.branching(), RELINKS in self.branch_limits
                     )
                     compiler.reactions = reactions
@@ -198,7 +198,7 @@ class NetworkSystem(System):
             raise UsageError("at_once links cannot run over sockets; remove them, or use `check`")
 
         def configure(_: Model, layout: Places) -> dict[str, NodeConfig]:
-            assert isinstance(layout, Closing)
+            assert isinstance(layout, NetworkCompiler)
             states = [dict(zip(layout.names, state, strict=True)) for state in layout.begin()]
             config = NodeConfig(layout, states, terms_of(layout), format_error=format_error)
             return {node: config for node in layout.nodes if node not in layout.witnesses}
@@ -236,7 +236,7 @@ def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
         arguments = dict(step.arguments)
         if (
             index in unfired
-            and step.kind in (Kind.ENVIRONMENT, Kind.MAY)
+            and step.kind in (StepKind.ENVIRONMENT, StepKind.MAY)
             and "way" not in arguments
         ):
             call = ", ".join(f"{name}={value}" for name, value in arguments.items())
@@ -254,7 +254,7 @@ def json_value(value: object) -> object:
     return "ALL" if value == ALL else value
 
 
-def compile_model(compiler: Closing, name: str) -> Model:
+def compile_model(compiler: NetworkCompiler, name: str) -> Model:
     """Return the network's transition system with its properties. Raises ModelError."""
     properties, constraint = tuple(questions(compiler)), within(compiler)
     try:
@@ -269,7 +269,7 @@ def compile_model(compiler: Closing, name: str) -> Model:
 
     # A `start` handler raised, so there is no initial state. A model whose only step raises the
     # same error lets every command report it like any other exception.
-    def start(at: At) -> NoReturn:
+    def start(at: StepContext) -> NoReturn:
         raise failure
 
     before_start = next(compiler.beginnings())
@@ -277,7 +277,7 @@ def compile_model(compiler: Closing, name: str) -> Model:
         name,
         Layout(compiler.specs()),
         (tuple(before_start[slot] for slot in compiler.names),),
-        (Step("start", (), Kind.PROTOCOL, start),),
+        (Step("start", (), StepKind.PROTOCOL, start),),
         tuple(replace(prop, predicates=()) for prop in properties),
     )
 

@@ -10,19 +10,19 @@ from dataclasses import dataclass, replace
 import networkx as nx
 
 from roamcheck.checker.verdict import Holds, Violated
-from roamcheck.model.interface import Model, Property, Scope, State
+from roamcheck.model.interface import Model, Property, PropertyKind, State
 from roamcheck.spec.errors import (
     RebuildModel,
 )
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .engines import auto
 from .sampling.lazy_graph import Graph, Node, Raised
 from .sampling.monitor import final_cycle
 
 MOST = 3_000  # states that are looked at for one answer
-ASKED = (Scope.EVERY_STATE, Scope.QUIESCENT, Scope.RUN, Scope.LAST)
-LIVENESS = (Scope.RUN, Scope.LAST)
+ASKED = (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN, PropertyKind.LAST)
+LIVENESS = (PropertyKind.RUN, PropertyKind.LAST)
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,9 +56,9 @@ class Endings:
         is_final = self.property.scope in LIVENESS
         return self.graph.is_terminal(node) if is_final else self.graph.is_quiescent(node)
 
-    def breach(self, node: Node) -> Breach | None:
+    def breach(self, node: Node) -> Violation | None:
         """What is wrong in a state, if the property is asked there."""
-        if self.property.scope is not Scope.EVERY_STATE and not self.rests(node):
+        if self.property.scope is not PropertyKind.EVERY_STATE and not self.rests(node):
             return None
         return self.graph.breach(self.property.predicates, node.row)
 
@@ -88,7 +88,7 @@ class Endings:
         start = self.graph.of(state)
         if self.property.scope not in ASKED:
             return None
-        everywhere = self.property.scope is Scope.EVERY_STATE
+        everywhere = self.property.scope is PropertyKind.EVERY_STATE
         distance, queue, nearest, well = {start: 0}, [start], None, False
         ways: dict[Node, list[Node]] = {}
         is_bounded = False
@@ -111,7 +111,7 @@ class Endings:
             if len(queue) > self.most:
                 return None
         has_cycle = goes_round(ways)
-        if has_cycle and not well and self.property.scope is not Scope.RUN:
+        if has_cycle and not well and self.property.scope is not PropertyKind.RUN:
             well = self.can_cycle_well(ways)
         if not well:
             lost |= distance.keys()
@@ -124,7 +124,7 @@ class Endings:
             {
                 node: targets if final_cycle(graph, node) else [t for t in targets if t is not node]
                 for node, targets in successors.items()
-                if prop.scope is not Scope.LAST or not graph.failing(prop, node)
+                if prop.scope is not PropertyKind.LAST or not graph.failing(prop, node)
             }
         )
 

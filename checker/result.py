@@ -18,7 +18,16 @@ from .stats import Stats
 from .system import System
 from .text import format_table
 from .traces.trace import Trace
-from .verdict import Holds, HoldsWithin, Never, NotApplicable, Shown, Unknown, Verdict, Violated
+from .verdict import (
+    Holds,
+    HoldsWithin,
+    NotApplicable,
+    Reachable,
+    Unknown,
+    Unreachable,
+    Verdict,
+    Violated,
+)
 
 PropertyName: TypeAlias = str | Callable[..., Any]  # a name, or the property's function
 
@@ -28,8 +37,8 @@ STATUSES: dict[type, str] = {
     HoldsWithin: "holds-within",
     Unknown: "unknown",
     NotApplicable: "not-applicable",
-    Shown: "comes-about",
-    Never: "never",
+    Reachable: "comes-about",
+    Unreachable: "never",
 }
 DISPLAYED = {"comes-about": "reachable", "never": "unreachable"}
 COLUMNS = ("property", "verdict", "length", "details")
@@ -67,12 +76,12 @@ class PropertyResult:
     @property
     def ok(self) -> bool:
         """Whether the property holds, or a `sometimes` goal is reachable."""
-        return isinstance(self.verdict, Holds | Shown)
+        return isinstance(self.verdict, Holds | Reachable)
 
     @property
     def failed(self) -> bool:
         """Whether the property is violated, or a `sometimes` goal is unreachable."""
-        return isinstance(self.verdict, Violated | Never)
+        return isinstance(self.verdict, Violated | Unreachable)
 
     @property
     def undecided(self) -> bool:
@@ -83,7 +92,7 @@ class PropertyResult:
         """The violation, the bound, or why the verdict is unknown or vacuous."""
         match self.verdict:
             case Violated(counterexample):
-                return str(counterexample.breach)
+                return str(counterexample.violation)
             case Holds(text) | HoldsWithin(text) | Unknown(text) | NotApplicable(text):
                 return text
         return None

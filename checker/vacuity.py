@@ -11,20 +11,20 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
-from roamcheck.model.interface import Model, Predicate, Property, Scope
-from roamcheck.spec.violation import Breach
+from roamcheck.model.interface import Model, Predicate, Property, PropertyKind
+from roamcheck.spec.violation import Violation
 
 from .verdict import Exploration, Holds, HoldsWithin, Unknown, Verdict
 
 OVER = Property(
     "(the moves are over)",
-    Scope.RUN,
-    (Predicate((), lambda _: Breach("so it is")),),
+    PropertyKind.RUN,
+    (Predicate((), lambda _: Violation("so it is")),),
     decisive=False,
 )
 WHY = {
-    Scope.QUIESCENT: "it was asked in no state: no run comes to rest",
-    Scope.RUN: "it was asked of no run: in none are all moves over",
+    PropertyKind.QUIESCENT: "it was asked in no state: no run comes to rest",
+    PropertyKind.RUN: "it was asked of no run: in none are all moves over",
 }
 
 
@@ -53,11 +53,11 @@ def explored(explore: Callable[..., Exploration], model: Model, **options: Any) 
         if not isinstance(found.verdicts[name], held)
     }
     asked = {
-        Scope.EVERY_STATE: True,
-        Scope.QUIESCENT: found.counts.quiescent > 0,
-        Scope.RUN: OVER.name in met or found.counts.unfair_cycles > 0,
-        Scope.AGAIN: True,
-        Scope.SAME: True,
+        PropertyKind.EVERY_STATE: True,
+        PropertyKind.QUIESCENT: found.counts.quiescent > 0,
+        PropertyKind.RUN: OVER.name in met or found.counts.unfair_cycles > 0,
+        PropertyKind.AGAIN: True,
+        PropertyKind.SAME: True,
     }
 
     def verdict(of: Property) -> Verdict:

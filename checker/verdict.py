@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
-from roamcheck.model.interface import Model, Property, Scope, Step
-from roamcheck.spec.violation import Breach
+from roamcheck.model.interface import Model, Property, PropertyKind, Step
+from roamcheck.spec.violation import Violation
 
 from .exit_code import ExitCode as ExitCode
 
@@ -29,7 +29,7 @@ class Counterexample:
     initial: int
     steps: tuple[int, ...]
     loop: int | None
-    breach: Breach
+    violation: Violation
 
     @property
     def length(self) -> int:
@@ -39,9 +39,9 @@ class Counterexample:
         return len(self.steps)
 
 
-def goes_on_for_ever(turn: Iterable[Step]) -> Breach:
+def goes_on_for_ever(turn: Iterable[Step]) -> Violation:
     """The breach of a run that repeats these steps for ever."""
-    return Breach("a run goes on for ever", (("turn", ", ".join(map(str, turn))),))
+    return Violation("a run goes on for ever", (("turn", ", ".join(map(str, turn))),))
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,25 +83,25 @@ class NotApplicable:
 
 
 @dataclass(frozen=True, slots=True)
-class Shown:
+class Reachable:
     """What was asked for comes about: the shortest run that leads there."""
 
     run: Counterexample
 
 
 @dataclass(frozen=True, slots=True)
-class Never:
+class Unreachable:
     """What was asked for comes about in no state."""
 
 
-Verdict = Holds | HoldsWithin | Violated | Unknown | NotApplicable | Shown | Never
-RESTLESS = Breach("it has not come to rest")  # a simulation was cut off; no trace can show this
+Verdict = Holds | HoldsWithin | Violated | Unknown | NotApplicable | Reachable | Unreachable
+RESTLESS = Violation("it has not come to rest")  # a simulation was cut off; no trace can show this
 
 
 def path_of(verdict: Verdict) -> Counterexample | None:
     """Return the verdict's counterexample or witness, if it has one."""
     match verdict:
-        case Violated(path) | Shown(path):
+        case Violated(path) | Reachable(path):
             return path
     return None
 
@@ -127,11 +127,11 @@ class Counts:
     waiting_cycles: int = 0
 
 
-AGAIN = (Scope.AGAIN, Scope.SAME)
-EVERY_RUN = (Scope.RUN, Scope.LAST, Scope.RESTS, Scope.LEADS_TO, *AGAIN)
+AGAIN = (PropertyKind.AGAIN, PropertyKind.SAME)
+EVERY_RUN = (PropertyKind.RUN, PropertyKind.LAST, PropertyKind.RESTS, PropertyKind.LEADS_TO, *AGAIN)
 # The property kinds that every engine evaluates, and those of the enabled-steps semantics.
-BASIC_KINDS = frozenset((Scope.EVERY_STATE, Scope.QUIESCENT, Scope.RUN))
-NETWORK_KINDS = frozenset(Scope).difference(AGAIN)
+BASIC_KINDS = frozenset((PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN))
+NETWORK_KINDS = frozenset(PropertyKind).difference(AGAIN)
 
 
 def judge(
@@ -141,7 +141,7 @@ def judge(
     complete: bool,
     failed: StepFailed | None,
     reduced: bool = False,
-    supports: frozenset[Scope] = BASIC_KINDS,
+    supports: frozenset[PropertyKind] = BASIC_KINDS,
     vacuous: Collection[str] = (),
     has_fair_execution: bool = True,
 ) -> dict[str, Verdict]:
@@ -154,18 +154,18 @@ def judge(
         if of.scope not in supports:
             return Unknown("this engine does not evaluate properties of this kind")
         if of.name in found:
-            return (Shown if of.scope is Scope.SOMETIMES else Violated)(found[of.name])
+            return (Reachable if of.scope is PropertyKind.SOMETIMES else Violated)(found[of.name])
         if complete and not model.declares_quiescence:
             if not counts.states:
                 return Unknown("no initial state satisfies the `within` constraint")
             if of.scope in EVERY_RUN and not has_fair_execution:
                 return Unknown("every fair execution leaves the `within` constraint")
-            if of.scope is Scope.QUIESCENT and not counts.quiescent:
+            if of.scope is PropertyKind.QUIESCENT and not counts.quiescent:
                 return Unknown("not checked: no state is quiescent")
             if of.name in vacuous:
                 return Holds("its premise never holds")
-        if complete and of.scope is Scope.SOMETIMES:
-            return Never()
+        if complete and of.scope is PropertyKind.SOMETIMES:
+            return Unreachable()
         if complete and of.scope in AGAIN and model.bound is not None:
             return Unknown(f"nothing comes again within {model.bound}")
         if complete:

@@ -21,18 +21,18 @@ from roamcheck.spec.errors import (
     ModelError,
 )
 from roamcheck.spec.identity import ExactTuple
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from . import deprecated
-from .compiler.hints import NONE, Promises
+from .compiler.hints import NONE, ReductionHints
 
 Slot = int  # an index into the state vector
-Value = Hashable  # what a slot holds; immutable
+Value = Hashable  # the immutable content of a slot
 Word = Hashable  # what is appended to a slot: a message, a ghost record's entry
 State = tuple[Value, ...]
 
 
-class Kind(Enum):
+class StepKind(Enum):
     """Who takes a step, and whether it must eventually happen."""
 
     PROTOCOL = "protocol"  # a node's step; weakly fair
@@ -41,18 +41,18 @@ class Kind(Enum):
     LOSS = "loss"  # a fault
 
     @property
-    def of_nodes(self) -> bool:
+    def is_node_step(self) -> bool:
         """Whether a state in which such a step is enabled is not quiescent."""
-        return self is Kind.PROTOCOL
+        return self is StepKind.PROTOCOL
 
     @property
-    def owed(self) -> bool:
+    def is_fair(self) -> bool:
         """Whether an execution cannot end while such a step is enabled."""
-        return self in (Kind.PROTOCOL, Kind.ENVIRONMENT)
+        return self in (StepKind.PROTOCOL, StepKind.ENVIRONMENT)
 
 
-class Scope(Enum):
-    """Where a property is asked."""
+class PropertyKind(Enum):
+    """The temporal form of a property."""
 
     EVERY_STATE = "every state"
     QUIESCENT = "every quiescent state"
@@ -69,10 +69,10 @@ class FootprintError(ModelError):
     """A step wrote what it had not declared; the model is wrong, not its input."""
 
 
-def extend(value: Value, words: tuple[Word, ...]) -> Value:
+def extend(value: Value, messages: tuple[Word, ...]) -> Value:
     """Append to a slot that holds a sequence: a FIFO channel."""
     assert isinstance(value, tuple)
-    return (*value, *words)
+    return (*value, *messages)
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,7 +113,7 @@ class Footprint:
     word: Word | None = None
 
 
-class At(dict[Slot, Any]):
+class StepContext(dict[Slot, Any]):
     """What a step sees, and leaves: at[slot], the word that it takes, the words that it sends, and
     what happened to nodes on the way.
 
@@ -161,8 +161,8 @@ class Step:
 
     action: str  # "deliver", "migrate", …
     arguments: tuple[tuple[str, str], ...]  # (("from", "b3"), ("to", "b2"))
-    kind: Kind
-    act: Callable[[At], Disabled | None] = field(compare=False, repr=False)
+    kind: StepKind
+    act: Callable[[StepContext], Disabled | None] = field(compare=False, repr=False)
     touches: Footprint = Footprint()
     claims: tuple[Slot, Callable[[Any], Value | Disabled]] | None = field(
         default=None, compare=False, repr=False
@@ -171,7 +171,7 @@ class Step:
     only_when_quiescent: bool = False  # but for the slot that it serves
     # What was owed and has happened, where several steps stand for one thing, or one for several;
     # None: the step itself.
-    due: Callable[[At], Hashable] | None = field(default=None, compare=False, repr=False)
+    due: Callable[[StepContext], Hashable] | None = field(default=None, compare=False, repr=False)
     is_fair_loss: bool = False  # if it recurs forever, so does the delivery that `due` names
     needs_effect: bool = False  # it counts as enabled only where it changes the state
 
@@ -186,7 +186,7 @@ class Predicate:
     """
 
     reads: tuple[Slot, ...]
-    check: Callable[[tuple[Value, ...]], Breach | None] = field(compare=False, repr=False)
+    check: Callable[[tuple[Value, ...]], Violation | None] = field(compare=False, repr=False)
     # of one slot that holds a sequence: breached if, and only if, one of its words is
     wordwise: bool = False
     # `check` takes no more of the values than it needs, each by its place
@@ -213,7 +213,7 @@ class Property:
     """
 
     name: str
-    scope: Scope
+    scope: PropertyKind
     predicates: tuple[Predicate, ...]
     # False: reported, but not part of the exit code unless it was asked for by name
     decisive: bool = True
@@ -262,7 +262,7 @@ class Model:
     spent: Callable[[tuple[Value, ...]], bool] = field(
         default=lambda _: True, compare=False, repr=False
     )
-    promises: Promises = field(default=NONE, compare=False, repr=False)
+    promises: ReductionHints = field(default=NONE, compare=False, repr=False)
     # slots that may stay busy for ever in a fair run: what only these would end is a breach
     patient: frozenset[Slot] = frozenset()
     within: tuple[Predicate, ...] = ()  # where one of them fails, nothing more is looked at
@@ -289,7 +289,7 @@ class Model:
         return all(
             isinstance(fire(self, step, state), Disabled)
             for step in self.steps
-            if step.kind.of_nodes
+            if step.kind.is_node_step
         )
 
 
@@ -326,12 +326,14 @@ def fire(model: Model, step: Step, state: State) -> State | Disabled:
 
 def asked(
     step: Step, footprint: Footprint, head: Word | None, values: Iterable[Value]
-) -> At | Disabled:
+) -> StepContext | Disabled:
     """What the step leaves of the values that it reads, and what it sends.
 
     Raises FootprintError.
     """
-    at = At(zip(footprint.reads, values, strict=True), footprint.word if head is None else head)
+    at = StepContext(
+        zip(footprint.reads, values, strict=True), footprint.word if head is None else head
+    )
     refused = step.act(at)
     if refused is not None:
         return refused
@@ -350,11 +352,11 @@ def narrowed(model: Model, step: Step, state: State) -> Footprint | Disabled:
     return footprint
 
 
-def seen(step: Step, state: State) -> At:
+def seen(step: Step, state: State) -> StepContext:
     """All that the step sees in a state, before it acts."""
     takes = step.touches.takes
     channel: Any = () if takes is None else state[takes]
-    return At(((slot, state[slot]) for slot in step.touches.reads), *channel[:1])
+    return StepContext(((slot, state[slot]) for slot in step.touches.reads), *channel[:1])
 
 
 def state_after(model: Model, initial: int, steps: Iterable[int]) -> State:
@@ -370,6 +372,9 @@ def state_after(model: Model, initial: int, steps: Iterable[int]) -> State:
 if not TYPE_CHECKING:  # a visible __getattr__ would hide misspelt imports from type checkers
 
     def __getattr__(name: str) -> type:
+        if renamed := {"Kind": StepKind, "Scope": PropertyKind}.get(name):
+            warn(f"{name} is deprecated; use {renamed.__name__}", DeprecationWarning, stacklevel=2)
+            return renamed
         if name != "Effect":
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         warn("Effect is deprecated; write a roamcheck.Network", DeprecationWarning, stacklevel=2)

@@ -12,7 +12,7 @@ from random import Random
 from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.model.compiler.layout import Places
-from roamcheck.model.interface import Kind, Model, Slot, State, Step, seen
+from roamcheck.model.interface import Model, Slot, State, Step, StepKind, seen
 from roamcheck.model.runtime.node import timer_durations
 from roamcheck.spec.errors import HandlerError
 
@@ -56,7 +56,7 @@ class Clocks:
         self.track_timers(state)
         events: dict[Event, list[int]] = {}
         for index in enabled:
-            if self.model.steps[index].kind is not Kind.LOSS or index in self.timer_owners:
+            if self.model.steps[index].kind is not StepKind.LOSS or index in self.timer_owners:
                 events.setdefault(self.event(index, state), []).append(index)
         self.deadlines = {event: self.deadline(event, steps[0]) for event, steps in events.items()}
         if not events:
@@ -74,7 +74,7 @@ class Clocks:
             self.timers[self.timer_owners[index]].pop(event.subject, None)
         if step.touches.takes is not None:
             self.arrivals[step.touches.takes].popleft()
-        if step.kind is Kind.ENVIRONMENT and event not in self.moves_made:
+        if step.kind is StepKind.ENVIRONMENT and event not in self.moves_made:
             self.moves_made.add(event)
             self.end = self.now + self.timing.most
         loss = self.losses.get(position(step)) if step.action == "deliver" else None
@@ -135,7 +135,7 @@ class Clocks:
                 return timing.period
             case "half":
                 return timing.period / 2
-        if step.kind in (Kind.ENVIRONMENT, Kind.MAY):
+        if step.kind in (StepKind.ENVIRONMENT, StepKind.MAY):
             return self.draw.uniform(0, timing.moves)
         return between(timing.latency, self.draw)
 

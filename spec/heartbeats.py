@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 from .messages import BrokerId
 from .node import LATER, Close, Open, Sends
 from .readings import PRINTED, Readings
-from .violation import Breach
+from .violation import Violation
 
 
 class Heartbeat(NamedTuple):
@@ -172,7 +172,7 @@ class Station:
 Links = Iterable[tuple[BrokerId, BrokerId]]
 
 
-def no_hop_cycle(members: Sequence[Member]) -> Breach | None:
+def no_hop_cycle(members: Sequence[Member]) -> Violation | None:
     """Next hops never lead round, those over fallen links included."""
     hop = {i.me: i.hop for i in members}
     for b in hop:
@@ -183,30 +183,30 @@ def no_hop_cycle(members: Sequence[Member]) -> Breach | None:
             here = hop[here]
         if here is not None:
             ring = " → ".join([*path[path.index(here) :], here])
-            return Breach("next hops never lead round", (("next hops", ring),))
+            return Violation("next hops never lead round", (("next hops", ring),))
     return None
 
 
-def next_hops(members: Sequence[Member]) -> Breach:
+def next_hops(members: Sequence[Member]) -> Violation:
     """What is to stay as it is, from some point on."""
-    return Breach(
+    return Violation(
         "next hops stay as they are from some point on",
         tuple((i.me, i.hop or "leads") for i in members),
     )
 
 
-def one_leader(members: Sequence[Member], links: Links) -> Breach | None:
+def one_leader(members: Sequence[Member], links: Links) -> Violation | None:
     """All who can hear of each other follow the best of them."""
     for component in components(members, links):
         best = min(component, key=priority)
         for i in members:
             if i.me in component and i.leader != best:
                 where = (("broker", i.me), ("follows", i.leader), ("the best is", best))
-                return Breach("all who can hear of each other follow the best of them", where)
+                return Violation("all who can hear of each other follow the best of them", where)
     return None
 
 
-def spanning_tree(members: Sequence[Member], links: Links) -> Breach | None:
+def spanning_tree(members: Sequence[Member], links: Links) -> Violation | None:
     """Next hops go over links that are up, and lead to the leader."""
     up, hop = {frozenset(pair) for pair in links}, {i.me: i.hop for i in members}
     for i in members:
@@ -215,7 +215,9 @@ def spanning_tree(members: Sequence[Member], links: Links) -> Breach | None:
             there = hop[here]
             if there is None or there in path or frozenset((here, there)) not in up:
                 where = (("broker", i.me), ("its leader", i.leader), ("path", " → ".join(path)))
-                return Breach("next hops go over links that are up, and lead to the leader", where)
+                return Violation(
+                    "next hops go over links that are up, and lead to the leader", where
+                )
             here = there
             path.append(here)
     return None

@@ -39,7 +39,7 @@ from .messages import (
 from .protocols import OVERLAY, Protocol
 from .rules import Rules
 from .state import Broker, Publisher, Subscriber
-from .violation import Breach
+from .violation import Violation
 
 
 @dataclass(frozen=True, slots=True)
@@ -236,7 +236,7 @@ class Universe:
     events: frozenset[EventId]
 
 
-def well_formed_broker(i: Broker, universe: Universe, rules: Rules) -> Breach | None:
+def well_formed_broker(i: Broker, universe: Universe, rules: Rules) -> Violation | None:
     """Conjuncts: names exist; at most one entry per (f, s); a client
     interface is the entry's own subscriber.
     """
@@ -247,34 +247,34 @@ def well_formed_broker(i: Broker, universe: Universe, rules: Rules) -> Breach | 
             _entry_exists(Entry(f, z, s), universe, rules)
             or (z == LOST and isinstance(i, ArrowBroker))
         ):
-            return Breach("an entry names things that exist", entry)
+            return Violation("an entry names things that exist", entry)
         if not rules.names_subscribers:
             continue
         if (f, s) in seen:
-            return Breach("at most one entry per (f, s)", entry)
+            return Violation("at most one entry per (f, s)", entry)
         if z not in universe.brokers and z not in (s, LOST):
-            return Breach("a client interface in an entry is the entry's own subscriber", entry)
+            return Violation("a client interface in an entry is the entry's own subscriber", entry)
         seen.add((f, s))
     for s, z in i.directions if isinstance(i, ArrowBroker) else ():
         if s not in universe.subscribers or z not in (*universe.brokers, s, LOST):
-            return Breach(
+            return Violation(
                 "a next hop leads to a broker, to its own subscriber or nowhere",
                 (("broker", i.me), ("P_i", f"{s}: {z}")),
             )
         if any(y != z for y in i.next_hops(s)):
-            return Breach(
+            return Violation(
                 "the entries of a subscriber have its next hop",
                 (("broker", i.me), ("P_i", f"{s}: {z}")),
             )
     for s, stamp in i.timestamps:
         if s not in universe.subscribers:
-            return Breach(
+            return Violation(
                 "a timestamp names a subscriber that exists",
                 (("broker", i.me), ("T_i", f"{s}: {stamp}")),
             )
     for s, events in i.queues:
         if s not in universe.subscribers or not universe.events.issuperset(events):
-            return Breach(
+            return Violation(
                 "a queue names things that exist",
                 (("broker", i.me), ("Q_i", f"{s}: {', '.join(events)}")),
             )
@@ -283,11 +283,11 @@ def well_formed_broker(i: Broker, universe: Universe, rules: Rules) -> Breach | 
 
 def well_formed_channel(
     messages: tuple[Message, ...], universe: Universe, rules: Rules
-) -> Breach | None:
+) -> Violation | None:
     """Conjunct: messages name things that exist."""
     for m in messages:
         if not _message_exists(m, universe, rules):
-            return Breach("a message names things that exist", (("message", describe(m)),))
+            return Violation("a message names things that exist", (("message", describe(m)),))
     return None
 
 
@@ -309,17 +309,17 @@ def _message_exists(m: Message, universe: Universe, rules: Rules) -> bool:
     return all(any(name in there[of] for of in kinds) for kinds, name in names(m))
 
 
-def one_next_hop(i: Broker) -> Breach | None:
+def one_next_hop(i: Broker) -> Violation | None:
     """All entries of s at a broker have the same interface."""
     hop: dict[SubscriberId, Interface] = {}
     for _, z, s in i.routing:
         if hop.setdefault(s, z) != z:
             where = (("broker", i.me), ("subscriber", s), ("next hops", f"{hop[s]}, {z}"))
-            return Breach("all entries of a subscriber have the same interface", where)
+            return Violation("all entries of a subscriber have the same interface", where)
     return None
 
 
-def timestamp_bound(i: Broker, s: Subscriber) -> Breach | None:
+def timestamp_bound(i: Broker, s: Subscriber) -> Violation | None:
     """T_i(s).t never exceeds what s has sent; T_i(s).h ≥ 1."""
     stamp = i.stamp(s.me)
     if stamp.t > s.sent:
@@ -329,47 +329,47 @@ def timestamp_bound(i: Broker, s: Subscriber) -> Breach | None:
     else:
         return None
     where = [("broker", str(i.me)), ("subscriber", str(s.me))]
-    return Breach(what, (*where, ("T_i(s)", f"({stamp.t}, {hops(stamp.h)})"), *more))
+    return Violation(what, (*where, ("T_i(s)", f"({stamp.t}, {hops(stamp.h)})"), *more))
 
 
-def no_phantom(s: Subscriber, publishers: tuple[Publisher, ...], rules: Rules) -> Breach | None:
+def no_phantom(s: Subscriber, publishers: tuple[Publisher, ...], rules: Rules) -> Violation | None:
     """Conjuncts: what arrives was published; and matches a filter that s had asked for."""
     published = {e for p in publishers for e in p.published}
     for e in s.received:
         what = (("subscriber", str(s.me)), ("event", str(e)))
         if e not in published:
-            return Breach("what arrives was published", what)
+            return Violation("what arrives was published", what)
         if not any(rules.matches(f, e) for f in s.asked):
-            return Breach(
+            return Violation(
                 "what arrives matches a filter that was asked for",
                 (*what, ("asked for", ", ".join(s.asked))),
             )
     return None
 
 
-def no_duplicate(s: Subscriber) -> Breach | None:
+def no_duplicate(s: Subscriber) -> Violation | None:
     """Each event arrives at most once."""
     if len(set(s.received)) == len(s.received):
         return None
     twice = next(e for e in s.received if s.received.count(e) > 1)
-    return Breach(
+    return Violation(
         "each event arrives at most once",
         (("subscriber", s.me), ("event", twice), ("received", ", ".join(s.received))),
     )
 
 
-def no_replay(s: Subscriber) -> Breach | None:
+def no_replay(s: Subscriber) -> Violation | None:
     """Nothing arrives that s had missed, and did not want, when it came back."""
     for e in s.unwanted:
         if e in s.received:
-            return Breach(
+            return Violation(
                 "what was missed and is not wanted does not arrive",
                 (("subscriber", s.me), ("event", e), ("received", ", ".join(s.received))),
             )
     return None
 
 
-def same_matching(i: Broker, z: Interface, m: Message, rules: Rules) -> Breach | None:
+def same_matching(i: Broker, z: Interface, m: Message, rules: Rules) -> Violation | None:
     """i sends PUB(e, S), which comes from z, on to those of its subscribers that match e."""
     if not isinstance(m, Pub) or not m.matched:
         return None
@@ -378,7 +378,7 @@ def same_matching(i: Broker, z: Interface, m: Message, rules: Rules) -> Breach |
     matching = sorted({s for f, s in onward if rules.matches(f, m.event)})
     if named == matching:
         return None
-    return Breach(
+    return Violation(
         "whom the first broker names are those whom the table matches",
         (
             ("broker", i.me),
@@ -389,13 +389,13 @@ def same_matching(i: Broker, z: Interface, m: Message, rules: Rules) -> Breach |
     )
 
 
-def publisher_order(s: Subscriber, publishers: tuple[Publisher, ...]) -> Breach | None:
+def publisher_order(s: Subscriber, publishers: tuple[Publisher, ...]) -> Violation | None:
     """Whatever arrives from one publisher was published no earlier than what arrived before it."""
     for p in publishers:
         mine = [e for e in s.received if e in p.published]
         for earlier, later in pairwise(mine):
             if p.published.index(earlier) > p.published.index(later):
-                return Breach(
+                return Violation(
                     "events of one publisher arrive in the order published",
                     (
                         ("subscriber", s.me),
@@ -427,7 +427,7 @@ class View(Interface_):
         """Links between b and home."""
 
 
-def routing_converged(view: View, s: Subscriber) -> Breach | None:
+def routing_converged(view: View, s: Subscriber) -> Violation | None:
     """Conjuncts, for each broker of the component of s: exactly the
     filters of s; the next hop is the overlay's.
     """
@@ -438,7 +438,7 @@ def routing_converged(view: View, s: Subscriber) -> Breach | None:
         i = view.brokers[b]
         where = (("broker", str(b)), ("subscriber", str(s.me)))
         if i.filters(s.me) != s.wants:
-            return Breach(
+            return Violation(
                 "every broker of the component has exactly the subscriber's filters",
                 (
                     *where,
@@ -448,14 +448,14 @@ def routing_converged(view: View, s: Subscriber) -> Breach | None:
             )
         hop: Interface = s.me if b == home else view.towards(b, home)
         if any(y != hop for y in i.next_hops(s.me)):
-            return Breach(
+            return Violation(
                 "the next hop is the overlay's",
                 (*where, ("next hop", ", ".join(i.next_hops(s.me))), ("overlay", hop)),
             )
     return None
 
 
-def routing_converged_static(view: View, subscribers: tuple[Subscriber, ...]) -> Breach | None:
+def routing_converged_static(view: View, subscribers: tuple[Subscriber, ...]) -> Violation | None:
     """For tables that name no subscriber: every broker of a component knows
     each filter wanted in it and nothing else.
     """
@@ -464,7 +464,7 @@ def routing_converged_static(view: View, subscribers: tuple[Subscriber, ...]) ->
         wanted = {f for s in subscribers if s.attached and s.broker in component for f in s.wants}
         known = {entry.filter for entry in view.brokers[b].routing}
         if known != wanted:
-            return Breach(
+            return Violation(
                 "every broker knows each filter wanted in its component and nothing else",
                 (
                     ("broker", b),
@@ -475,7 +475,7 @@ def routing_converged_static(view: View, subscribers: tuple[Subscriber, ...]) ->
     return None
 
 
-def no_routing_loop(view: View, s: Subscriber) -> Breach | None:
+def no_routing_loop(view: View, s: Subscriber) -> Violation | None:
     """Following next hops for s, from every broker of its component that has one, ends at s."""
     if not s.attached:
         return None
@@ -487,7 +487,7 @@ def no_routing_loop(view: View, s: Subscriber) -> Breach | None:
                 ("attached to", str(s.broker)),
                 ("path", " → ".join(path)),
             )
-            return Breach("following next hops ends at the subscriber", where)
+            return Violation("following next hops ends at the subscriber", where)
     return None
 
 
@@ -515,20 +515,20 @@ def _lost_walk(view: View, s: Subscriber, start: BrokerId, ending: set[str]) -> 
     return ()
 
 
-def no_stranded_event(view: View, s: Subscriber) -> Breach | None:
+def no_stranded_event(view: View, s: Subscriber) -> Violation | None:
     """No broker of the component of s still queues an event for it."""
     if not s.attached:
         return None
     for b in view.component(cast(BrokerId, s.broker)):
         if queued := view.brokers[b].queue(s.me):
-            return Breach(
+            return Violation(
                 "no broker of the component queues an event",
                 (("broker", b), ("subscriber", s.me), ("queue", ", ".join(queued))),
             )
     return None
 
 
-def delivered(view: View, s: Subscriber) -> Breach | None:
+def delivered(view: View, s: Subscriber) -> Violation | None:
     """Every event owed to s has arrived, unless a broker outside its component still holds it."""
     if not s.attached:
         return None
@@ -536,14 +536,14 @@ def delivered(view: View, s: Subscriber) -> Breach | None:
     held = {e for b, i in view.brokers.items() if b not in component for e in i.queue(s.me)}
     for e in s.owed:
         if e not in s.received and e not in held:
-            return Breach(
+            return Violation(
                 "every event owed has arrived",
                 (("subscriber", s.me), ("event", e), ("received", ", ".join(s.received) or "none")),
             )
     return None
 
 
-def hop_count_exact(view: View, s: Subscriber) -> Breach | None:
+def hop_count_exact(view: View, s: Subscriber) -> Violation | None:
     """T_i(s).h = distance + 1 at every broker of the component of s."""
     if not s.attached or not s.wants:
         return None
@@ -551,7 +551,7 @@ def hop_count_exact(view: View, s: Subscriber) -> Breach | None:
     for b in view.component(home):
         stamp, distance = view.brokers[b].stamp(s.me), view.distance(b, home)
         if stamp.h != distance + 1:
-            return Breach(
+            return Violation(
                 "T_i(s).h = distance + 1",
                 (
                     ("broker", b),

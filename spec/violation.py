@@ -1,4 +1,4 @@
-"""What a property says when it fails."""
+"""The result of a property that does not hold."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
-class Breach:
-    """The conjunct that failed, in words, and the values that made it fail (name, text)."""
+class Violation:
+    """The condition that failed, and the relevant values as (name, text) pairs."""
 
     conjunct: str
     values: tuple[tuple[str, str], ...] = ()

@@ -36,7 +36,7 @@ from roamcheck.checker.pubsub.costs import see_that_it_counts
 from roamcheck.checker.result import Result
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.checker.verdict import ExitCode
-from roamcheck.model.interface import Kind
+from roamcheck.model.interface import StepKind
 from roamcheck.model.scenario import WORLDS
 from roamcheck.spec.protocols import OVERLAY
 
@@ -266,7 +266,9 @@ def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None
 def coverage(result: Result) -> dict[str, Any]:
     """Return what `--counts` adds to the JSON: the guards and moves that were not exercised."""
     steps = [result.model.steps[index] for index in result.stats.unfired] if result.model else []
-    moves = [str(s) for s in steps if s.kind is Kind.ENVIRONMENT and "way" not in dict(s.arguments)]
+    moves = [
+        str(s) for s in steps if s.kind is StepKind.ENVIRONMENT and "way" not in dict(s.arguments)
+    ]
     return {"guards": result.system.guard_coverage(), "moves_never_taken": moves}
 
 

@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from roamcheck.app import report
-from roamcheck.checker.pubsub.config import Question
+from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.costs import MOST, Cost, cost
 
 cost_option = click.option(
@@ -17,7 +17,7 @@ cost_option = click.option(
 )
 
 
-def cost_of(asked: Question, most: int | None) -> dict[str, Any]:
+def cost_of(asked: ScenarioConfig, most: int | None) -> dict[str, Any]:
     """What `--cost` adds to the verdict object; null: a run goes round for ever, and there is no
     most.
     """

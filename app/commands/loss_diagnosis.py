@@ -9,7 +9,7 @@ from typing import NamedTuple
 from roamcheck.app import api
 from roamcheck.checker import loader
 from roamcheck.checker.files import write_text
-from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.model.scenario import to_toml
 from roamcheck.simulator.experiment import Run
 from roamcheck.simulator.history import Lost, scenario_of
@@ -40,7 +40,7 @@ def shorten(run: Run, protocol: str, readings: Readings, folder: Path, stem: str
             if scenario is None:
                 continue
             of = "no-duplicate" if lost.twice else "delivered"
-            asked = question(
+            asked = make_config(
                 scenario, protocol=protocol, reading=readings.as_dict(protocol), properties=(of,)
             )
             result = api.check(loader.scenario_system(asked), max_states=STATES, reduce=False)

@@ -13,7 +13,7 @@ from typing import Any
 from roamcheck.checker.networks import NetworkSystem
 from roamcheck.checker.system import T
 from roamcheck.model.deprecated import Effect, SelectedFootprint
-from roamcheck.model.interface import At, Disabled, Footprint, Model, Step, fire
+from roamcheck.model.interface import Disabled, Footprint, Model, Step, StepContext, fire
 from roamcheck.model.network import Network
 from roamcheck.spec.errors import (
     ModelError,
@@ -74,7 +74,7 @@ def adapt_step(model: Model, step: Step) -> Step:
     return replace(step, act=partial(apply_effect, step))
 
 
-def apply_effect(step: Step, at: At) -> Disabled | None:
+def apply_effect(step: Step, at: StepContext) -> Disabled | None:
     """Call the step's `react` and write its `Effect` to `at`."""
     react: Callable[..., Any] = step.act
     values = tuple(at[slot] for slot in step.touches.reads)
@@ -94,7 +94,9 @@ def apply_effect(step: Step, at: At) -> Disabled | None:
     return None
 
 
-def apply_selected(model: Model, step: Step, choice: SelectedFootprint, at: At) -> Disabled | None:
+def apply_selected(
+    model: Model, step: Step, choice: SelectedFootprint, at: StepContext
+) -> Disabled | None:
     """Execute a step whose footprint depends on the state; `at` holds every slot."""
     footprint = choice.select(at[choice.selector])
     if isinstance(footprint, Disabled):

@@ -13,7 +13,7 @@ from roamcheck.checker.traces import fates
 from roamcheck.checker.traces.changes import show
 from roamcheck.checker.traces.presenter import different
 from roamcheck.checker.traces.trace import Trace, TraceStep
-from roamcheck.model.interface import Scope, State
+from roamcheck.model.interface import PropertyKind, State
 from roamcheck.spec.node import Place, method_of
 
 from .view import Arrow, Net, Picture, Row, Table, as_items, cut, lanes, taking_part
@@ -42,7 +42,7 @@ def picture(trace: Trace, ahead: Sequence[TraceStep] | None = None) -> Picture:
     of = next((of for of in model.properties if of.name == property), None)
     loop = trace.loop_start
     decides = None if of is None or loop is not None else Endings(model, of).decisive(states)
-    sentence, detail, end = judged(trace, of.scope if of else Scope.EVERY_STATE)
+    sentence, detail, end = judged(trace, of.scope if of else PropertyKind.EVERY_STATE)
     if decides is not None and decides < len(rows):
         detail += "." * bool(detail) + f" Step {decides} decides it: {rows[decides].say}."
     return Picture(
@@ -65,7 +65,7 @@ def picture(trace: Trace, ahead: Sequence[TraceStep] | None = None) -> Picture:
     )
 
 
-def judged(trace: Trace, scope: Scope) -> tuple[str, str, str]:
+def judged(trace: Trace, scope: PropertyKind) -> tuple[str, str, str]:
     """What the run shows, the values that show it, and how it ends."""
     if trace.violation is None or trace.property is None:
         return "", "", "The end"
@@ -74,11 +74,15 @@ def judged(trace: Trace, scope: Scope) -> tuple[str, str, str]:
     if said.startswith("the run "):  # it ends here, or goes on for ever
         said, values = name, f"In the end {said}"
     said = said or name
-    if scope is Scope.SOMETIMES:
+    if scope is PropertyKind.SOMETIMES:
         return f"It can come about: {name}.", values, "✓ It has come about."
     if trace.loop_start is not None:
         return f"Violated: {said}.", values, f"↻ and again from step {trace.loop_start + 1} on"
-    end = "✗ It has gone wrong." if scope is Scope.EVERY_STATE else "✗ Nothing more will happen."
+    end = (
+        "✗ It has gone wrong."
+        if scope is PropertyKind.EVERY_STATE
+        else "✗ Nothing more will happen."
+    )
     return f"Violated: {said}.", values, end
 
 

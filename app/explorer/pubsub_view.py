@@ -11,7 +11,7 @@ from typing import Any, cast
 from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.checker.outlook import Endings
-from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.instrumentation import source
 from roamcheck.checker.pubsub.coverage.line_tags import claimed, executed
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
@@ -20,7 +20,7 @@ from roamcheck.checker.pubsub.presenter.trace import config_of, executed_lines
 from roamcheck.checker.traces import fates
 from roamcheck.checker.traces.changes import Change
 from roamcheck.checker.traces.trace import Trace, TraceStep
-from roamcheck.model.interface import Scope, State
+from roamcheck.model.interface import PropertyKind, State
 from roamcheck.model.pubsub.heartbeats import Heartbeats
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.model.scenario.data import BROKERS_APART
@@ -133,9 +133,9 @@ def ending(found: Trace) -> str:
     if found.property == NO_EXCEPTION:
         return "✗ It has gone wrong."
     of = next(of for of in found.model.properties if of.name == found.property)
-    if of.scope in (Scope.AGAIN, Scope.SAME):
+    if of.scope in (PropertyKind.AGAIN, PropertyKind.SAME):
         return "↻ and so on, period after period"
-    if of.scope is Scope.EVERY_STATE:
+    if of.scope is PropertyKind.EVERY_STATE:
         return "✗ It has gone wrong."
     return f"✗ Nothing more will happen{' in this period' * (config.scenario.overlay is not None)}."
 
@@ -162,7 +162,7 @@ def commands(found: Trace, trace: str) -> list[str]:
         config.scenario
     ):
         return again  # another scenario of the same name
-    plain = question(file, protocol=config.protocol, world=config.assume.world)
+    plain = make_config(file, protocol=config.protocol, world=config.assume.world)
     usual, readings = (
         plain.readings.as_dict(config.protocol),
         config.readings.as_dict(config.protocol),

@@ -37,14 +37,14 @@ from roamcheck.checker.traces.replay import (
 from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.checker.verdict import Violated
 from roamcheck.checker.watchdog import CallTimeout
-from roamcheck.model.interface import Kind, Model, Predicate, Property, Scope, State
+from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, State, StepKind
 from roamcheck.spec.errors import (
     RebuildModel,
     ReplayMismatch,
     RoamcheckError,
     UsageError,
 )
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from . import page
 from .condition import ConditionError, an_example, parse
@@ -222,7 +222,9 @@ class Explorer:
     def refused(self, state: State) -> Iterator[str]:
         """The moves that cannot happen here, and why."""
         for step in self.model.steps:
-            if step.kind in (Kind.ENVIRONMENT, Kind.MAY) and "way" not in dict(step.arguments):
+            if step.kind in (StepKind.ENVIRONMENT, StepKind.MAY) and "way" not in dict(
+                step.arguments
+            ):
                 why = why_disabled(self.model, step, state)
                 if why is not None:  # a network of one's own does not say why
                     yield (
@@ -301,11 +303,11 @@ class Explorer:
         state = self.trace(run).vectors[-1]
         holds = parse(where, self.nodes(state))
 
-        def check(values: tuple[Any, ...]) -> Breach | None:
-            return Breach(where) if holds(self.nodes(values)) else None
+        def check(values: tuple[Any, ...]) -> Violation | None:
+            return Violation(where) if holds(self.nodes(values)) else None
 
         every = tuple(range(len(self.model.layout.slots)))
-        wanted = Property("found", Scope.EVERY_STATE, (Predicate(every, check),))
+        wanted = Property("found", PropertyKind.EVERY_STATE, (Predicate(every, check),))
         model = replace(self.model, initial_states=(state,), properties=(wanted,))
         explored = auto.explore(model, max_states=FAR, first=True)
         failure = failure_of(model, explored)  # may raise RebuildModel
@@ -313,7 +315,7 @@ class Explorer:
         if isinstance(found, Violated):
             return Execution((*run.steps, *found.counterexample.steps), run.initial)
         if failure is not None:
-            return f"The search for {where} stopped at an exception: {failure.breach}"
+            return f"The search for {where} stopped at an exception: {failure.violation}"
         if explored.complete:
             return f"No state after this one has {where}"
         return f"None of the next {explored.counts.states:,} states has {where}; there are more"

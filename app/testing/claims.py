@@ -24,7 +24,7 @@ from roamcheck.checker.system import System
 from roamcheck.checker.traces.replay import enabled
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Counterexample, Verdict, Violated
-from roamcheck.model.interface import Disabled, Model, Scope, fire
+from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.spec.errors import ReplayMismatch, RoamcheckError, UsageError
 
 from .engines import EngineChoice, cached_result
@@ -107,7 +107,7 @@ class Claim:
     def _why_not_holds(self, name: str) -> str | None:
         result = self.result
         properties = result.model.properties if result.model else ()
-        is_goal = any(p.name == name and p.scope is Scope.SOMETIMES for p in properties)
+        is_goal = any(p.name == name and p.scope is PropertyKind.SOMETIMES for p in properties)
         if result.stats.sampling is not None and result[name].undecided and not is_goal:
             self._item.user_properties.append((SAMPLED, name))
             return None

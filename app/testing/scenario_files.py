@@ -12,7 +12,7 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.system import System
 from roamcheck.model.scenario import Expectation, Expected, Scenario
 from roamcheck.spec.errors import RoamcheckError, UsageError
@@ -33,7 +33,7 @@ class ScenarioFile(pytest.File):
 
     def _items(self, scenario: Scenario, expectation: Expectation) -> Iterator[pytest.Item]:
         protocol, readings = expectation.protocol, expectation.readings
-        config = question(scenario, protocol=protocol, readings=readings)
+        config = make_config(scenario, protocol=protocol, readings=readings)
         if (why := config.why_not_applicable()) is not None:
             raise UsageError(f"{os.path.relpath(self.path)}: nothing can be expected: {why}")
         variant = "-".join(filter(None, (protocol, readings)))

@@ -16,7 +16,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from roamcheck.checker.files import FileError, load_scenario
-from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.model.pubsub.overlay import Overlay, initial_overlay
 from roamcheck.model.scenario import Assumptions, Free, Scenario, ScenarioError
 from roamcheck.spec.filters import matches
@@ -90,7 +90,7 @@ def overlays(start: Overlay, moving: list[Mover]) -> None:
 
 def obstacles(scenario: Scenario) -> Iterator[str]:
     """What mft.pml cannot express, in parts of the scenario other than how brokers move."""
-    asked = question(scenario, world="ideal")
+    asked = make_config(scenario, world="ideal")
     changed = [
         name for name, value in asked.readings.as_dict().items() if value != PRINTED.as_dict()[name]
     ]

@@ -20,7 +20,9 @@ from .growth import fastest_growing, with_growth_note
 if TYPE_CHECKING:
     from .compiled.checkpoint import Checkpoint
 
-FEW = 10_000  # states: in plain Python they take less time than the compiled loops take to load
+COMPILE_THRESHOLD = (
+    10_000  # states: in plain Python they take less time than the compiled loops take to load
+)
 
 
 def explore(
@@ -45,14 +47,14 @@ def explore(
     compiled loops do all of it.  Raises EngineSetupError.
     """
     began, grows, known = monotonic(), "", 0
-    search: memoized.Search | None
+    search: memoized.MemoizedSearch | None
     may_diverge = not model.declares_quiescence
     # the compiled loops do not know what comes again and again
     only_plain = any(of.scope in AGAIN for of in model.properties)
     if (max_memory is None and checkpoint is None and not debug) or only_plain:
-        search = memoized.Search(model, max_states, max_depth, first)
-        if not only_plain and (max_states is None or max_states > FEW):
-            search.hand_over(FEW)
+        search = memoized.MemoizedSearch(model, max_states, max_depth, first)
+        if not only_plain and (max_states is None or max_states > COMPILE_THRESHOLD):
+            search.hand_over(COMPILE_THRESHOLD)
         if may_diverge:
             observe = with_growth_note(
                 observe, lambda: fastest_growing(search) if search else grows
@@ -77,7 +79,7 @@ def explore(
         max_memory=max_memory,
         checkpoint=checkpoint,
         debug=debug,
-        whole=FEW if known < FEW else 0,
+        whole=COMPILE_THRESHOLD if known < COMPILE_THRESHOLD else 0,
     )
     found = with_diagnosis(found, grows) if may_diverge else found
     return replace(found, seconds=monotonic() - began)

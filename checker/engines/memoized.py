@@ -17,7 +17,7 @@ from roamcheck.model.interface import (
     Step,
     fire,
 )
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from . import reference
 from .memo_tables import Question, Row, Rows, question
@@ -29,13 +29,13 @@ NEW = 5  # one transition in so many at least sees what none has seen
 WAITING, EARLY = 0.45, 0.3
 
 
-class Search(Rows, reference.Search):
+class MemoizedSearch(Rows, reference.ReferenceSearch):
     """The graph as far as it is known."""
 
     def __init__(
         self, model: Model, max_states: int | None, max_depth: int | None, first: bool
     ) -> None:
-        reference.Search.__init__(self, model, max_states, max_depth, first)
+        reference.ReferenceSearch.__init__(self, model, max_states, max_depth, first)
         Rows.__init__(self, model)
         self.most = max_states  # it may go on up to there
         self.few = 0  # beyond so many states others are quicker
@@ -107,8 +107,8 @@ class Search(Rows, reference.Search):
             for name, question in asked
         )
 
-    def evaluate(self, predicate: Predicate, row: Row, /) -> Breach | None:
-        violation: Breach | None = self.answer(self.memoized[id(predicate)], row)
+    def evaluate(self, predicate: Predicate, row: Row, /) -> Violation | None:
+        violation: Violation | None = self.answer(self.memoized[id(predicate)], row)
         return violation
 
     def is_at_limit(self) -> bool:

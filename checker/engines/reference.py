@@ -35,12 +35,21 @@ from roamcheck.checker.verdict import (
     by_actions,
     judge,
 )
-from roamcheck.model.interface import Disabled, Kind, Model, Predicate, Property, Scope, State, fire
-from roamcheck.spec.violation import Breach
+from roamcheck.model.interface import (
+    Disabled,
+    Model,
+    Predicate,
+    Property,
+    PropertyKind,
+    State,
+    StepKind,
+    fire,
+)
+from roamcheck.spec.violation import Violation
 
 from .system_memory import LITTLE, OUT_OF_MEMORY, available
 
-EVERYWHERE = {Scope.EVERY_STATE, Scope.SOMETIMES}
+EVERYWHERE = {PropertyKind.EVERY_STATE, PropertyKind.SOMETIMES}
 OFTEN = 0.1  # seconds between two reports of progress
 
 
@@ -59,14 +68,14 @@ def explore(
     first breach of a decisive property, and at an interrupt from the keyboard. What was found then
     stands; nothing else is claimed beyond it.  So it is when a step raises: the result says where.
     """
-    return Search(model, max_states, max_depth, first).explore(observe)
+    return ReferenceSearch(model, max_states, max_depth, first).explore(observe)
 
 
-class Enough(Exception):
+class StopSearch(Exception):
     """The search was told to stop here."""
 
 
-class Search:
+class ReferenceSearch:
     """The graph as far as it is known.
 
     States bear numbers in the order in which they were found.
@@ -88,8 +97,8 @@ class Search:
         self.graph = Adjacency(array("Q", [0]))
         self.declared = model.declares_quiescence
         self.keeps_edges = self.declared or any(p.scope in EVERY_RUN for p in model.properties)
-        self.is_node_step = [step.kind.of_nodes for step in model.steps]
-        self.is_owed = [step.kind.owed for step in model.steps]
+        self.is_node_step = [step.kind.is_node_step for step in model.steps]
+        self.is_owed = [step.kind.is_fair for step in model.steps]
         self.needs_effect = [step.needs_effect for step in model.steps]
         self.pruned: set[State] = set()  # by the state constraint
         self.liveness = LivenessResult()
@@ -102,7 +111,7 @@ class Search:
         try:
             try:
                 self.run(observe)
-            except Enough:
+            except StopSearch:
                 if not self.declared and self.is_at_limit():
                     self.check_liveness(range(len(self.graph.out) - 1))
                 return self.result(complete=False, interrupted=False)
@@ -123,7 +132,7 @@ class Search:
         due = self.began
         while self.levels[-1] < len(self.states):
             if self.max_depth is not None and len(self.levels) > self.max_depth:
-                raise Enough
+                raise StopSearch
             self.levels.append(len(self.states))
             for i in range(self.levels[-2], self.levels[-1]):
                 if (now := monotonic()) >= due:
@@ -152,7 +161,7 @@ class Search:
         """Return the state vector; the inverse of `known_as`."""
         return row
 
-    def evaluate(self, predicate: Predicate, row: State, /) -> Breach | None:
+    def evaluate(self, predicate: Predicate, row: State, /) -> Violation | None:
         return predicate.check(tuple(row[slot] for slot in predicate.reads))
 
     def known_as(self, state: State) -> State:
@@ -178,9 +187,9 @@ class Search:
         if not self.declared:
             self.quiescent[i] = not any(map(self.is_node_step.__getitem__, steps))
             if self.quiescent[i]:
-                self.ask_of(i, {Scope.QUIESCENT})
+                self.ask_of(i, {PropertyKind.QUIESCENT})
                 if not any(map(self.is_owed.__getitem__, steps)):
-                    self.ask_of(i, {Scope.RUN})
+                    self.ask_of(i, {PropertyKind.RUN})
 
     def successors(self, i: int) -> Iterator[tuple[int, State]]:
         """Each step that is enabled in state i, and where it leads."""
@@ -198,7 +207,7 @@ class Search:
         """Number a new state and ask there what its properties ask."""
         if len(self.states) == self.max_states:
             self.full = True
-            raise Enough
+            raise StopSearch
         i = self.number[state] = len(self.states)
         self.states.append(state)
         self.origin.append(origin)
@@ -210,10 +219,14 @@ class Search:
         """Ask of state i what the properties ask there."""
         asked = {*EVERYWHERE}
         if self.quiescent[i]:
-            asked |= {Scope.QUIESCENT, Scope.RUN} if self.spent(i) else {Scope.QUIESCENT}
+            asked |= (
+                {PropertyKind.QUIESCENT, PropertyKind.RUN}
+                if self.spent(i)
+                else {PropertyKind.QUIESCENT}
+            )
         self.ask_of(i, asked)
 
-    def ask_of(self, i: int, asked: set[Scope]) -> None:
+    def ask_of(self, i: int, asked: set[PropertyKind]) -> None:
         """Ask of state i the properties of these scopes."""
         for of in self.model.properties:
             breach = (
@@ -224,9 +237,9 @@ class Search:
             if breach is not None:
                 self.found[of.name] = Counterexample(*self.path(i), None, breach)
                 if self.first and of.decisive:
-                    raise Enough
+                    raise StopSearch
 
-    def breach(self, of: Property, state: State) -> Breach | None:
+    def breach(self, of: Property, state: State) -> Violation | None:
         """What the first of the property's predicates that fails in a state says."""
         answers = (self.evaluate(predicate, state) for predicate in of.predicates)
         return next((breach for breach in answers if breach is not None), None)
@@ -287,7 +300,7 @@ class Search:
                 self.unfair_cycles += bool(starves)
             elif not starves:
                 kinds = {steps[step].kind for i in scc for step, _ in edges(i)}
-                self.waiting_cycles += Kind.ENVIRONMENT not in kinds
+                self.waiting_cycles += StepKind.ENVIRONMENT not in kinds
         return result
 
     def result(

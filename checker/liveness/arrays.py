@@ -41,7 +41,7 @@ class ArrayGraph(ExploredGraph):
         self.depth, self.path = depth, path
         self.out = np.searchsorted(self.source, np.arange(len(rows) + 1, dtype=self.source.dtype))
         self.states = np.ones(len(rows), bool)
-        self.terminal = ~self.mask(self.source[self.by_edge([s.kind.owed for s in model.steps])])
+        self.terminal = ~self.mask(self.source[self.by_edge([s.kind.is_fair for s in model.steps])])
         self.classes = np.array(self.fairness.static, np.int32)[self.step]
         self.is_labelled = np.zeros(len(rows), bool)  # whether its dynamic classes are filled in
 

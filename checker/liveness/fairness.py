@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 
-from roamcheck.model.interface import At, Kind, Model
+from roamcheck.model.interface import Model, StepContext, StepKind
 
 from .lasso import Edge
 
@@ -24,12 +24,14 @@ class Fairness:
         self.model, steps = model, model.steps
         self.is_loss = [step.is_fair_loss for step in steps]
         if model.declares_quiescence:  # one class per slot; the environment may stop at any time
-            slots = [s.serves if s.kind is Kind.PROTOCOL else None for s in steps]
+            slots = [s.serves if s.kind is StepKind.PROTOCOL else None for s in steps]
             self.static = [NO_CLASS if s is None or s in model.patient else s for s in slots]
-            self.is_internal = [step.kind is Kind.PROTOCOL for step in steps]
+            self.is_internal = [step.kind is StepKind.PROTOCOL for step in steps]
         else:
-            self.static = [i if step.kind.owed else NO_CLASS for i, step in enumerate(steps)]
-            self.is_internal = [step.kind not in (Kind.ENVIRONMENT, Kind.MAY) for step in steps]
+            self.static = [i if step.kind.is_fair else NO_CLASS for i, step in enumerate(steps)]
+            self.is_internal = [
+                step.kind not in (StepKind.ENVIRONMENT, StepKind.MAY) for step in steps
+            ]
         self.is_fair = [number != NO_CLASS for number in self.static]
         # The steps whose class depends on the state, with the slots that decide it.
         self.dynamic = {
@@ -39,7 +41,7 @@ class Fairness:
         }
         self.numbers: dict[Hashable, int] = {}
 
-    def dynamic_class(self, index: int, context: At) -> int:
+    def dynamic_class(self, index: int, context: StepContext) -> int:
         """Return the class of an enabled step of `dynamic`. A loss has that of the delivery."""
         due = self.model.steps[index].due
         assert due is not None

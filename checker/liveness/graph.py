@@ -10,7 +10,7 @@ from typing import Any, Protocol
 
 from roamcheck.model.interface import Model, Predicate, State, seen
 from roamcheck.spec.identity import ExactTuple
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .fairness import Fairness
 from .lasso import Edge, FairRegion
@@ -84,7 +84,7 @@ class Search(Protocol):
 
     def state(self, row: Any, /) -> State: ...
 
-    def evaluate(self, predicate: Predicate, row: Any, /) -> Breach | None: ...
+    def evaluate(self, predicate: Predicate, row: Any, /) -> Violation | None: ...
 
     def depth(self, i: int) -> int: ...
 
@@ -98,7 +98,7 @@ class ListGraph(ExploredGraph):
         self.search, self.model, self.fairness = search, search.model, Fairness(search.model)
         self.depth, self.path, self.edges = search.depth, search.path, search.graph.edges
         self.states = frozenset(states)
-        is_owed = [step.kind.owed for step in self.model.steps]
+        is_owed = [step.kind.is_fair for step in self.model.steps]
         self.terminal = frozenset(
             s for s in states if not any(is_owed[step] for step, _ in self.edges(s))
         )

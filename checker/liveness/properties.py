@@ -11,15 +11,15 @@ from math import inf
 from typing import Any, TypeAlias
 
 from roamcheck.checker.verdict import Counterexample, goes_on_for_ever
-from roamcheck.model.interface import Model, Predicate, Property, Scope, state_after
-from roamcheck.spec.violation import Breach
+from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, state_after
+from roamcheck.spec.violation import Violation
 
 from .fairness import Fairness
 from .lasso import FairRegion, shortest_lasso
 
 States: TypeAlias = Any  # a set or a boolean array; both support &, | and ^
 Path: TypeAlias = tuple[int, tuple[int, ...]]  # an initial state's index, and steps
-LIVENESS = (Scope.RUN, Scope.RESTS, Scope.LAST, Scope.LEADS_TO)
+LIVENESS = (PropertyKind.RUN, PropertyKind.RESTS, PropertyKind.LAST, PropertyKind.LEADS_TO)
 VISIT = -2  # a pseudo class, pending until the cycle visits a wanted state
 
 
@@ -74,11 +74,11 @@ def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> Livene
     """Check the model's liveness properties. `is_constrained`: a state constraint pruned a step."""
     result, nontermination = LivenessResult(), cache(lambda: Refutation(graph).never_terminates())
     for prop in graph.model.properties:
-        if prop.scope in (Scope.RUN, Scope.RESTS):
+        if prop.scope in (PropertyKind.RUN, PropertyKind.RESTS):
             refutation = nontermination()
-        elif prop.scope is Scope.LAST:
+        elif prop.scope is PropertyKind.LAST:
             refutation = Refutation(graph).fails_forever(prop)
-        elif prop.scope is Scope.LEADS_TO:
+        elif prop.scope is PropertyKind.LEADS_TO:
             refutation = Refutation(graph)
             pairs = zip(prop.predicates[::2], prop.predicates[1::2], strict=True)
             if not sum(refutation.misses_goal(*pair) for pair in pairs):
@@ -190,4 +190,6 @@ def finite_counterexample(
     """Return `path` with the violation of the first predicate that is false at its end."""
     state = state_after(model, *path)
     violations = (p.check(tuple(state[slot] for slot in p.reads)) for p in predicates)
-    return Counterexample(*path, None, next(filter(None, violations), Breach("the run ends here")))
+    return Counterexample(
+        *path, None, next(filter(None, violations), Violation("the run ends here"))
+    )

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from roamcheck.checker.verdict import AGAIN, Counterexample
-from roamcheck.model.interface import Kind, Property, Scope
-from roamcheck.spec.violation import Breach
+from roamcheck.model.interface import Property, PropertyKind, StepKind
+from roamcheck.spec.violation import Violation
 
 from .graph import Search, cyclic_sccs
 
@@ -16,7 +16,7 @@ def check_recurrence(search: Search) -> dict[str, Counterexample]:
     properties = [prop for prop in search.model.properties if prop.scope in AGAIN]
     if not properties:
         return {}
-    repeats = [step.kind in (Kind.PROTOCOL, Kind.MAY) for step in search.model.steps]
+    repeats = [step.kind in (StepKind.PROTOCOL, StepKind.MAY) for step in search.model.steps]
 
     def edges(state: int) -> list[tuple[int, int]]:
         return [(step, to) for step, to in search.graph.edges(state) if repeats[step] and to >= 0]
@@ -24,16 +24,16 @@ def check_recurrence(search: Search) -> dict[str, Counterexample]:
     sccs = cyclic_sccs(range(len(search.states)), lambda state: [to for _, to in edges(state)])
     scc_of = {state: scc for scc in sccs for state in scc}
 
-    def evaluate(prop: Property, state: int) -> Breach | None:
+    def evaluate(prop: Property, state: int) -> Violation | None:
         results = (search.evaluate(p, search.states[state]) for p in prop.predicates)
         return next(filter(None, results), None)
 
     def counterexamples(prop: Property) -> Iterator[Counterexample]:
         for state in sorted(scc_of):
             before = evaluate(prop, state)
-            if prop.scope is Scope.AGAIN and before is not None and search.quiescent[state]:
+            if prop.scope is PropertyKind.AGAIN and before is not None and search.quiescent[state]:
                 yield Counterexample(*search.path(state), None, before)
-            for step, target in edges(state) if prop.scope is Scope.SAME else ():
+            for step, target in edges(state) if prop.scope is PropertyKind.SAME else ():
                 if (
                     target in scc_of[state]
                     and (after := evaluate(prop, target))

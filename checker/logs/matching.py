@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from roamcheck.checker.failures import format_error, is_handler_failure, summarize
 from roamcheck.model.compiler.channels import Gone
 from roamcheck.model.compiler.layout import GROUND, Places
-from roamcheck.model.interface import At, Disabled, Kind, Model, State, Step, asked
+from roamcheck.model.interface import Disabled, Model, State, Step, StepContext, StepKind, asked
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.codec import matches
 from roamcheck.model.runtime.log import RAISED, Terms, actor_of, line_of
@@ -40,7 +40,7 @@ class Taken(NamedTuple):
     """A step that fits."""
 
     number: int  # of the step
-    at: At
+    at: StepContext
     left: tuple[int, Any] | None  # what it claims
     lines: tuple[tuple[str, Line], ...]  # that it explains
 
@@ -104,7 +104,7 @@ class Matcher:
         self.listed = [  # moves that are to come
             number
             for number, step in enumerate(model.steps)
-            if step.kind is Kind.ENVIRONMENT
+            if step.kind is StepKind.ENVIRONMENT
             and (not model.declares_quiescence or "move" in dict(step.arguments))
         ]
         self.plain = set[int]()  # steps that change no links, so that others may come before
@@ -218,7 +218,7 @@ class Matcher:
 
     def played(
         self, number: int, head: Any, values: tuple[Any, ...]
-    ) -> tuple[At, tuple[Reaction, ...]] | Disabled:
+    ) -> tuple[StepContext, tuple[Reaction, ...]] | Disabled:
         """What the step leaves of these values, and what those do of whom there are logs."""
         key = self.make_key((number, head, *values))
         if key not in self.known:
@@ -233,7 +233,9 @@ class Matcher:
                 self.known[key] = at, tuple(self.reactions(step, at, before))
         return self.known[key]  # type: ignore[no-any-return]
 
-    def reactions(self, step: Step, at: At, values: Mapping[int, Any]) -> Iterator[Reaction]:
+    def reactions(
+        self, step: Step, at: StepContext, values: Mapping[int, Any]
+    ) -> Iterator[Reaction]:
         """The lines that the step leaves in the logs."""
         alone = step.action in BY_LINE or step.action == "notice"
         moves = "" if alone else actor_of(step.action, step.arguments)

@@ -160,10 +160,12 @@ class Explainer(Matcher):
         if self.raising_step(tuple(point.state)) is not None:
             return
         steps = self.model.steps
-        owed = [n for n, step in enumerate(steps) if step.kind.of_nodes and not self.unseen(step)]
+        owed = [
+            n for n, step in enumerate(steps) if step.kind.is_node_step and not self.unseen(step)
+        ]
         # A message that stays on its channel after delivery need not arrive again.
         owed = [number for number in owed if not steps[number].needs_effect]
-        silent = [number for number in self.others if steps[number].kind.of_nodes]
+        silent = [number for number in self.others if steps[number].kind.is_node_step]
         for _ in steps:  # an overlay may never settle
             before = len(run)
             for number in silent:

@@ -24,10 +24,10 @@ from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.compiler.layout import Places
-from roamcheck.model.interface import Disabled, Model, Scope, fire
+from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.log import terms_of
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .reader import read_logs
 from .search import Explained, Explainer
@@ -61,12 +61,12 @@ class ValidationResult:
     exception: str | None = None  # that a handler raised, with its traceback
 
     @property
-    def violations(self) -> dict[str, tuple[int, Breach]]:
+    def violations(self) -> dict[str, tuple[int, Violation]]:
         """For each violated property, after how many steps and how."""
         violations = {name: (f.length, f.violation) for name, f in self.findings.items()}
         if self.exception is not None:
             summary = self.exception.partition("\n")[0]
-            violations[NO_EXCEPTION] = len(self.explanation.steps), Breach(summary)
+            violations[NO_EXCEPTION] = len(self.explanation.steps), Violation(summary)
         return violations
 
     @property
@@ -173,7 +173,7 @@ def validate_model(
             explanation = replace(
                 explanation, steps=steps, whole=True, gave_up=False, owed=(), why=()
             )
-            findings[NO_EXCEPTION] = Finding(len(steps), Breach(summary))
+            findings[NO_EXCEPTION] = Finding(len(steps), Violation(summary))
     verdict = Verdict.RUN if explanation.whole else Verdict.NONE
     return ValidationResult(
         system,
@@ -218,7 +218,7 @@ def judge(model: Model, layout: Places, explanation: Explained) -> dict[str, Fin
     is_network = not isinstance(layout, World)  # where a node's step disproves quiescence
     for index in explanation.steps:
         step = model.steps[index]
-        monitor.observe(monitor.graph.of(state), is_busy=is_network and step.kind.of_nodes)
+        monitor.observe(monitor.graph.of(state), is_busy=is_network and step.kind.is_node_step)
         after = fire(model, step, state)
         assert not isinstance(after, Disabled)
         state = after
@@ -230,5 +230,5 @@ def judge(model: Model, layout: Places, explanation: Explained) -> dict[str, Fin
     return {
         prop.name: monitor.findings[prop.name]
         for prop in model.properties
-        if prop.name in monitor.findings and prop.scope is not Scope.SOMETIMES
+        if prop.name in monitor.findings and prop.scope is not PropertyKind.SOMETIMES
     }

@@ -42,7 +42,7 @@ KNOWN_READINGS: dict[str, tuple[str, ...]] = {
 
 
 @dataclass(frozen=True, slots=True)
-class Question:
+class ScenarioConfig:
     """A scenario and all that a verdict on it depends on."""
 
     scenario: Scenario
@@ -88,7 +88,7 @@ class Question:
         return build(self.world(algorithms), self.properties)
 
 
-def question(
+def make_config(
     scenario: Scenario,
     *,
     protocol: str | None = None,
@@ -100,7 +100,7 @@ def question(
     repeats: int | None = None,
     periods: int | None = None,
     properties: tuple[str, ...] = (),
-) -> Question:
+) -> ScenarioConfig:
     """Put the options over the scenario's own choices.
 
     `readings` names a set and stands in for what the file chooses; `reading` replaces single
@@ -173,7 +173,7 @@ def question(
             "add --reading acknowledged-links=on, which mft-pubsub-r has, or leave --repeats off"
         )
         raise UsageError(f"nothing is repeated unless links are acknowledged: {wanted}")
-    return Question(
+    return ScenarioConfig(
         scenario, name, values, assume, select_properties(scenario, name, values, properties)
     )
 

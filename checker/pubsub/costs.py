@@ -23,7 +23,7 @@ from time import monotonic
 from typing import Any, NamedTuple, get_args
 
 from roamcheck.checker.engines.memo_tables import Row
-from roamcheck.checker.engines.memoized import Search
+from roamcheck.checker.engines.memoized import MemoizedSearch
 from roamcheck.checker.engines.reference import OFTEN
 from roamcheck.checker.liveness.graph import Adjacency, cyclic_sccs
 from roamcheck.checker.verdict import Progress
@@ -35,7 +35,7 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.fields import hints
 from roamcheck.spec.messages import KINDS, EventId, Frame, Message, PubFor, Rep, kind
 
-from .config import Question
+from .config import ScenarioConfig
 
 Observe = Callable[[Progress], None]
 MOST = 20_000  # states
@@ -78,7 +78,7 @@ class Items:
     one for each of its items.
     """
 
-    question: Question
+    question: ScenarioConfig
     search: Any  # its states are rows
     graph: Adjacency = field(default_factory=Adjacency)
     weights: list[int] = field(default_factory=list)  # by edge
@@ -199,10 +199,10 @@ class Items:
         return LINK + BETWEEN * between + (ends["to"] not in self.clients and not matched)
 
 
-def cost(question: Question, most: int = MOST, observe: Observe | None = None) -> Cost | str:
+def cost(question: ScenarioConfig, most: int = MOST, observe: Observe | None = None) -> Cost | str:
     """The cost over all runs, or why it is unknown.  Raises UsageError."""
     see_that_it_counts(question)
-    search = Search(build(question.world(), ()), most, None, False)
+    search = MemoizedSearch(build(question.world(), ()), most, None, False)
     explored = search.explore(observe)
     if explored.failed is not None:
         return f"a step fails: {explored.failed}"
@@ -223,7 +223,7 @@ def cost(question: Question, most: int = MOST, observe: Observe | None = None) -
     )
 
 
-def see_that_it_counts(question: Question) -> None:
+def see_that_it_counts(question: ScenarioConfig) -> None:
     """Raises UsageError where messages cannot be counted."""
     if question.assume.client_links == "instant":
         raise UsageError("--cost counts what is on links: say --client-links queued")

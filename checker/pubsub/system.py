@@ -13,7 +13,7 @@ from roamcheck.checker.system import System, T, json_digest
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Exploration, NotApplicable, Verdict
 from roamcheck.model.compiler.layout import Places
-from roamcheck.model.interface import Kind, Measure, Model
+from roamcheck.model.interface import Measure, Model, StepKind
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.initial import initial_state
 from roamcheck.model.pubsub.measures import measures
@@ -26,7 +26,7 @@ from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 
 from . import trace_format
-from .config import Question, select_properties
+from .config import ScenarioConfig, select_properties
 from .coverage.guards import GuardCoverage, never
 from .presenter.labels import assumptions_text, readings_label, readings_text
 from .presenter.trace import PubSubPresenter
@@ -43,7 +43,7 @@ ALTERNATIVE_LOSSES = 10
 
 @dataclass(frozen=True, repr=False)
 class ScenarioSystem(System):
-    config: Question
+    config: ScenarioConfig
     mutant: str | None = None
     algorithms: Mapping[str, ModuleType] | None = None  # instrumented copies
     coverage: GuardCoverage | None = None
@@ -127,7 +127,7 @@ class ScenarioSystem(System):
             return
         for step in (model.steps[index] for index in exploration.unfired):
             move = dict(step.arguments).get("move")
-            if step.kind is Kind.ENVIRONMENT and move is not None:
+            if step.kind is StepKind.ENVIRONMENT and move is not None:
                 yield f"move {move} ({step.action}) fired in no run: its guard never holds"
         if exploration.counts.waiting_cycles:
             yield (

@@ -46,9 +46,9 @@ from roamcheck.spec.filters import NAME, printable, show
 from roamcheck.spec.properties import PROPERTIES, RUN
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import ALL_READINGS, PRINTED, Readings
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
-from .config import KNOWN_READINGS, Question
+from .config import KNOWN_READINGS, ScenarioConfig
 from .trace_migration import find_correction, legacy_value, upgrade_message
 
 FORMAT: Final = formats.TRACE
@@ -142,9 +142,9 @@ class Header(RecordedHeader):
     version: str  # of roamcheck
     is_legacy: bool = False  # recorded before worlds existed; see migration.py
 
-    def question(self) -> Question:
+    def question(self) -> ScenarioConfig:
         """What the run answers."""
-        return Question(
+        return ScenarioConfig(
             self.scenario,
             self.protocol,
             self.readings,
@@ -168,7 +168,7 @@ class ScenarioRecording(Recording):
         recorded = self.steps[step.number - 1].message
         return bool(self.as_recorded(step.message) == self.as_recorded(recorded))
 
-    def has_violation(self, violation: Breach | None) -> bool:
+    def has_violation(self, violation: Violation | None) -> bool:
         return is_same_violation(violation, self.header.breach)
 
     def correction(self, step: TraceStep) -> str | None:
@@ -176,7 +176,7 @@ class ScenarioRecording(Recording):
         return find_correction(header.assume, step.step, step.message) if header.is_legacy else None
 
 
-def record(config: Question, trace: Trace) -> ScenarioRecording:
+def record(config: ScenarioConfig, trace: Trace) -> ScenarioRecording:
     """Return the data of the trace's file."""
     header = Header(
         scenario=config.scenario,
@@ -493,7 +493,7 @@ def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
     return Assumptions(**values, lossy=lossy, world=world)
 
 
-def _read_breach(table: Table) -> Breach:
+def _read_breach(table: Table) -> Violation:
     values = Table(
         ("breach", "values"),
         table.need("values", "the values that made the conjunct fail, by name"),
@@ -506,7 +506,7 @@ def _read_breach(table: Table) -> Breach:
             "a name has odd characters",
             "the values that made the conjunct fail, by name",
         )
-    return Breach(
+    return Violation(
         _text(table, "conjunct"), tuple((name, _text(values, name)) for name in values.data)
     )
 

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from roamcheck.checker.engines.memo_tables import Question, Row, Rows, question
 from roamcheck.checker.failures import is_handler_failure
 from roamcheck.checker.traces.violations import ReferenceSpace, StateSpace
-from roamcheck.model.interface import Measure, Model, Predicate, Property, Scope, Slot, State
-from roamcheck.spec.violation import Breach
+from roamcheck.model.interface import Measure, Model, Predicate, Property, PropertyKind, Slot, State
+from roamcheck.spec.violation import Violation
 
 MOST = 200_000  # states kept; beyond them the graph is forgotten and begun anew
 
@@ -36,7 +36,7 @@ class Node:
     spent: bool
     # enabled steps in the model's order and where they lead, once asked for
     out: list[tuple[int, Node]] | None = None
-    breaches: dict[int, Breach] | None = None  # by property: what fails here, once asked for
+    breaches: dict[int, Violation] | None = None  # by property: what fails here, once asked for
     measured: list[float] | None = None  # by measure, once asked for
 
 
@@ -101,7 +101,7 @@ class Graph(StateSpace[Node]):
         except Raised:
             return [*ReferenceSpace(self.model).enabled(self.state(node))]
 
-    def evaluate(self, predicate: Predicate, node: Node) -> Breach | None:
+    def evaluate(self, predicate: Predicate, node: Node) -> Violation | None:
         return self.breach((predicate,), node.row)
 
     def is_quiescent(self, node: Node) -> bool:
@@ -129,11 +129,11 @@ class Graph(StateSpace[Node]):
     def is_checked(self, prop: Property, node: Node) -> bool:
         """Return whether the state alone can violate the property."""
         match prop.scope:
-            case Scope.EVERY_STATE | Scope.SOMETIMES:
+            case PropertyKind.EVERY_STATE | PropertyKind.SOMETIMES:
                 return True
-            case Scope.QUIESCENT:
+            case PropertyKind.QUIESCENT:
                 return self.is_quiescent(node)
-            case Scope.RUN | Scope.LAST:
+            case PropertyKind.RUN | PropertyKind.LAST:
                 return self.is_terminal(node)
         return False
 
@@ -145,7 +145,7 @@ class Graph(StateSpace[Node]):
             node.measured = [float(self.rows.answer(of, node.row)) for of in self.measures]
         return node.measured
 
-    def breaches(self, node: Node, before: Node | None = None) -> dict[int, Breach]:
+    def breaches(self, node: Node, before: Node | None = None) -> dict[int, Violation]:
         """What fails in this state, by property; `before` is a state that a
         step leads here from, where it is known.
         """
@@ -155,7 +155,11 @@ class Graph(StateSpace[Node]):
             changed = () if before is None else differing(before.row, node.row)
             for i, of in enumerate(self.model.properties):
                 if self.is_checked(of, node):
-                    same = of.scope is Scope.EVERY_STATE and known is not None and i not in known
+                    same = (
+                        of.scope is PropertyKind.EVERY_STATE
+                        and known is not None
+                        and i not in known
+                    )
                     breach = self.breach(
                         self._touched(i, changed) if same else of.predicates, node.row
                     )
@@ -177,14 +181,14 @@ class Graph(StateSpace[Node]):
             )
         return self._asked[key]
 
-    def breach(self, asked: tuple[Predicate, ...], row: Row) -> Breach | None:
+    def breach(self, asked: tuple[Predicate, ...], row: Row) -> Violation | None:
         """What the first of the predicates says that fails in a state."""
         for predicate in asked:
             of = self._questions.get(id(predicate))
             if of is None:
                 of = question(predicate.reads, predicate.check)
                 self._questions[id(predicate)] = of
-            breach: Breach | None = self.rows.answer(of, row)
+            breach: Violation | None = self.rows.answer(of, row)
             if breach is not None:
                 return breach
         return None

@@ -8,20 +8,20 @@ from typing import NamedTuple
 from roamcheck.checker.liveness.properties import LIVENESS
 from roamcheck.checker.traces.violations import find_violations, has_unmet_premise
 from roamcheck.checker.verdict import AGAIN, Counterexample
-from roamcheck.model.interface import Property, Scope
-from roamcheck.spec.violation import Breach
+from roamcheck.model.interface import Property, PropertyKind
+from roamcheck.spec.violation import Violation
 
 from .lazy_graph import Graph, Node, Raised
 
-INVARIANTS = (Scope.EVERY_STATE, Scope.SOMETIMES)
-AT_REST = (Scope.QUIESCENT, Scope.RUN)
+INVARIANTS = (PropertyKind.EVERY_STATE, PropertyKind.SOMETIMES)
+AT_REST = (PropertyKind.QUIESCENT, PropertyKind.RUN)
 
 
 class Finding(NamedTuple):
     """A violation, or a goal that was reached, after `length` steps."""
 
     length: int
-    violation: Breach
+    violation: Violation
     cycle: tuple[int, ...] = ()  # steps that repeat forever from there
 
     def path(self, initial: int, steps: tuple[int, ...]) -> Counterexample:
@@ -41,7 +41,7 @@ class Monitor:
         self.instances = [
             replace(prop, predicates=prop.predicates[i : i + 2])
             for prop in graph.model.properties
-            if prop.scope is Scope.LEADS_TO
+            if prop.scope is PropertyKind.LEADS_TO
             for i in range(0, len(prop.predicates), 2)
         ]
         self.waiting: dict[int, Node] = {}
@@ -93,7 +93,7 @@ class Monitor:
 def final_cycle(graph: Graph, node: Node) -> tuple[int, ...] | None:
     """Return the enabled fair steps if all of them lead back to the same state, or else None."""
     try:
-        fair = [(s, target) for s, target in graph.out(node) if graph.model.steps[s].kind.owed]
+        fair = [(s, target) for s, target in graph.out(node) if graph.model.steps[s].kind.is_fair]
     except Raised:
         return None
     return tuple(s for s, _ in fair) if all(to.row == node.row for _, to in fair) else None

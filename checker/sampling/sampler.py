@@ -23,8 +23,8 @@ from roamcheck.checker.verdict import (
     Verdict,
     Violated,
 )
-from roamcheck.model.interface import Measure, Model, Scope
-from roamcheck.spec.violation import Breach
+from roamcheck.model.interface import Measure, Model, PropertyKind
+from roamcheck.spec.violation import Violation
 
 from .lazy_graph import Graph, Node, Raised
 
@@ -45,7 +45,7 @@ class Run:
         self.steps: list[int] = []
         self.nodes = [graph.initial(initial)]
         # by property: what fails at the end, and where the loop begins if it is one
-        self.breaches: dict[int, tuple[Breach, int | None]] = {}
+        self.breaches: dict[int, tuple[Violation, int | None]] = {}
         self.failing_step: int | None = None  # a step whose handler raises in the last state
         self._since: dict[Node, int] = {}  # when each state that may start a cycle was first seen
         properties = enumerate(graph.model.properties)
@@ -66,7 +66,7 @@ class Run:
         except Raised as raised:
             if EXCEPTION in self.wanted:
                 self.failing_step = raised.step
-                self.breaches[EXCEPTION] = Breach(summarize(raised.cause)), None
+                self.breaches[EXCEPTION] = Violation(summarize(raised.cause)), None
             return []
 
     def take(self, step: int, target: Node) -> None:
@@ -102,7 +102,7 @@ class Run:
         first_visit = self._since.setdefault(node, len(self.steps))
         loop = first_visit if first_visit < len(self.steps) else None
         for index, prop in self._liveness:
-            if loop is not None or prop.scope is Scope.LEADS_TO:
+            if loop is not None or prop.scope is PropertyKind.LEADS_TO:
                 for start in dict.fromkeys((loop, self._previous_visit(loop))):
                     violations = find_violations(self.graph, prop, self.steps, self.nodes, start)
                     if not isinstance(violations, str):
@@ -172,7 +172,7 @@ class Sampler:
         self.names = {**dict(enumerate(p.name for p in model.properties)), EXCEPTION: NO_EXCEPTION}
         self.open = set(self.names)  # the properties without a trace so far
         # With reachability goals alone, the whole budget goes into looking for exceptions.
-        self.can_finish = any(p.scope is not Scope.SOMETIMES for p in model.properties)
+        self.can_finish = any(p.scope is not PropertyKind.SOMETIMES for p in model.properties)
         self.found: dict[str, Found] = {}
         # runs, steps of all of them, steps of the longest
         self.done = self.steps = self.reached = 0
@@ -251,7 +251,7 @@ class Sampler:
             f"{self.done:,} {'run' if self.done == 1 else 'runs'} of at most {self.reached} steps,"
             f" {about}"
         )
-        if asked.scope is Scope.SOMETIMES:
+        if asked.scope is PropertyKind.SOMETIMES:
             return Unknown(f"not reached in {bound}")
         if asked.scope in EVERY_RUN:
             return Unknown(f"not violated in {bound}; liveness is never claimed from single runs")

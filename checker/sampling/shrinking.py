@@ -13,7 +13,7 @@ from itertools import combinations
 from random import Random
 
 from roamcheck.checker.verdict import Counterexample
-from roamcheck.model.interface import Kind
+from roamcheck.model.interface import StepKind
 from roamcheck.spec.errors import (
     RebuildModel,
 )
@@ -92,7 +92,7 @@ class _Shrinker:
         """The first protocol step with which the run can go on."""
         steps = self.graph.model.steps
         return next(
-            (choice for choice in run.choices() if steps[choice[0]].kind is Kind.PROTOCOL), None
+            (choice for choice in run.choices() if steps[choice[0]].kind is StepKind.PROTOCOL), None
         )
 
     def better(self, steps: Sequence[int]) -> bool:

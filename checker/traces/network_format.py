@@ -23,7 +23,7 @@ from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.formats import NETWORK_TRACE
 from roamcheck.model.interface import Model, State
 from roamcheck.spec.identity import canonical
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .network_corrections import former_states, had_label
 from .recording import RecordedHeader, RecordedStep, Recording
@@ -91,7 +91,7 @@ def exact_digest(state: State) -> str:
 
 def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
     """Return the file's text. `inputs` are the header fields that identify the network."""
-    violation = trace.violation or Breach("")
+    violation = trace.violation or Violation("")
     header = {
         "format": NETWORK_TRACE,
         **inputs,
@@ -147,7 +147,7 @@ def parse_header(place: str, data: Mapping[str, Any]) -> RecordedHeader:
     require("exact_digests", all(isinstance(d, str) for d in data.get("exact_digests") or ()))
     require("initial", data["initial"] >= 0)
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])
-    violation = Breach(conjunct, tuple(values.items()))
+    violation = Violation(conjunct, tuple(values.items()))
     # Release 0.1 stored a simulation that was cut off as a violation; it is a plain execution.
     has_violation = bool(data["property"]) and violation != RESTLESS
     return RecordedHeader(

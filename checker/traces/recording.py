@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.model.interface import Model, State
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .trace import TraceStep
 
 
-def is_same_violation(first: Breach | None, second: Breach | None) -> bool:
+def is_same_violation(first: Violation | None, second: Violation | None) -> bool:
     """Compare two violations regardless of the order of their values, which JSON does not keep."""
     if first is None or second is None:
         return first is second
@@ -36,7 +36,7 @@ class RecordedHeader:
     """The header fields that all formats have."""
 
     property: str | None  # None: a plain execution
-    breach: Breach | None
+    breach: Violation | None
     loop: int | None  # the steps from this one on (counted from 0) form a cycle
     length: int
     engine: str
@@ -67,7 +67,7 @@ class Recording(ABC):
         """Return whether an executed step consumed the recorded message."""
         return True
 
-    def has_violation(self, violation: Breach | None) -> bool:
+    def has_violation(self, violation: Violation | None) -> bool:
         """Return whether `violation` is acceptable in place of the recorded one."""
         return True
 

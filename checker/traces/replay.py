@@ -10,7 +10,7 @@ from roamcheck.checker.system import System
 from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.spec.errors import ReplayMismatch
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .recording import Recording, is_same_violation
 from .trace import Presenter, Trace, TraceSource, TraceStep
@@ -64,17 +64,19 @@ def build_trace(
     trace = Trace(system, model, path.initial, tuple(steps), engine=engine, seed=seed)
     if property is None:
         return trace
-    loop, expected = (path.loop, path.breach) if isinstance(path, Counterexample) else (None, None)
+    loop, expected = (
+        (path.loop, path.violation) if isinstance(path, Counterexample) else (None, None)
+    )
     return with_violation(trace, property, loop, expected)
 
 
-def with_violation(trace: Trace, name: str, loop: int | None, expected: Breach | None) -> Trace:
+def with_violation(trace: Trace, name: str, loop: int | None, expected: Violation | None) -> Trace:
     """Evaluate property `name` on the trace. Of several violations, `expected` is preferred."""
     prop = next((prop for prop in trace.model.properties if prop.name == name), None)
     error = trace.steps[-1].error if trace.steps else None
-    violations: list[Breach] | str
+    violations: list[Violation] | str
     if name == NO_EXCEPTION and error is not None:
-        violations = [Breach(summarize(error))]
+        violations = [Violation(summarize(error))]
     elif prop is not None:
         steps = [step.index for step in trace.steps]
         violations = find_violations(ReferenceSpace(trace.model), prop, steps, trace.vectors, loop)

@@ -19,9 +19,9 @@ from roamcheck.checker.failures import INDENT, summarize, user_frames
 from roamcheck.checker.files import write_text
 from roamcheck.checker.html import html_table
 from roamcheck.checker.text import escape_controls
-from roamcheck.model.interface import Model, Scope, State, Step, Value
+from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.spec.errors import HandlerError
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .changes import Change
 from .fates import Message, channels
@@ -88,7 +88,7 @@ class Trace:
     steps: tuple[TraceStep, ...]
     loop_start: int | None = None
     property: str | None = None  # None: a plain execution
-    violation: Breach | None = None  # evaluated on these states, never copied from a file
+    violation: Violation | None = None  # evaluated on these states, never copied from a file
     engine: str = ""  # what found it
     seed: int | None = None
     warnings: tuple[str, ...] = ()
@@ -120,7 +120,9 @@ class Trace:
     def is_witness(self) -> bool:
         """Whether the trace reaches a `sometimes` goal, and so is no counterexample."""
         properties = self.model.properties
-        return any(p.name == self.property and p.scope is Scope.SOMETIMES for p in properties)
+        return any(
+            p.name == self.property and p.scope is PropertyKind.SOMETIMES for p in properties
+        )
 
     @builtins.property
     def outcome(self) -> str:

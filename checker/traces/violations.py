@@ -15,17 +15,17 @@ from roamcheck.checker.liveness.fairness import Fairness
 from roamcheck.checker.verdict import AGAIN, goes_on_for_ever
 from roamcheck.model.interface import (
     Disabled,
-    Kind,
     Model,
     Predicate,
     Property,
-    Scope,
+    PropertyKind,
     State,
+    StepKind,
     fire,
     seen,
 )
 from roamcheck.spec.errors import HandlerError
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 S = TypeVar("S", bound=Hashable)
 
@@ -46,10 +46,10 @@ class StateSpace(ABC, Generic[S]):
         """Return the enabled steps, including those whose handler raises."""
 
     @abstractmethod
-    def evaluate(self, predicate: Predicate, node: S) -> Breach | None:
+    def evaluate(self, predicate: Predicate, node: S) -> Violation | None:
         """Return the predicate's violation, or None if it is true."""
 
-    def failing(self, prop: Property, node: S) -> list[Breach]:
+    def failing(self, prop: Property, node: S) -> list[Violation]:
         """Return the violation of each of the property's predicates that is false."""
         results = (self.evaluate(predicate, node) for predicate in prop.predicates)
         return [violation for violation in results if violation is not None]
@@ -58,13 +58,13 @@ class StateSpace(ABC, Generic[S]):
         """Return whether the nodes have nothing to do; moves may remain."""
         if self.model.declares_quiescence:
             return self.model.quiescent(self.state(node))
-        return not any(self.model.steps[step].kind.of_nodes for step in self.enabled(node))
+        return not any(self.model.steps[step].kind.is_node_step for step in self.enabled(node))
 
     def is_terminal(self, node: S) -> bool:
         """Return whether no fair step is enabled, so that an execution may end here."""
         if self.model.declares_quiescence:
             return self.is_quiescent(node) and is_budget_spent(self.model, self.state(node))
-        return not any(self.model.steps[step].kind.owed for step in self.enabled(node))
+        return not any(self.model.steps[step].kind.is_fair for step in self.enabled(node))
 
     def may_stay(self, node: S) -> bool:
         """Return whether a finite trace may end here."""
@@ -109,11 +109,11 @@ class ReferenceSpace(StateSpace[State]):
             return self.is_terminal(node)
         steps = (self.model.steps[index] for index in self.enabled(node))
         try:
-            return all(fire(self.model, step, node) == node for step in steps if step.kind.owed)
+            return all(fire(self.model, step, node) == node for step in steps if step.kind.is_fair)
         except HandlerError:
             return False
 
-    def evaluate(self, predicate: Predicate, node: State) -> Breach | None:
+    def evaluate(self, predicate: Predicate, node: State) -> Violation | None:
         return predicate.check(tuple(node[slot] for slot in predicate.reads))
 
 
@@ -123,7 +123,7 @@ def find_violations(
     steps: Sequence[int],
     states: Sequence[S],
     loop: int | None,
-) -> list[Breach] | str:
+) -> list[Violation] | str:
     """Return the violations that an execution shows, or the reason why it shows none.
 
     `states` has one more entry than `steps`. If `loop` is a number, `steps[loop:]` repeat forever.
@@ -138,40 +138,48 @@ def find_violations(
 
 def finite_violations(
     space: StateSpace[S], prop: Property, states: Sequence[S]
-) -> list[Breach] | str:
+) -> list[Violation] | str:
     last, scope = states[-1], prop.scope
-    if scope in (Scope.QUIESCENT, Scope.RUN, Scope.AGAIN) and not space.is_quiescent(last):
+    if scope in (
+        PropertyKind.QUIESCENT,
+        PropertyKind.RUN,
+        PropertyKind.AGAIN,
+    ) and not space.is_quiescent(last):
         return f"the last state is not quiescent, and {prop.name} is checked in {scope.value}"
-    if scope in (Scope.RUN, Scope.LAST, Scope.LEADS_TO) and not space.may_stay(last):
+    if scope in (PropertyKind.RUN, PropertyKind.LAST, PropertyKind.LEADS_TO) and not space.may_stay(
+        last
+    ):
         return "the execution cannot end in the last state: a move or a fair step remains"
-    if scope is Scope.LEADS_TO:
+    if scope is PropertyKind.LEADS_TO:
         unmet = has_unmet_premise(space, prop, states, len(states) - 1)
-        return [Breach("the run ends here")] if unmet else []
+        return [Violation("the run ends here")] if unmet else []
     violations = space.failing(prop, last)
-    if scope is Scope.SAME and (len(states) < 2 or space.failing(prop, states[-2]) == violations):
+    if scope is PropertyKind.SAME and (
+        len(states) < 2 or space.failing(prop, states[-2]) == violations
+    ):
         return f"the last step changes nothing that {prop.name} observes"
-    if scope is Scope.SOMETIMES and not violations:
+    if scope is PropertyKind.SOMETIMES and not violations:
         return f"{prop.name} is not reached at its end"
     return violations
 
 
 def lasso_violations(
     space: StateSpace[S], prop: Property, steps: Sequence[int], states: Sequence[S], loop: int
-) -> list[Breach] | str:
+) -> list[Violation] | str:
     if states[loop] != states[-1]:
         return f"the cycle from step {loop + 1} on does not lead back to where it began"
     cycle = [space.model.steps[step] for step in steps[loop:]]
     match prop.scope:
-        case Scope.LAST:
+        case PropertyKind.LAST:
             is_violated = any(space.failing(prop, state) for state in states[loop:])
-        case Scope.LEADS_TO:
+        case PropertyKind.LEADS_TO:
             is_violated = has_unmet_premise(space, prop, states, loop)
-        case Scope.RESTS | Scope.RUN:
+        case PropertyKind.RESTS | PropertyKind.RUN:
             if not all(space.fairness.is_internal[step] for step in steps[loop:]):
                 return "the cycle has a step that the environment or the radio need not take"
             if not is_budget_spent(space.model, space.state(states[-1])):
                 return "the environment's budget is not spent in the cycle"
-            is_violated = any(step.kind.owed for step in cycle) or not all(
+            is_violated = any(step.kind.is_fair for step in cycle) or not all(
                 map(space.is_terminal, states[loop:])
             )
         case _:
@@ -220,8 +228,8 @@ def is_recurrent(model: Model, prop: Property, states: Sequence[State]) -> bool:
     """Return whether the violating end of an execution can recur, where `prop` requires that."""
     if prop.scope not in AGAIN:
         return True
-    goal = states[-2 if prop.scope is Scope.SAME else -1]
-    steps = [step for step in model.steps if step.kind in (Kind.PROTOCOL, Kind.MAY)]
+    goal = states[-2 if prop.scope is PropertyKind.SAME else -1]
+    steps = [step for step in model.steps if step.kind in (StepKind.PROTOCOL, StepKind.MAY)]
     visited, queue = {states[-1]}, [states[-1]]
     for state in queue:  # breadth first; the queue grows during the loop
         for step in steps:

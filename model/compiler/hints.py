@@ -19,7 +19,7 @@ def never(slot: int, one: Any, other: Any) -> bool:
 
 
 @dataclass(frozen=True, slots=True)
-class Promises:
+class ReductionHints:
     """Of the steps of a model.
 
     `narrower`: while a slot holds a value, the step touches no more than this footprint, and is
@@ -35,4 +35,4 @@ class Promises:
     seems_idle: Callable[[int, Any], bool] = lambda slot, value: value == ()  # guides a reduction
 
 
-NONE = Promises()
+NONE = ReductionHints()

@@ -16,30 +16,30 @@ from itertools import product
 from types import CodeType
 from typing import Any
 
-from roamcheck.model.interface import Predicate, Property, Scope
+from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net
 from roamcheck.spec.errors import (
     ModelError,
 )
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .channels import in_words
-from .steps import Closing
+from .steps import NetworkCompiler
 
 Ask = Callable[..., bool | str | None]
 ANSWERS = (bool, str)
-BEYOND = Breach("beyond the bound")
-OTHER_CLASS = Breach("the nodes have other classes in this execution")
+BEYOND = Violation("beyond the bound")
+OTHER_CLASS = Violation("the nodes have other classes in this execution")
 NO_MATCH = "it matches no nodes; each class parameter needs a different node of its class"
 KINDS = {
-    "always": Scope.EVERY_STATE,
-    "at_rest": Scope.QUIESCENT,
-    "at_last": Scope.LAST,
-    "sometimes": Scope.SOMETIMES,
+    "always": PropertyKind.EVERY_STATE,
+    "at_rest": PropertyKind.QUIESCENT,
+    "at_last": PropertyKind.LAST,
+    "sometimes": PropertyKind.SOMETIMES,
 }
 
 
-def questions(closing: Closing) -> Iterator[Property]:
+def questions(closing: NetworkCompiler) -> Iterator[Property]:
     """All that the network asks, each under a name of its own.  Raises ModelError."""
     names: Counter[str] = Counter()
     for of in asked(closing):
@@ -48,7 +48,7 @@ def questions(closing: Closing) -> Iterator[Property]:
         yield of if times == 1 else replace(of, name=f"{of.name} ({times})")
 
 
-def asked(closing: Closing) -> Iterator[Property]:
+def asked(closing: NetworkCompiler) -> Iterator[Property]:
     """Kind by kind."""
     net = closing.net
     for kind, scope in KINDS.items():
@@ -56,18 +56,18 @@ def asked(closing: Closing) -> Iterator[Property]:
             yield make_property(closing, title(ask), scope, ask)
     for first, then in net.leads_to:
         name = f"{title(first)} leads to {title(then)}"
-        yield make_property(closing, name, Scope.LEADS_TO, first, then)
+        yield make_property(closing, name, PropertyKind.LEADS_TO, first, then)
     if net.rests:
-        yield Property("rests", Scope.RESTS, ())
+        yield Property("rests", PropertyKind.RESTS, ())
 
 
-def make_property(closing: Closing, name: str, scope: Scope, *asks: Ask) -> Property:
+def make_property(closing: NetworkCompiler, name: str, scope: PropertyKind, *asks: Ask) -> Property:
     """Return a property with one predicate per function and choice of nodes."""
     predicates = tuple(instantiate(closing, scope, *asks))
     return Property(name, scope, predicates, otherwise=None if predicates else NO_MATCH)
 
 
-def within(closing: Closing) -> tuple[Predicate, ...]:
+def within(closing: NetworkCompiler) -> tuple[Predicate, ...]:
     """Where to look no further."""
     ask = closing.net.within
     if ask is None:
@@ -103,12 +103,12 @@ def class_of(annotation: Any) -> type | None:
     return annotation if isinstance(annotation, type) and not every else None
 
 
-def nodes_of_class(closing: Closing, kind: type) -> list[str]:
+def nodes_of_class(closing: NetworkCompiler, kind: type) -> list[str]:
     """Return the nodes that have this class in at least one initial state."""
     return [v for v in closing.nodes if any(isinstance(nodes[v], kind) for nodes in closing.first)]
 
 
-def class_parameters(closing: Closing, *asks: Ask) -> list[tuple[str, type]]:
+def class_parameters(closing: NetworkCompiler, *asks: Ask) -> list[tuple[str, type]]:
     """Return the parameters that name no node, with their classes. Raises ModelError."""
     params = []
     for ask in asks:
@@ -128,7 +128,9 @@ def class_parameters(closing: Closing, *asks: Ask) -> list[tuple[str, type]]:
     return params
 
 
-def instantiate(closing: Closing, scope: Scope | None, *asks: Ask) -> Iterator[Predicate]:
+def instantiate(
+    closing: NetworkCompiler, scope: PropertyKind | None, *asks: Ask
+) -> Iterator[Predicate]:
     """Yield each function's predicate for every assignment of distinct nodes to class parameters.
 
     An assignment applies only to executions in which its nodes have those classes.
@@ -144,20 +146,20 @@ def instantiate(closing: Closing, scope: Scope | None, *asks: Ask) -> Iterator[P
         for index, ask in enumerate(asks):
             result = predicate(closing, ask, chosen, scope)
             if not all(fits):
-                is_premise = scope is Scope.LEADS_TO and index == 0
+                is_premise = scope is PropertyKind.LEADS_TO and index == 0
                 slots = [(closing.slot[node], kind) for node, kind in classes]
                 result = guard_by_class(result, slots, OTHER_CLASS if is_premise else None)
             yield result
 
 
 def guard_by_class(
-    inner: Predicate, classes: Sequence[tuple[int, type]], otherwise: Breach | None
+    inner: Predicate, classes: Sequence[tuple[int, type]], otherwise: Violation | None
 ) -> Predicate:
     """Return a predicate that evaluates `inner` only where these slots hold these classes."""
     extra = tuple(dict.fromkeys(slot for slot, _ in classes if slot not in inner.reads))
     reads = (*inner.reads, *extra)
 
-    def check(values: tuple[Any, ...]) -> Breach | None:
+    def check(values: tuple[Any, ...]) -> Violation | None:
         if not all(isinstance(values[reads.index(slot)].node, kind) for slot, kind in classes):
             return otherwise
         return inner.check(values[: len(inner.reads)] if extra else values)
@@ -165,7 +167,7 @@ def guard_by_class(
     return replace(inner, reads=reads, check=check)
 
 
-def narrow(closing: Closing) -> Iterator[tuple[str, str]]:
+def narrow(closing: NetworkCompiler) -> Iterator[tuple[str, str]]:
     """Questions that name some nodes of a class, and what to say in case each is meant."""
     net = closing.net
     pairs = [ask for pair in net.leads_to for ask in pair]
@@ -178,7 +180,9 @@ def narrow(closing: Closing) -> Iterator[tuple[str, str]]:
                 yield title(ask), f"asked of {here} alone, and not of each {kind.__name__}"
 
 
-def predicate(closing: Closing, ask: Ask, chosen: dict[str, str], scope: Scope | None) -> Predicate:
+def predicate(
+    closing: NetworkCompiler, ask: Ask, chosen: dict[str, str], scope: PropertyKind | None
+) -> Predicate:
     """The question of these nodes; without a scope it is a bound."""
     looks = {name: chosen.get(name, name) for name in parameters(ask)}
     if "net" in looks:
@@ -189,16 +193,20 @@ def predicate(closing: Closing, ask: Ask, chosen: dict[str, str], scope: Scope |
 
 
 def of_some(
-    ask: Ask, looks: dict[str, str], scope: Scope | None, values: tuple[Any, ...]
-) -> Breach | None:
+    ask: Ask, looks: dict[str, str], scope: PropertyKind | None, values: tuple[Any, ...]
+) -> Violation | None:
     """Ask about the nodes that are named."""
     nodes = {name: place.node for name, place in zip(looks, values, strict=True)}
     return judged(ask, nodes, looks, scope)
 
 
 def of_all(
-    closing: Closing, ask: Ask, looks: dict[str, str], scope: Scope | None, values: tuple[Any, ...]
-) -> Breach | None:
+    closing: NetworkCompiler,
+    ask: Ask,
+    looks: dict[str, str],
+    scope: PropertyKind | None,
+    values: tuple[Any, ...],
+) -> Violation | None:
     """Ask about the whole network."""
     net = Seen.of(closing, values)
     given = {name: net if name == "net" else net.nodes[node] for name, node in looks.items()}
@@ -206,8 +214,8 @@ def of_all(
 
 
 def judged(
-    ask: Ask, given: dict[str, Any], looks: dict[str, str], scope: Scope | None
-) -> Breach | None:
+    ask: Ask, given: dict[str, Any], looks: dict[str, str], scope: PropertyKind | None
+) -> Violation | None:
     """What the question answers; of what is wanted, that it is there."""
     try:
         said = ask(**given)
@@ -223,14 +231,14 @@ def judged(
                 " that describes the violation, or use assert"
             )
         said = True
-    if scope is Scope.SOMETIMES:
-        return Breach(meaning(ask)) if said is True else None
+    if scope is PropertyKind.SOMETIMES:
+        return Violation(meaning(ask)) if said is True else None
     if said is True:
         return None
     if scope is None:
         return BEYOND
     shown = [(looks[name], in_words(node)) for name, node in given.items() if name != "net"]
-    return Breach(said or meaning(ask), tuple(shown))
+    return Violation(said or meaning(ask), tuple(shown))
 
 
 @lru_cache(256)
@@ -254,11 +262,11 @@ class Seen(Net):
     """The whole network, as a question sees it: what it does not look at is not worked out."""
 
     __slots__ = ("closing", "values")
-    closing: Closing
+    closing: NetworkCompiler
     values: Sequence[Any]
 
     @classmethod
-    def of(cls, closing: Closing, values: Sequence[Any]) -> Seen:
+    def of(cls, closing: NetworkCompiler, values: Sequence[Any]) -> Seen:
         """In a state."""
         net = object.__new__(cls)
         object.__setattr__(net, "closing", closing)
@@ -273,12 +281,12 @@ class Seen(Net):
         return found
 
 
-def nodes(closing: Closing, values: Sequence[Any]) -> dict[str, Any]:
+def nodes(closing: NetworkCompiler, values: Sequence[Any]) -> dict[str, Any]:
     """By name."""
     return {name: values[slot].node for slot, name in enumerate(closing.nodes)}
 
 
-def links(closing: Closing, values: Sequence[Any]) -> frozenset[tuple[str, str]]:
+def links(closing: NetworkCompiler, values: Sequence[Any]) -> frozenset[tuple[str, str]]:
     """That are up, as the first of the two sees it."""
     places = [(name, values[slot]) for slot, name in enumerate(closing.nodes)]
     return frozenset(
@@ -286,12 +294,12 @@ def links(closing: Closing, values: Sequence[Any]) -> frozenset[tuple[str, str]]
     )
 
 
-def down(closing: Closing, values: Sequence[Any]) -> frozenset[str]:
+def down(closing: NetworkCompiler, values: Sequence[Any]) -> frozenset[str]:
     """Who has crashed."""
     return frozenset(name for slot, name in enumerate(closing.nodes) if not values[slot].up)
 
 
-def under_way(closing: Closing, values: Sequence[Any]) -> tuple[tuple[str, str, Any], ...]:
+def under_way(closing: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[str, str, Any], ...]:
     """What has been sent and has not arrived."""
     closing.observe_channels()
     return tuple((*way, word) for way in closing.channels for word in values[closing.slot[way]])

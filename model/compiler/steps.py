@@ -18,14 +18,14 @@ from types import MappingProxyType
 from typing import Any
 
 from roamcheck.model.interface import (
-    At,
     Disabled,
     Footprint,
-    Kind,
     Layout,
     Model,
     Slot,
     Step,
+    StepContext,
+    StepKind,
     Value,
 )
 from roamcheck.model.network import (
@@ -52,7 +52,7 @@ from .budget import Left, Takes
 from .channels import Gone, different, in_words
 from .dialling import Queue, serve
 from .execution import Outcome, Scene
-from .hints import Promises
+from .hints import ReductionHints
 from .layout import GROUND, LEFT, ORIGIN, Name, Places, Touched, Way, without_origin
 
 
@@ -67,18 +67,18 @@ RECENT = 100_000  # outcomes of a step that are remembered
 Here = Mapping[Name, Any]  # what a step sees, by name
 Act = Callable[[Here, Any], Iterator[Outcome | Disabled]]
 Outcomes = tuple[Outcome | Disabled, ...]
-Many = Mapping[str, int]  # by action, in how many ways it can end; and one for WORDS
+BranchLimits = Mapping[str, int]  # by action, in how many ways it can end; and one for WORDS
 WORDS = "different messages on a link in no order"
 # Keys of `many` that force one of the two encodings of unlimited duplicates; see `Closing.stays`.
 EXPLICIT, PERSISTENT = "explicit duplicates", "persistent messages"
 FORGETS = "moves that reset a node"  # in `many` once such a move has needed the ORIGIN slot
-ONE: Many = MappingProxyType({})
+ONE: BranchLimits = MappingProxyType({})
 
 
-class Closing(Places):
+class NetworkCompiler(Places):
     """The steps of a network."""
 
-    def __init__(self, net: Network, many: Many = ONE, relinks: bool = False) -> None:
+    def __init__(self, net: Network, many: BranchLimits = ONE, relinks: bool = False) -> None:
         super().__init__(net, relinks, FORGETS in many)
         self.many = many
         self.waited: dict[str, str] = {}  # waits that silence alone has ended: who, and for whom
@@ -126,11 +126,11 @@ class Closing(Places):
             if net.duplicates and not self.stays:
                 yield from self.deliver(way, twice=True)
 
-    def made(
+    def make_steps(
         self,
         action: str,
         arguments: tuple[tuple[str, str], ...],
-        kind: Kind,
+        kind: StepKind,
         act: Act,
         touched: Touched = ([], []),
         takes: Name | None = None,
@@ -148,7 +148,7 @@ class Closing(Places):
         if self.remembers and few > 1:
             outcomes = lru_cache(RECENT)(outcomes)  # for the other ways in which it can end
 
-        def choose(choice: int, at: At) -> Disabled | None:
+        def choose(choice: int, at: StepContext) -> Disabled | None:
             found = outcomes(ExactTuple((tuple(at), at.head, *at.values())))
             if len(found) > few:
                 raise TooFew(len(found), action)
@@ -168,7 +168,7 @@ class Closing(Places):
         # A message's class does not depend on its position in an unordered channel.
         subject = tuple(pair for pair in arguments if pair[0] != "which")
 
-        def due(choice: int, at: At) -> Hashable:
+        def due(choice: int, at: StepContext) -> Hashable:
             one = outcomes(ExactTuple((tuple(at), at.head, *at.values())))[choice]
             detail = None if isinstance(one, Disabled) else one.due
             return ExactTuple(("deliver" if is_fair_loss else action, subject, detail))
@@ -221,12 +221,12 @@ class Closing(Places):
                 yield after.outcome(due)
 
         reads, appends = self.touches(v, u)
-        kind = Kind.LOSS if twice else Kind.PROTOCOL
+        kind = StepKind.LOSS if twice else StepKind.PROTOCOL
         action = "deliver again later" if twice else "deliver"
         touched = [*reads, ("fallen", u, v)], [*appends, ("in doubt", *way)]
         ends, claim = (("from", u), ("to", v)), self.spends("duplicates" * twice)
         if in_order:
-            yield from self.made(action, ends, kind, act, touched, way, way, claim)
+            yield from self.make_steps(action, ends, kind, act, touched, way, way, claim)
         else:
             yield from self.one_of(way, action, kind, act, touched, way, claim)
 
@@ -258,15 +258,15 @@ class Closing(Places):
         claim = self.spends("losses")
         if self.in_order:
             touched = [way, *touched[0]], appends
-            yield from self.made("lose", ends, Kind.LOSS, act, touched, claim=claim)
+            yield from self.make_steps("lose", ends, StepKind.LOSS, act, touched, claim=claim)
         else:
-            yield from self.one_of(way, "lose", Kind.LOSS, act_on, touched, None, claim)
+            yield from self.one_of(way, "lose", StepKind.LOSS, act_on, touched, None, claim)
 
     def one_of(
         self,
         way: Way,
         action: str,
-        kind: Kind,
+        kind: StepKind,
         act: Act,
         touched: Touched,
         serves: Name | None,
@@ -299,7 +299,9 @@ class Closing(Places):
             ends = (("from", way[0]), ("to", way[1]), ("which", str(number + 1)))
             arguments = ends if number else ends[:2]
             touched, picked = ([*reads, way], [*appends, way]), partial(picks, number)
-            for step in self.made(action, arguments, kind, picked, touched, None, serves, claim):
+            for step in self.make_steps(
+                action, arguments, kind, picked, touched, None, serves, claim
+            ):
                 self.narrower[step.action, step.arguments] = slot, partial(narrower, number)
                 yield step
 
@@ -336,10 +338,12 @@ class Closing(Places):
             near = [way for way in ways if any(name != me and name in way for name in waits)]
             return self.footprint(([*reads, *near], appends))
 
-        action, kind = ("timeout too early", Kind.LOSS) if early else ("timeout", Kind.PROTOCOL)
+        action, kind = (
+            ("timeout too early", StepKind.LOSS) if early else ("timeout", StepKind.PROTOCOL)
+        )
         claim, serves = self.spends("early" * early), None if early else me
         touched, who = ([*reads, *ways], appends), (("node", me),)
-        for step in self.made(action, who, kind, act, touched, serves=serves, claim=claim):
+        for step in self.make_steps(action, who, kind, act, touched, serves=serves, claim=claim):
             self.narrower[step.action, step.arguments] = self.slot[me], narrower
             yield step
 
@@ -355,7 +359,9 @@ class Closing(Places):
             yield from (after.outcome() for after in scene.settled())
 
         ends, back = (("from", v), ("to", u)), ("back", u, v)
-        yield from self.made("return", ends, Kind.PROTOCOL, act, self.touches(u), back, back)
+        yield from self.make_steps(
+            "return", ends, StepKind.PROTOCOL, act, self.touches(u), back, back
+        )
 
     def notice(self, way: Way) -> Iterator[Step]:
         """notice(u, v): u notices that its link to v has fallen."""
@@ -373,14 +379,14 @@ class Closing(Places):
         reads, appends = self.touches(u)
         touched = [flag, *reads, way], [*appends, ("back", *way)]
         arguments, kind = self.noticing(way)
-        for step in self.made("notice", arguments, kind, act, touched, serves=flag):
+        for step in self.make_steps("notice", arguments, kind, act, touched, serves=flag):
             narrower = partial(noticed, step.touches, not_yet)
             self.narrower[step.action, step.arguments] = self.slot[flag], narrower
             yield step
 
-    def noticing(self, way: Way) -> tuple[tuple[tuple[str, str], ...], Kind]:
+    def noticing(self, way: Way) -> tuple[tuple[tuple[str, str], ...], StepKind]:
         """The arguments and the kind of the step in which the fall of a link is noticed."""
-        return (("node", way[0]), ("of", way[1])), Kind.PROTOCOL
+        return (("node", way[0]), ("of", way[1])), StepKind.PROTOCOL
 
     def relink(self, me: str) -> Iterator[Step]:
         """relink(me): serve the node's first `Close` and `Open` request.
@@ -408,7 +414,9 @@ class Closing(Places):
             reads, appends = self.touched(Change(falls=links, opens=links))
             return self.footprint(([requests, *reads], appends))
 
-        for step in self.made("relink", (("node", me),), Kind.PROTOCOL, act, self.everything()):
+        for step in self.make_steps(
+            "relink", (("node", me),), StepKind.PROTOCOL, act, self.everything()
+        ):
             self.narrower[step.action, step.arguments] = self.slot[requests], narrower
             yield step
 
@@ -426,23 +434,23 @@ class Closing(Places):
         """
         labels = set()
         for prefix, kind, moves in (
-            ("settles ", Kind.PROTOCOL, self.net.settles),
-            ("", Kind.ENVIRONMENT, self.moves),
-            ("may ", Kind.MAY, self.may),
+            ("settles ", StepKind.PROTOCOL, self.net.settles),
+            ("", StepKind.ENVIRONMENT, self.moves),
+            ("may ", StepKind.MAY, self.may),
         ):
             for index, move in enumerate(list[Any](moves)):
                 action, arguments = label = move_label(move)
-                claim = self.spends("at_most") if kind is Kind.MAY else None
+                claim = self.spends("at_most") if kind is StepKind.MAY else None
                 is_numbered = label in labels
-                if kind is Kind.ENVIRONMENT:
+                if kind is StepKind.ENVIRONMENT:
                     claim = Takes(index, self.before[index])
                     is_numbered |= not isinstance(move, Move) or self.moves.index(move) != index
                 if is_numbered:
                     arguments = (*arguments, ("move", f"{prefix}{index + 1}"))
                 labels.add((action, arguments))
-                if isinstance(move, Move) and kind is not Kind.PROTOCOL:
+                if isinstance(move, Move) and kind is not StepKind.PROTOCOL:
                     act, touched = partial(self.move_outcomes, move), self.touched_by(move)
-                    yield from self.made(action, arguments, kind, act, touched, claim=claim)
+                    yield from self.make_steps(action, arguments, kind, act, touched, claim=claim)
                 else:
                     asks, happens = self.asked_by(move), partial(self.evaluate_move, move)
                     yield from self.happening(action, arguments, kind, asks, happens, claim)
@@ -487,7 +495,7 @@ class Closing(Places):
         self,
         action: str,
         arguments: tuple[tuple[str, str], ...],
-        kind: Kind,
+        kind: StepKind,
         asks: Name,
         happens: Callable[[Any], Change | str],
         claim: Callable[[Any], Any] | None = None,
@@ -547,7 +555,9 @@ class Closing(Places):
 
         flags = [("fallen", *way) for way in waits or ()]
         touched = self.everything() if ever is None else ([asks, *flags, *ever[0]], ever[1])
-        for step in self.made(action, arguments, kind, act, touched, serves=serves, claim=claim):
+        for step in self.make_steps(
+            action, arguments, kind, act, touched, serves=serves, claim=claim
+        ):
             here = self.slot[asks]
             self.narrower[step.action, step.arguments] = (
                 here,
@@ -561,7 +571,9 @@ class Closing(Places):
         """The transition system, without questions."""
         begins, steps = distinct(self.begin()), tuple(self.steps())
         layout = Layout(self.specs())
-        promises = Promises(self.narrower, unordered=self.unordered, seems_idle=self.seems_idle)
+        promises = ReductionHints(
+            self.narrower, unordered=self.unordered, seems_idle=self.seems_idle
+        )
         return Model(name, layout, begins, steps, (), promises=promises)
 
     def unordered(self, slot: Slot, one: Step, other: Step) -> bool:

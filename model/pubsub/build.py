@@ -8,19 +8,19 @@ from functools import partial
 from typing import Any
 
 from roamcheck.model.compiler.execution import Outcome, Scene
-from roamcheck.model.compiler.hints import Promises
+from roamcheck.model.compiler.hints import ReductionHints
 from roamcheck.model.compiler.layout import GROUND, LEFT, Name, Way
 from roamcheck.model.compiler.steps import Here
 from roamcheck.model.interface import (
-    At,
     Disabled,
     Footprint,
-    Kind,
     Layout,
     Model,
     Slot,
     SlotSpec,
     Step,
+    StepContext,
+    StepKind,
     Value,
     extend,
 )
@@ -70,7 +70,7 @@ def by_itself(w: World) -> Iterator[Round]:
     if w.scenario.overlay is not None:
         yield from Rounds(w).steps()
     elif w.protocol.migrate is not None:
-        yield from (Round(turn(w, b), Kind.PROTOCOL) for b in w.broker)
+        yield from (Round(turn(w, b), StepKind.PROTOCOL) for b in w.broker)
 
 
 def moved(
@@ -78,7 +78,7 @@ def moved(
     one: Happening,
     claim: Claim | None,
     quiet: bool = False,
-    kind: Kind = Kind.ENVIRONMENT,
+    kind: StepKind = StepKind.ENVIRONMENT,
 ) -> Iterator[Step]:
     """A move, or what the overlay does by itself."""
     if one.ever is None:
@@ -93,7 +93,7 @@ def moved(
         one.asks,
         one.happens,
         claim,
-        serves=GROUND if kind is Kind.PROTOCOL else None,
+        serves=GROUND if kind is StepKind.PROTOCOL else None,
         waits=one.waits,
         later=one.later,
         ever=w.touched(one.ever, () if one.asks == GROUND else w.places(str(one.asks))),
@@ -101,11 +101,11 @@ def moved(
     return (replace(step, only_when_quiescent=quiet) for step in found)
 
 
-def unnoticed(w: World, one: Happening, claim: Claim | None, quiet: bool, kind: Kind) -> Step:
+def unnoticed(w: World, one: Happening, claim: Claim | None, quiet: bool, kind: StepKind) -> Step:
     """The same where there is nobody but the overlay."""
     ground = w.slot[GROUND]
 
-    def act(at: At) -> Disabled | None:
+    def act(at: StepContext) -> Disabled | None:
         change = one.happens(at[ground])
         if isinstance(change, str):
             return Disabled(change)
@@ -113,7 +113,7 @@ def unnoticed(w: World, one: Happening, claim: Claim | None, quiet: bool, kind: 
         return None
 
     claims = None if claim is None else (w.slot[LEFT], claim)
-    serves = ground if kind is Kind.PROTOCOL else None
+    serves = ground if kind is StepKind.PROTOCOL else None
     touches = Footprint(reads=(ground,))
     return Step(one.action, one.arguments, kind, act, touches, claims, serves, quiet)
 
@@ -123,7 +123,7 @@ def acknowledge(w: World, way: Way) -> Iterator[Step]:
     u, z = way
     slot, ends = ("in doubt", *way), (("from", z), ("to", u))
     learn = lambda at, _: iter([Outcome({}, {})])  # noqa: E731
-    yield from w.made("acknowledge", ends, Kind.PROTOCOL, learn, takes=slot, serves=slot)
+    yield from w.make_steps("acknowledge", ends, StepKind.PROTOCOL, learn, takes=slot, serves=slot)
 
 
 def doubt(w: World, way: Way) -> Iterator[Step]:
@@ -141,7 +141,7 @@ def doubt(w: World, way: Way) -> Iterator[Step]:
         yield from (after.outcome() for after in scene.settled())
 
     ends, slot = (("from", z), ("to", u)), ("in doubt", *way)
-    yield from w.made("doubt", ends, Kind.PROTOCOL, act, w.touches(u), slot, slot)
+    yield from w.make_steps("doubt", ends, StepKind.PROTOCOL, act, w.touches(u), slot, slot)
 
 
 def timeout_of(w: World, way: Way, early: bool = False) -> Iterator[Step]:
@@ -167,10 +167,10 @@ def timeout_of(w: World, way: Way, early: bool = False) -> Iterator[Step]:
             yield scene.outcome()
 
     action, ends = "repeat" if early else "timeout", (("from", u), ("to", v))
-    kind, claim = (Kind.LOSS, Claim(costs="repeats")) if early else (Kind.PROTOCOL, None)
+    kind, claim = (StepKind.LOSS, Claim(costs="repeats")) if early else (StepKind.PROTOCOL, None)
     reads: list[Name] = [u, ("fallen", *way)] if early else [u, way, (v, u)]
     serves = None if early else u
-    yield from w.made(action, ends, kind, act, (reads, [way]), None, serves, claim)
+    yield from w.make_steps(action, ends, kind, act, (reads, [way]), None, serves, claim)
 
 
 def lose(w: World, way: Way) -> Iterator[Step]:
@@ -199,7 +199,7 @@ def lose(w: World, way: Way) -> Iterator[Step]:
     reads, appends = w.touches(u) if learns else ([*way] if w.framed else [], [])
     touched = [("fallen", *way), *reads], [("back", *way), *appends]
     ends, claim = (("from", u), ("to", v)), Claim(costs="losses")
-    yield from w.made("lose", ends, Kind.LOSS, act, touched, way, None, claim)
+    yield from w.make_steps("lose", ends, StepKind.LOSS, act, touched, way, None, claim)
 
 
 # ---- all together ----------------------------------------------------------------------------
@@ -254,7 +254,7 @@ def build(w: World, properties: Collection[str] | None = None) -> Model:
         partial(idle, w),
         (w.budget,),
         partial(spent, w),
-        promises=Promises(w.narrower, narrows(w, all_steps), partial(unordered, w)),
+        promises=ReductionHints(w.narrower, narrows(w, all_steps), partial(unordered, w)),
         patient=frozenset(w.slot["fallen", *way] for way in w.fallen),
         bound=bound(w.scenario),
     )

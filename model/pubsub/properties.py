@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
-from roamcheck.model.interface import Predicate, Property, Scope
+from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.spec import heartbeats as h
 from roamcheck.spec import properties as p
 from roamcheck.spec.messages import BrokerId, EventId, FilterId
 from roamcheck.spec.repaired.arrow import arrow
 from roamcheck.spec.state import Broker, Subscriber
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .heartbeats import Heartbeats
 from .overlay import Overlay
@@ -20,7 +20,7 @@ from .view import OverlayView
 from .world import World
 
 Values = tuple[Any, ...]
-SubscriberQuestion = Callable[[p.View, Subscriber], Breach | None]
+SubscriberQuestion = Callable[[p.View, Subscriber], Violation | None]
 
 OF_SUBSCRIBERS: dict[str, SubscriberQuestion] = {
     "routing-converged": p.routing_converged,
@@ -31,13 +31,13 @@ OF_SUBSCRIBERS: dict[str, SubscriberQuestion] = {
     "eventual-delivery": p.delivered,
 }
 SCOPES = {
-    p.EVERY: Scope.EVERY_STATE,
-    p.QUIESCENT: Scope.QUIESCENT,
-    p.RUN: Scope.RUN,
-    p.AGAIN: Scope.AGAIN,
-    p.SAME: Scope.SAME,
+    p.EVERY: PropertyKind.EVERY_STATE,
+    p.QUIESCENT: PropertyKind.QUIESCENT,
+    p.RUN: PropertyKind.RUN,
+    p.AGAIN: PropertyKind.AGAIN,
+    p.SAME: PropertyKind.SAME,
 }
-OF_THE_OVERLAY: dict[str, Callable[[Heartbeats], Breach | None]] = {
+OF_THE_OVERLAY: dict[str, Callable[[Heartbeats], Violation | None]] = {
     "no-hop-cycle": lambda o: h.no_hop_cycle(o.members),
     "settles": lambda o: h.next_hops(o.members),
     "one-leader": lambda o: h.one_leader(o.members, o.radio),
@@ -141,56 +141,56 @@ def universe_of(w: World) -> p.Universe:
 
 
 def _of_the_overlay(
-    question: Callable[[Heartbeats], Breach | None], values: Values
-) -> Breach | None:
+    question: Callable[[Heartbeats], Violation | None], values: Values
+) -> Violation | None:
     return question(values[0])
 
 
-def _owes(values: Values) -> Breach | None:
-    return Breach("something is owed") if values[0].attached and values[0].owed else None
+def _owes(values: Values) -> Violation | None:
+    return Violation("something is owed") if values[0].attached and values[0].owed else None
 
 
-def _one_next_hop(values: Values) -> Breach | None:
+def _one_next_hop(values: Values) -> Violation | None:
     return p.one_next_hop(values[0])
 
 
-def _no_duplicate(values: Values) -> Breach | None:
+def _no_duplicate(values: Values) -> Violation | None:
     return p.no_duplicate(values[0])
 
 
-def _no_replay(values: Values) -> Breach | None:
+def _no_replay(values: Values) -> Violation | None:
     return p.no_replay(values[0])
 
 
-def _same_matching(w: World, z: Any, values: Values) -> Breach | None:
+def _same_matching(w: World, z: Any, values: Values) -> Violation | None:
     i, messages = values
     return p.same_matching(i, z, messages[0], w.rules) if messages else None
 
 
-def _no_phantom(w: World, values: Values) -> Breach | None:
+def _no_phantom(w: World, values: Values) -> Violation | None:
     return p.no_phantom(values[0], values[1:], w.rules)
 
 
-def _publisher_order(values: Values) -> Breach | None:
+def _publisher_order(values: Values) -> Violation | None:
     return p.publisher_order(values[0], values[1:])
 
 
-def _timestamp_bound(values: Values) -> Breach | None:
+def _timestamp_bound(values: Values) -> Violation | None:
     return p.timestamp_bound(values[0], values[1])
 
 
-def _arrow(framed: bool, values: Values) -> Breach | None:
+def _arrow(framed: bool, values: Values) -> Violation | None:
     i, j, there, back = values
     if framed:  # what is lost is on its way all the same: it will be sent again
         there, back = i.untaken(j), j.untaken(i)
     return arrow(i, j, there, back)
 
 
-def _broker_well_formed(w: World, universe: p.Universe, values: Values) -> Breach | None:
+def _broker_well_formed(w: World, universe: p.Universe, values: Values) -> Violation | None:
     return p.well_formed_broker(values[0], universe, w.rules)
 
 
-def _channel_well_formed(w: World, universe: p.Universe, values: Values) -> Breach | None:
+def _channel_well_formed(w: World, universe: p.Universe, values: Values) -> Violation | None:
     return p.well_formed_channel(values[0], universe, w.rules)
 
 
@@ -198,10 +198,10 @@ def _view(w: World, overlay: Overlay, brokers: tuple[Broker, ...]) -> OverlayVie
     return OverlayView(overlay, dict(zip(w.broker, brokers, strict=True)))
 
 
-def _ask(w: World, question: SubscriberQuestion, values: Values) -> Breach | None:
+def _ask(w: World, question: SubscriberQuestion, values: Values) -> Violation | None:
     return question(_view(w, values[1], values[2:]), values[0])
 
 
-def _static_converged(w: World, values: Values) -> Breach | None:
+def _static_converged(w: World, values: Values) -> Violation | None:
     brokers = 1 + len(w.broker)
     return p.routing_converged_static(_view(w, values[0], values[1:brokers]), values[brokers:])

@@ -12,7 +12,7 @@ from itertools import combinations
 from typing import NamedTuple
 
 from roamcheck.model.compiler.layout import GROUND
-from roamcheck.model.interface import Kind
+from roamcheck.model.interface import StepKind
 from roamcheck.model.network import Change
 from roamcheck.spec.heartbeats import Heartbeat, Member
 from roamcheck.spec.messages import BrokerId
@@ -28,7 +28,7 @@ class Round(NamedTuple):
     """A step of the overlay."""
 
     happening: Happening
-    kind: Kind
+    kind: StepKind
     claim: Claim | None = None
     quiet: bool = False  # it waits for silence, but for that in the air
 
@@ -48,25 +48,25 @@ class Rounds:
     def steps(self) -> Iterator[Round]:
         """All of them, but for moves."""
         for b in self.brokers:
-            yield Round(self.beat(b), Kind.PROTOCOL)
-            yield Round(self.stand(b), Kind.PROTOCOL)
+            yield Round(self.beat(b), StepKind.PROTOCOL)
+            yield Round(self.stand(b), StepKind.PROTOCOL)
         for way in self.ways:
-            yield Round(self.hear(way), Kind.PROTOCOL)
+            yield Round(self.hear(way), StepKind.PROTOCOL)
         if self.patient:
-            yield Round(self.alone("half", (), self.halved), Kind.PROTOCOL, quiet=True)
+            yield Round(self.alone("half", (), self.halved), StepKind.PROTOCOL, quiet=True)
         bounded = None if not self.rules.periods else Claim(costs=PERIODS)
-        yield Round(self.alone("period", (), self.aged), Kind.MAY, bounded, quiet=True)
+        yield Round(self.alone("period", (), self.aged), StepKind.MAY, bounded, quiet=True)
         for way in self.ways:
             ends = (("from", way[0]), ("to", way[1]))
             if self.rules.lost:
                 lost = self.alone("miss", ends, partial(self.taken, way, late=False))
-                yield Round(lost, Kind.LOSS, Claim(costs="heartbeats-lost"))
+                yield Round(lost, StepKind.LOSS, Claim(costs="heartbeats-lost"))
             if self.rules.late:
                 late = self.alone("delay", ends, partial(self.taken, way, late=True))
-                yield Round(late, Kind.LOSS, Claim(costs="heartbeats-late"))
+                yield Round(late, StepKind.LOSS, Claim(costs="heartbeats-late"))
             kinds = len(self.brokers) * (self.rules.misses + 3)  # of heartbeats
             for number in range(min(self.rules.late, kinds)):
-                yield Round(self.hear(way, number), Kind.LOSS)
+                yield Round(self.hear(way, number), StepKind.LOSS)
 
     def held_back(self, o: Heartbeats, way: Way) -> bool:
         """Reading next-hop = patient: what would lead a broker away from a next hop that may yet

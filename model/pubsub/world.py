@@ -14,8 +14,8 @@ from types import ModuleType
 from typing import Any
 
 from roamcheck.model.compiler.layout import GROUND, LEFT, Name, Touched, Way
-from roamcheck.model.compiler.steps import Closing
-from roamcheck.model.interface import Kind
+from roamcheck.model.compiler.steps import NetworkCompiler
+from roamcheck.model.interface import StepKind
 from roamcheck.model.network import Change, Network
 from roamcheck.model.scenario import Assumptions, Scenario
 from roamcheck.model.scenario.data import BROKERS_APART
@@ -46,7 +46,7 @@ def in_force(assume: Assumptions, protocol: Protocol) -> Assumptions:
     return replace(assume.settled(), in_flight=in_flight)
 
 
-class World(Closing):
+class World(NetworkCompiler):
     """A scenario under a protocol, readings and assumptions.
 
     `algorithms` replaces those printed, by a mutant or an instrumented copy.
@@ -241,7 +241,10 @@ class World(Closing):
             appends += [name for _, other in more for name in other]
         return reads, appends
 
-    def noticing(self, way: Way) -> tuple[tuple[tuple[str, str], ...], Kind]:
+    def noticing(self, way: Way) -> tuple[tuple[tuple[str, str], ...], StepKind]:
         """The arguments and the kind of the step in which the fall of a link is noticed."""
         u, v = way
-        return (("broker" if u in self.broker else self.kind_of(u), u), ("to", v)), Kind.PROTOCOL
+        return (
+            ("broker" if u in self.broker else self.kind_of(u), u),
+            ("to", v),
+        ), StepKind.PROTOCOL

@@ -13,8 +13,8 @@ from typing import Any
 
 from roamcheck.model.compiler.budget import Takes
 from roamcheck.model.compiler.layout import GROUND, LEFT, Name, Places, Way
-from roamcheck.model.compiler.steps import Closing
-from roamcheck.model.interface import Disabled, Kind
+from roamcheck.model.compiler.steps import NetworkCompiler
+from roamcheck.model.interface import Disabled, StepKind
 from roamcheck.model.network import Change, Crash, Move, Restart, Walk, change_of
 from roamcheck.model.pubsub.build import by_itself
 from roamcheck.model.pubsub.moves import moves
@@ -34,7 +34,7 @@ class Possible:
     words: str  # as the checker calls it
     asks: Name  # the ground, or the node from whose links it follows
     happens: Callable[[Any], Any]  # a Change, Crash or Restart, or why not
-    kind: Kind
+    kind: StepKind
     claim: Callable[[Any], Any] | None = None
     waits: Sequence[Way] | None = None  # falls that were noticed before; None: those it changes
     quiet: bool = False  # it waits for silence
@@ -44,17 +44,17 @@ def possible(of: Places) -> list[Possible]:
     """All that may happen."""
     if isinstance(of, World):
         return [*of_scenario(of)]
-    assert isinstance(of, Closing)
-    listed = [(how, Kind.PROTOCOL, None) for how in of.net.settles]
-    listed += [(m, Kind.ENVIRONMENT, Takes(n, of.before[n])) for n, m in enumerate(of.moves)]  # type: ignore[misc]
-    listed += [(move, Kind.MAY, of.spends("at_most")) for move in of.may]  # type: ignore[misc]
+    assert isinstance(of, NetworkCompiler)
+    listed = [(how, StepKind.PROTOCOL, None) for how in of.net.settles]
+    listed += [(m, StepKind.ENVIRONMENT, Takes(n, of.before[n])) for n, m in enumerate(of.moves)]  # type: ignore[misc]
+    listed += [(move, StepKind.MAY, of.spends("at_most")) for move in of.may]  # type: ignore[misc]
     return [of_network(of, *one) for one in listed]
 
 
 def of_scenario(w: World) -> Iterator[Possible]:
     """The scenario's moves, and what its overlay does by itself."""
     steps = [(one.happening, one.kind, one.claim, one.quiet) for one in by_itself(w)]
-    steps += [(one, Kind.ENVIRONMENT, claim, quiet) for one, claim, quiet in moves(w)]
+    steps += [(one, StepKind.ENVIRONMENT, claim, quiet) for one, claim, quiet in moves(w)]
     for one, kind, claim, quiet in steps:
         if one.ever is not None:
             who = actor_of(one.action, one.arguments)
@@ -64,7 +64,7 @@ def of_scenario(w: World) -> Iterator[Possible]:
             )
 
 
-def of_network(of: Closing, move: Any, kind: Kind, claim: Any) -> Possible:
+def of_network(of: NetworkCompiler, move: Any, kind: StepKind, claim: Any) -> Possible:
     """A move of a network of one's own."""
     if not isinstance(move, Move):
         name = str(getattr(move, "__name__", "happens"))
@@ -101,7 +101,7 @@ class Outside:
 
     def what(self, one: Possible) -> Any:
         """What it does if it happens now; None if it cannot."""
-        need_not = (Kind.MAY, Kind.LOSS)
+        need_not = (StepKind.MAY, StepKind.LOSS)
         if one.kind in need_not and sum(o.kind in need_not for o in self.taken) >= AT_MOST:
             return None
         if one.claim is not None and isinstance(one.claim(self.left), Disabled):

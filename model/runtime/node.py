@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.execution import Scene
 from roamcheck.model.compiler.layout import ORIGIN, Name, Origin, Places
-from roamcheck.model.compiler.steps import Closing
+from roamcheck.model.compiler.steps import NetworkCompiler
 from roamcheck.model.network import Change, Crash, Restart
 from roamcheck.spec.errors import ModelError
 
@@ -68,7 +68,7 @@ class Alone:
         if isinstance(what, Change):
             scenes = scene.changes(what)
         else:
-            assert isinstance(self.of, Closing)
+            assert isinstance(self.of, NetworkCompiler)
             assert isinstance(what, Crash | Restart)
             scenes = self.of.played(what, scene)
         options = [*scenes]

@@ -20,14 +20,14 @@ from roamcheck.spec.messages import (
     Turn,
     UnsSince,
 )
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .state import JOINER, ArrowBroker
 
 
 def arrow(
     i: ArrowBroker, j: ArrowBroker, there: Sequence[Message], back: Sequence[Message]
-) -> Breach | None:
+) -> Violation | None:
     """Of a link that both ends take for up, with what is on its way there and back: for
     each s known to both one end points over it, or will.
     """
@@ -48,7 +48,7 @@ def arrow(
                     ("subscriber", str(s)),
                     ("found", ", ".join(pointing) or "nothing"),
                 )
-                return Breach(
+                return Violation(
                     "one end of each link points over it, or one reversal is on its way", where
                 )
     return None

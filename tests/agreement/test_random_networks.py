@@ -109,7 +109,9 @@ def test_check_violates_whatever_run_violates(seed, tmp_path):
 def test_reference_memoized_and_compiled_engines_agree(seed):
     network = random_network(seed)
     reference = check(network, engine="reference")
-    assert reference.stats.states < auto.FEW  # so the default engine is the memoized one
+    assert (
+        reference.stats.states < auto.COMPILE_THRESHOLD
+    )  # so the default engine is the memoized one
     for result in (check(network, reduce=False), check(network, reduce=False, debug=True)):
         assert statuses(result) == statuses(reference)
         for count in ("states", "transitions", "depth", "quiescent"):
@@ -120,7 +122,7 @@ def test_reference_memoized_and_compiled_engines_agree(seed):
 def test_partial_order_reduction_changes_no_verdict(seed, monkeypatch):
     safety = {"at_last": (), "leads_to": (), "rests": False}
     expected = verdicts(seed, **safety)
-    monkeypatch.setattr(auto, "FEW", 0)
+    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 0)
     assert statuses(check(random_network(seed, **safety), debug=True)) == expected
 
 

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from roaming import RESULTS, asked, roams, row_of
 
-from roamcheck.checker.engines.memoized import Search
+from roamcheck.checker.engines.memoized import MemoizedSearch
 from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.model.pubsub.build import build
 
@@ -52,7 +52,7 @@ def test_single_matching_differs_where_filters_change_alone() -> None:
 def arrived(key: str) -> set[Any]:
     """What each subscriber has, wherever nothing is left to do."""
     world = asked(key).world()
-    search = Search(build(world, ()), None, None, False)
+    search = MemoizedSearch(build(world, ()), None, None, False)
     search.explore(None)
     return {
         tuple(frozenset(search.values[row[slot]].received) for slot in world.subscriber.values())

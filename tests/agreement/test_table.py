@@ -114,7 +114,7 @@ def row_of(result):
 @pytest.fixture
 def engine(request, monkeypatch):
     """The tabled engine is two: plain Python, or compiled loops."""
-    monkeypatch.setattr(auto, "FEW", 0 if request.param == "compiled" else 10**9)
+    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 0 if request.param == "compiled" else 10**9)
     return "reference" if request.param == "reference" else "tabled"
 
 

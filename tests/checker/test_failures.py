@@ -82,7 +82,7 @@ LENGTHS = {
 @pytest.mark.parametrize("engine", ["reference", "memoized", "compiled"])
 @pytest.mark.parametrize("handler", LENGTHS)
 def test_exception_gives_a_shortest_trace_that_replays(handler, engine, monkeypatch, tmp_path):
-    monkeypatch.setattr(auto, "FEW", 0 if engine == "compiled" else 10**9)
+    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 0 if engine == "compiled" else 10**9)
     result = check(network(handler), engine=engine if engine == "reference" else "tabled")
     trace = result["no_exception"].trace
     assert (result.exit_code, trace.length) == (1, LENGTHS[handler])

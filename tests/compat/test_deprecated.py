@@ -6,7 +6,7 @@ from importlib import import_module
 import pytest
 
 from roamcheck.app.cli import main
-from roamcheck.checker.pubsub.coverage.ablations import EDITS
+from roamcheck.checker.lines.ablations import EDITS
 from roamcheck.model import interface
 from roamcheck.model.interface import (
     Disabled,
@@ -20,8 +20,8 @@ from roamcheck.model.interface import (
     SlotSpec,
     Step,
 )
+from roamcheck.spec.breach import Breach
 from roamcheck.spec.readings import ABLATIONS
-from roamcheck.spec.violation import Breach
 from support.commands import roamcheck as run
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")

@@ -12,7 +12,7 @@ import pytest
 
 from roamcheck import check, load, replay
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.model.scenario import ScenarioError, parse_scenario, to_toml
 from roamcheck.spec.algorithms import alg1_mobile_clients as alg1
@@ -79,7 +79,7 @@ def test_the_scenario_says_it_of_one_move() -> None:
     for count in ("states", "transitions", "depth", "quiescent", "unfair_cycles"):
         assert getattr(found.stats, count) == getattr(other.stats, count)
     assert isinstance(found.verdicts["no-replay"], Violated)
-    why = question(one, protocol="modular").why_not_applicable()
+    why = make_config(one, protocol="modular").why_not_applicable()
     assert why == "modular does not know attach-without-replay"
 
 

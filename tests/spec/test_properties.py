@@ -15,7 +15,7 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.checker.verdict import Holds, Violated
-from roamcheck.model.interface import Model, Scope, State
+from roamcheck.model.interface import Model, PropertyKind, State
 from roamcheck.model.scenario import parse_scenario
 from roamcheck.spec.messages import (
     LOST,
@@ -689,9 +689,13 @@ def test_each_property_is_asked_where_section_6_says_and_two_do_not_decide():
         "hop-count-exact",
     ]
     asked = {one.name: one for one in model(MFT).properties}
-    assert {name for name, one in asked.items() if one.scope is Scope.EVERY_STATE} == set(every)
-    assert {name for name, one in asked.items() if one.scope is Scope.QUIESCENT} == set(quiescent)
-    assert {name for name, one in asked.items() if one.scope is Scope.RUN} == {
+    assert {name for name, one in asked.items() if one.scope is PropertyKind.EVERY_STATE} == set(
+        every
+    )
+    assert {name for name, one in asked.items() if one.scope is PropertyKind.QUIESCENT} == set(
+        quiescent
+    )
+    assert {name for name, one in asked.items() if one.scope is PropertyKind.RUN} == {
         "eventual-quiescence",
         "eventual-delivery",
     }
@@ -706,6 +710,6 @@ def test_a_breach_that_no_later_state_can_mend_is_marked_so():
     mendable = {
         one.name
         for one in model(MFT).properties
-        if one.scope is Scope.EVERY_STATE and not one.lasting
+        if one.scope is PropertyKind.EVERY_STATE and not one.lasting
     }
     assert mendable == {"well-formed", "one-next-hop", "timestamp-bound"}

@@ -11,13 +11,13 @@ import random
 from collections.abc import Iterator, Sequence
 
 from roamcheck.model.interface import (
-    At,
     Disabled,
     Footprint,
     FootprintError,
     Model,
     State,
     Step,
+    StepContext,
     asked,
     fire,
     narrowed,
@@ -113,7 +113,7 @@ def keeps_promises(model: Model, step: Step, state: State, after: State) -> None
         at = asked(step, footprint, head, (state[slot] for slot in footprint.reads))
     except FootprintError:
         raise Cheat(f"{step}: goes beyond what it promises") from None
-    assert isinstance(at, At)
+    assert isinstance(at, StepContext)
     changed = {slot for slot, (a, b) in enumerate(zip(state, after, strict=True)) if a != b}
     claimed = set() if step.claims is None else {step.claims[0]}
     if not changed <= {*at, *at.sent, takes, *claimed}:

@@ -4,6 +4,6 @@ those that independent explorations found.
 
 from functools import partial
 
-from roamcheck.checker.pubsub.config import question as ask
+from roamcheck.checker.pubsub.config import make_config as ask
 
 question = partial(ask, world="ideal")

@@ -7,7 +7,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from roamcheck.model.interface import Disabled, Kind, Model, Predicate, Scope, State, fire
+from roamcheck.model.interface import (
+    Disabled,
+    Model,
+    Predicate,
+    PropertyKind,
+    State,
+    StepKind,
+    fire,
+)
 
 
 @dataclass
@@ -34,9 +42,11 @@ def explore(model: Model) -> Naive:
         seen.quiescent += quiescent
         final = quiescent and is_spent(model, state)
         for of in model.properties:
-            asked = {Scope.EVERY_STATE: True, Scope.QUIESCENT: quiescent, Scope.RUN: final}[
-                of.scope
-            ]
+            asked = {
+                PropertyKind.EVERY_STATE: True,
+                PropertyKind.QUIESCENT: quiescent,
+                PropertyKind.RUN: final,
+            }[of.scope]
             if asked and any(breached(predicate, state) for predicate in of.predicates):
                 seen.nearest.setdefault(of.name, seen.depth[state])
         for number, step in enumerate(model.steps):
@@ -72,7 +82,7 @@ def cycles(model: Model, seen: Naive) -> tuple[int, int, int]:
         )
         stays = serves_busy_slots(model, component, steps)
         stirred = any(
-            source in component and model.steps[step].kind is Kind.ENVIRONMENT
+            source in component and model.steps[step].kind is StepKind.ENVIRONMENT
             for source, step, _ in seen.edges
         )
         is_fair += spent and is_weakly_fair(model, seen, component, steps)
@@ -124,7 +134,7 @@ def components(model: Model, seen: Naive) -> set[frozenset[State]]:
 
 def owed(model: Model, seen: Naive) -> list[tuple[State, int, State]]:
     """The protocol steps that do not change whether the budget is spent."""
-    protocol = [edge for edge in seen.edges if model.steps[edge[1]].kind is Kind.PROTOCOL]
+    protocol = [edge for edge in seen.edges if model.steps[edge[1]].kind is StepKind.PROTOCOL]
     return [
         (source, step, target)
         for source, step, target in protocol
@@ -141,7 +151,7 @@ def is_weakly_fair(model, seen, states, steps):
     """Return whether `steps` serve every slot that has an enabled step in all `states`."""
     enabled = {state: set() for state in states}
     for source, step, _ in seen.edges:
-        if source in states and model.steps[step].kind is Kind.PROTOCOL:
+        if source in states and model.steps[step].kind is StepKind.PROTOCOL:
             enabled[source].add(model.steps[step].serves)
     required = set.intersection(*enabled.values()) - {None, *model.patient}
     return required <= {model.steps[step].serves for step in steps}

@@ -6,24 +6,24 @@ from collections.abc import Callable
 
 from hypothesis import strategies as st
 
-from roamcheck.model.compiler.hints import Promises
+from roamcheck.model.compiler.hints import ReductionHints
 from roamcheck.model.interface import (
-    At,
     Disabled,
     Footprint,
-    Kind,
     Layout,
     Model,
     Predicate,
     Property,
-    Scope,
+    PropertyKind,
     Slot,
     SlotSpec,
     Step,
+    StepContext,
+    StepKind,
     Value,
     Word,
 )
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 from support.toys import Edge, digraph
 
 CELLS = (0, 1)  # slots that hold 0, 1 or 2
@@ -59,10 +59,12 @@ def replacement(old: Value, seed: int) -> Value:
     return (old + seed) % 3
 
 
-def reaction(outcomes: list[Changes | None], chosen: Chosen) -> Callable[[At], Disabled | None]:
+def reaction(
+    outcomes: list[Changes | None], chosen: Chosen
+) -> Callable[[StepContext], Disabled | None]:
     """Head and values choose one of the outcomes."""
 
-    def act(at: At) -> Disabled | None:
+    def act(at: StepContext) -> Disabled | None:
         footprint = chosen(at[CELLS[0]])
         if isinstance(footprint, Disabled):
             return footprint
@@ -99,7 +101,9 @@ def steps(draw: st.DrawFn, number: int) -> tuple[Step, Chosen | None]:
     reads = st.lists(st.sampled_from(others), max_size=2, unique=True)
     footprints = reads.map(lambda more: Footprint(takes, (CELLS[0], *more), appends))
     choices = draw(st.tuples(*[footprints | st.just(Disabled("not here"))] * 3))
-    kind = draw(st.sampled_from((Kind.PROTOCOL, Kind.PROTOCOL, Kind.ENVIRONMENT, Kind.LOSS)))
+    kind = draw(
+        st.sampled_from((StepKind.PROTOCOL, StepKind.PROTOCOL, StepKind.ENVIRONMENT, StepKind.LOSS))
+    )
     step = Step(
         draw(st.sampled_from(("push", "pull"))),
         (("number", str(number)),),
@@ -119,9 +123,9 @@ def predicates(draw: st.DrawFn, reads: tuple[Slot, ...] = ()) -> Predicate:
     modulus = draw(st.integers(2, 13))
     bad = draw(st.integers(1, modulus - 1))
 
-    def check(values: tuple[Value, ...]) -> Breach | None:
+    def check(values: tuple[Value, ...]) -> Violation | None:
         return (
-            Breach(f"not {bad}", (("values", str(values)),))
+            Violation(f"not {bad}", (("values", str(values)),))
             if sum(map(code, values)) % modulus == bad
             else None
         )
@@ -134,7 +138,7 @@ def models(draw: st.DrawFn) -> Model:
     """Up to a few hundred states."""
     properties = tuple(
         Property(scope.value, scope, tuple(draw(st.lists(predicates(), max_size=2))))
-        for scope in (Scope.EVERY_STATE, Scope.QUIESCENT, Scope.RUN)
+        for scope in (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN)
     )
     # looks at the same slots as another
     again = tuple(draw(predicates(predicate.reads)) for predicate in properties[0].predicates)
@@ -162,12 +166,12 @@ def models(draw: st.DrawFn) -> Model:
         (
             *properties,
             Property("every state again", properties[0].scope, again),
-            Property("no endless run", Scope.RUN, ()),
+            Property("no endless run", PropertyKind.RUN, ()),
         ),
         idle,
         draw(st.sampled_from(((CELLS[0],), (CELLS[0], CHANNELS[0])))),
         lambda values: values[0] not in unspent,
-        Promises(narrower),
+        ReductionHints(narrower),
         patient=draw(
             st.sampled_from((frozenset[Slot](), frozenset(CELLS[1:]), frozenset(CHANNELS)))
         ),
@@ -178,7 +182,9 @@ def models(draw: st.DrawFn) -> Model:
 def digraphs(draw: st.DrawFn) -> Model:
     """Four nodes with two flags: a path, which may close, and a few edges more."""
     nodes = st.integers(0, 3)
-    kinds = st.sampled_from((Kind.PROTOCOL, Kind.PROTOCOL, Kind.PROTOCOL, Kind.ENVIRONMENT))
+    kinds = st.sampled_from(
+        (StepKind.PROTOCOL, StepKind.PROTOCOL, StepKind.PROTOCOL, StepKind.ENVIRONMENT)
+    )
     path = [
         Edge(node, (node + 1) % 4, draw(st.sampled_from((None, 1, 2))))
         for node in range(draw(st.integers(1, 4)))
@@ -191,7 +197,7 @@ def digraphs(draw: st.DrawFn) -> Model:
     unspent = draw(st.frozensets(nodes, max_size=1))
     return digraph(
         edges,
-        Property("no endless run", Scope.RUN, ()),
+        Property("no endless run", PropertyKind.RUN, ()),
         initial=(0,),
         raised=raised,
         unspent=unspent,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from roamcheck.model.interface import Disabled, Kind, Model, State, Step, fire
+from roamcheck.model.interface import Disabled, Model, State, Step, StepKind, fire
 from roamcheck.model.scenario import from_data
 from roamcheck.spec.messages import Pub
 from support.footprints import enabled
@@ -109,7 +109,11 @@ class Run:
         """Protocol steps, the first in order again and again, until none is owed."""
         for _ in range(300):
             after = next(
-                (after for s, after in enabled(self.model, self.state) if s.kind is Kind.PROTOCOL),
+                (
+                    after
+                    for s, after in enabled(self.model, self.state)
+                    if s.kind is StepKind.PROTOCOL
+                ),
                 None,
             )
             if after is None:

@@ -10,37 +10,37 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any
 
-from roamcheck.model.compiler.hints import Promises
+from roamcheck.model.compiler.hints import ReductionHints
 from roamcheck.model.interface import (
-    At,
     Disabled,
     Footprint,
-    Kind,
     Layout,
     Model,
     Predicate,
     Property,
-    Scope,
+    PropertyKind,
     Slot,
     SlotSpec,
     Step,
+    StepContext,
+    StepKind,
     Value,
     Word,
 )
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 
 def never(
     name: str,
     slot: Slot,
     bad: Callable[[Any], bool],
-    scope: Scope = Scope.EVERY_STATE,
+    scope: PropertyKind = PropertyKind.EVERY_STATE,
     decisive: bool = True,
 ) -> Property:
     """No value of the slot is bad."""
 
-    def check(values: tuple[Value, ...]) -> Breach | None:
-        return Breach("bad", (("value", str(values[0])),)) if bad(values[0]) else None
+    def check(values: tuple[Value, ...]) -> Violation | None:
+        return Violation("bad", (("value", str(values[0])),)) if bad(values[0]) else None
 
     return Property(name, scope, (Predicate((slot,), check),), decisive)
 
@@ -104,7 +104,9 @@ class TwoPhase:
         steps = tuple(step for rm in range(self.rms) for step in self._of_rm(rm)) + self._of_tm()
         pairs = [(a, b) for a in range(self.rms) for b in range(self.rms) if a != b]
         consistent = Property(
-            "consistent", Scope.EVERY_STATE, tuple(Predicate(pair, _consistent) for pair in pairs)
+            "consistent",
+            PropertyKind.EVERY_STATE,
+            tuple(Predicate(pair, _consistent) for pair in pairs),
         )
         return Model(
             f"two-phase commit, {self.rms} managers",
@@ -116,7 +118,7 @@ class TwoPhase:
         )
 
     def _of_tm(self) -> tuple[Step, ...]:
-        def commit(at: At) -> Disabled | None:
+        def commit(at: StepContext) -> Disabled | None:
             if at[self.tm] is not Tm.INIT:
                 return Disabled('tmState = "init"')
             if at[self.prepared] != frozenset(range(self.rms)):
@@ -124,7 +126,7 @@ class TwoPhase:
             at[self.tm] = Tm.COMMITTED
             return at.send(self.msgs, "commit")
 
-        def abort(at: At) -> Disabled | None:
+        def abort(at: StepContext) -> Disabled | None:
             if at[self.tm] is not Tm.INIT:
                 return Disabled('tmState = "init"')
             at[self.tm] = Tm.ABORTED
@@ -133,12 +135,12 @@ class TwoPhase:
         both = Footprint(reads=(self.tm, self.prepared), appends=(self.msgs,))
         one = Footprint(reads=(self.tm,), appends=(self.msgs,))
         return (
-            Step("tm-commit", (), Kind.PROTOCOL, commit, both),
-            Step("tm-abort", (), Kind.PROTOCOL, abort, one),
+            Step("tm-commit", (), StepKind.PROTOCOL, commit, both),
+            Step("tm-abort", (), StepKind.PROTOCOL, abort, one),
         )
 
     def _of_rm(self, rm: int) -> tuple[Step, ...]:
-        def tm_receives(at: At) -> Disabled | None:
+        def tm_receives(at: StepContext) -> Disabled | None:
             if at[self.tm] is not Tm.INIT:
                 return Disabled('tmState = "init"')
             if ("prepared", rm) not in at[self.msgs]:
@@ -146,20 +148,20 @@ class TwoPhase:
             at[self.prepared] |= {rm}
             return None
 
-        def prepare(at: At) -> Disabled | None:
+        def prepare(at: StepContext) -> Disabled | None:
             if at[rm] is not Rm.WORKING:
                 return Disabled('rmState[rm] = "working"')
             at[rm] = Rm.PREPARED
             return at.send(self.msgs, ("prepared", rm))
 
-        def choose_to_abort(at: At) -> Disabled | None:
+        def choose_to_abort(at: StepContext) -> Disabled | None:
             if at[rm] is not Rm.WORKING:
                 return Disabled('rmState[rm] = "working"')
             at[rm] = Rm.ABORTED
             return None
 
-        def hear(word: str, state: Rm) -> Callable[[At], Disabled | None]:
-            def act(at: At) -> Disabled | None:
+        def hear(word: str, state: Rm) -> Callable[[StepContext], Disabled | None]:
+            def act(at: StepContext) -> Disabled | None:
                 if word not in at[self.msgs]:
                     return Disabled(f"{word} in msgs")
                 at[rm] = state
@@ -171,16 +173,22 @@ class TwoPhase:
         every = Footprint(reads=(self.tm, self.prepared, self.msgs))
         says = Footprint(reads=(rm,), appends=(self.msgs,))
         return (
-            Step("tm-receives", who, Kind.PROTOCOL, tm_receives, every),
-            Step("prepare", who, Kind.PROTOCOL, prepare, says),
-            Step("choose-to-abort", who, Kind.ENVIRONMENT, choose_to_abort, Footprint(reads=(rm,))),
-            Step("hear-commit", who, Kind.PROTOCOL, hear("commit", Rm.COMMITTED), hears),
-            Step("hear-abort", who, Kind.PROTOCOL, hear("abort", Rm.ABORTED), hears),
+            Step("tm-receives", who, StepKind.PROTOCOL, tm_receives, every),
+            Step("prepare", who, StepKind.PROTOCOL, prepare, says),
+            Step(
+                "choose-to-abort",
+                who,
+                StepKind.ENVIRONMENT,
+                choose_to_abort,
+                Footprint(reads=(rm,)),
+            ),
+            Step("hear-commit", who, StepKind.PROTOCOL, hear("commit", Rm.COMMITTED), hears),
+            Step("hear-abort", who, StepKind.PROTOCOL, hear("abort", Rm.ABORTED), hears),
         )
 
 
-def _consistent(values: tuple[Value, ...]) -> Breach | None:
-    return Breach("aborted beside committed") if values == (Rm.ABORTED, Rm.COMMITTED) else None
+def _consistent(values: tuple[Value, ...]) -> Violation | None:
+    return Violation("aborted beside committed") if values == (Rm.ABORTED, Rm.COMMITTED) else None
 
 
 # ---- a graph given as a list of edges ----
@@ -193,7 +201,7 @@ class Edge:
     source: int
     target: int
     serves: int | None = None
-    kind: Kind = Kind.PROTOCOL
+    kind: StepKind = StepKind.PROTOCOL
 
 
 def digraph(
@@ -216,7 +224,7 @@ def digraph(
         return (node, *(flag in raised.get(node, ()) for flag in flags))
 
     def step(number: int, edge: Edge) -> Step:
-        def act(at: At) -> Disabled | None:
+        def act(at: StepContext) -> Disabled | None:
             if at[0] != edge.source:
                 return Disabled(f"at {edge.source}")
             return at.update(enumerate(state(edge.target)))
@@ -250,8 +258,8 @@ def counter(limit: int, *properties: Property, fails_at: int | None = None) -> M
     step of one is to leave `fails_at`.
     """
 
-    def add(amount: int) -> Callable[[At], Disabled | None]:
-        def act(at: At) -> Disabled | None:
+    def add(amount: int) -> Callable[[StepContext], Disabled | None]:
+        def act(at: StepContext) -> Disabled | None:
             if amount == 1 and at[0] == fails_at:
                 raise ZeroDivisionError("a defect of the model")
             if at[0] + amount > limit:
@@ -265,7 +273,7 @@ def counter(limit: int, *properties: Property, fails_at: int | None = None) -> M
         Step(
             "add",
             (("amount", str(amount)),),
-            Kind.PROTOCOL,
+            StepKind.PROTOCOL,
             add(amount),
             Footprint(reads=(0,)),
             serves=0,
@@ -291,10 +299,10 @@ def ping_pong(*properties: Property, whistle: bool = False, closing: bool = Fals
     """
     ab, ba, mail, over, left = range(5)
 
-    def hit(target: Slot) -> Callable[[At], Disabled | None]:
+    def hit(target: Slot) -> Callable[[StepContext], Disabled | None]:
         return lambda at: None if at[over] else at.send(target, at.head)
 
-    def close(at: At) -> Disabled | None:
+    def close(at: StepContext) -> Disabled | None:
         if not at[left]:
             return Disabled("open")
         at[left] = 0
@@ -302,21 +310,36 @@ def ping_pong(*properties: Property, whistle: bool = False, closing: bool = Fals
 
     steps = [
         Step(
-            "hit", (("by", "b"),), Kind.PROTOCOL, hit(ba), Footprint(ab, (over,), (ba,)), serves=ab
+            "hit",
+            (("by", "b"),),
+            StepKind.PROTOCOL,
+            hit(ba),
+            Footprint(ab, (over,), (ba,)),
+            serves=ab,
         ),
         Step(
-            "hit", (("by", "a"),), Kind.PROTOCOL, hit(ab), Footprint(ba, (over,), (ab,)), serves=ba
+            "hit",
+            (("by", "a"),),
+            StepKind.PROTOCOL,
+            hit(ab),
+            Footprint(ba, (over,), (ab,)),
+            serves=ba,
         ),
         Step(
             "hear",
             (),
-            Kind.PROTOCOL,
+            StepKind.PROTOCOL,
             lambda at: at.update({over: True}),
             Footprint(mail, (over,)),
             serves=mail,
         ),
         Step(
-            "close", (), Kind.ENVIRONMENT, close, Footprint(reads=(left,)), only_when_quiescent=True
+            "close",
+            (),
+            StepKind.ENVIRONMENT,
+            close,
+            Footprint(reads=(left,)),
+            only_when_quiescent=True,
         ),
     ]
     start = (("ball",), (), ("whistle",) if whistle else (), False, int(closing))
@@ -340,33 +363,33 @@ def lossy_channel(words: int, losses: int, *properties: Property) -> Model:
     """
     channel, received, sent, lost = range(4)
 
-    def send(at: At) -> Disabled | None:
+    def send(at: StepContext) -> Disabled | None:
         if at[sent] == words:
             return Disabled("words are left")
         at.send(channel, at[sent])
         at[sent] += 1
         return None
 
-    def lose(at: At) -> Disabled | None:
+    def lose(at: StepContext) -> Disabled | None:
         if at[lost] == losses:
             return Disabled("losses are left")
         at[lost] += 1
         return None
 
-    def receive(at: At) -> None:
+    def receive(at: StepContext) -> None:
         at.send(received, at.head)
 
     steps = (
         Step(
             "deliver",
             (),
-            Kind.PROTOCOL,
+            StepKind.PROTOCOL,
             receive,
             Footprint(channel, (), (received,)),
             serves=channel,
         ),
-        Step("send", (), Kind.ENVIRONMENT, send, Footprint(reads=(sent,), appends=(channel,))),
-        Step("lose", (), Kind.LOSS, lose, Footprint(channel, (lost,))),
+        Step("send", (), StepKind.ENVIRONMENT, send, Footprint(reads=(sent,), appends=(channel,))),
+        Step("lose", (), StepKind.LOSS, lose, Footprint(channel, (lost,))),
     )
     layout = Layout(tuple(map(SlotSpec, ("channel", "received", "sent", "lost"))))
     start = ((), (), 0, 0)
@@ -383,16 +406,18 @@ def lossy_channel(words: int, losses: int, *properties: Property) -> Model:
     )
 
 
-def arrived(words: int, scope: Scope, decisive: bool = True) -> Property:
+def arrived(words: int, scope: PropertyKind, decisive: bool = True) -> Property:
     """Of a lossy channel: all that was sent has arrived."""
 
-    def check(values: tuple[Value, ...]) -> Breach | None:
+    def check(values: tuple[Value, ...]) -> Violation | None:
         received, sent = values
         assert isinstance(received, tuple)
         return (
             None
             if len(received) == sent
-            else Breach("sent and not received", (("received", str(received)), ("sent", str(sent))))
+            else Violation(
+                "sent and not received", (("received", str(received)), ("sent", str(sent)))
+            )
         )
 
     return Property("arrived", scope, (Predicate((1, 2), check),), decisive)
@@ -405,25 +430,27 @@ def crane(*properties: Property) -> Model:
     place, heap = 2, 3
 
     def lift(pile: Slot) -> Step:
-        def act(at: At) -> Disabled | None:
+        def act(at: StepContext) -> Disabled | None:
             return at.send(heap, at.head) if at[place] == pile else Disabled("over the pile")
 
         touches = Footprint(pile, (place,), (heap,))
-        return Step("lift", (("pile", str(pile)),), Kind.PROTOCOL, act, touches)
+        return Step("lift", (("pile", str(pile)),), StepKind.PROTOCOL, act, touches)
 
-    def turn(at: At) -> Disabled | None:
+    def turn(at: StepContext) -> Disabled | None:
         return at.update({place: at[place] + 1}) if at[place] < 2 else Disabled("not at the end")
 
     def narrower(step: Step) -> Callable[[Value], Footprint | Disabled]:
         return lambda value: step.touches if value == step.touches.takes else Disabled("over it")
 
     lifts = tuple(map(lift, (0, 1)))
-    promises = Promises({(one.action, one.arguments): (place, narrower(one)) for one in lifts})
+    promises = ReductionHints(
+        {(one.action, one.arguments): (place, narrower(one)) for one in lifts}
+    )
     return Model(
         "crane",
         Layout(tuple(map(SlotSpec, ("pile0", "pile1", "place", "heap")))),
         ((("a", "b"), ("c",), 0, ()),),
-        (*lifts, Step("turn", (), Kind.ENVIRONMENT, turn, Footprint(reads=(place,)))),
+        (*lifts, Step("turn", (), StepKind.ENVIRONMENT, turn, Footprint(reads=(place,)))),
         properties,
         lambda slot, value: slot > 1 or not value,
         (place,),

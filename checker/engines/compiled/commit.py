@@ -11,7 +11,7 @@ from typing import Any
 
 import numpy as np
 
-from roamcheck.model.interface import Scope
+from roamcheck.model.interface import PropertyKind
 
 from .candidates import Candidates
 from .expand import Expanding
@@ -102,10 +102,10 @@ class Asking:
         asked, self.ranges = search.tables.asked_of, search.shares(len(new.states))
         self.search, self.c, self.new, every = search, c, new, search.numbers(len(new.states))
         self.todo = [every[: hi - lo] for lo, hi in self.ranges]  # of each piece
-        quiet = np.array([*asked[Scope.QUIESCENT], *asked[Scope.RUN]], np.int32)
+        quiet = np.array([*asked[PropertyKind.QUIESCENT], *asked[PropertyKind.RUN]], np.int32)
         # of each property the first: the state and the check
         self.breaches = [np.full((len(search.active), 2), -1, np.int64) for _ in self.ranges]
-        self.asked = search.tables.spent, quiet, len(asked[Scope.QUIESCENT]), search.active
+        self.asked = search.tables.spent, quiet, len(asked[PropertyKind.QUIESCENT]), search.active
 
     def round(
         self,

@@ -22,7 +22,7 @@ from roamcheck.checker.verdict import (
     by_actions,
     judge,
 )
-from roamcheck.model.interface import Model, Scope
+from roamcheck.model.interface import Model, PropertyKind
 
 from .checkpoint import Checkpoint
 from .kernels.jit import are_compiled
@@ -32,7 +32,7 @@ from .quiescence import Resting
 from .reduction.heuristic import pays
 from .reduction.proviso import run
 from .reduction.shortest_paths import shorten
-from .search import Enough, Search
+from .search import CompiledSearch, Enough
 from .store import StoreError
 from .termination import Cycles, judge_cycles, no_cycles
 from .warmup import load
@@ -68,7 +68,7 @@ def explore(
     # what is left out might be the only way there within a bound
     reduce = reduce and not model.within and (model.declares_quiescence or not has_liveness(model))
     new = partial(
-        Search,
+        CompiledSearch,
         asked,
         max_states,
         max_depth,
@@ -94,7 +94,9 @@ def explore(
                     search.run(observe, whole)
                     tries = bool(search.frontier)
                 if tries:
-                    tried = Search(asked, None, None, False, workers, wide, reduce, known=search)
+                    tried = CompiledSearch(
+                        asked, None, None, False, workers, wide, reduce, known=search
+                    )
                     if pays(tried):
                         search = new(reduce=True, known=tried)
                         search.resting = None if model.declares_quiescence else Resting(model)
@@ -112,7 +114,7 @@ def explore(
     return result(search, model, cycles, complete, interrupted, stopped)
 
 
-def check_cycles(search: Search, model: Model, is_exhausted: bool) -> Cycles:
+def check_cycles(search: CompiledSearch, model: Model, is_exhausted: bool) -> Cycles:
     """Check liveness on the whole graph, or on the part that a network's search expanded."""
     resting = search.resting
     if not is_exhausted:
@@ -127,7 +129,7 @@ def check_cycles(search: Search, model: Model, is_exhausted: bool) -> Cycles:
     return Cycles(0, 0, check_expanded(search, model, count, is_bounded(search)))
 
 
-def is_bounded(search: Search) -> bool:
+def is_bounded(search: CompiledSearch) -> bool:
     """Return whether the state constraint has pruned a step or an initial state."""
     pruned_step = search.resting is not None and search.resting.bounded
     return pruned_step or not all(map(search.model.is_within, search.model.initial_states))
@@ -136,9 +138,9 @@ def is_bounded(search: Search) -> bool:
 def in_every_state(model: Model) -> Model:
     """The model, asked what is asked of states as they are found; the rest is judged afterwards."""
     asked = tuple(
-        replace(of, scope=Scope.EVERY_STATE, lasting=False)
+        replace(of, scope=PropertyKind.EVERY_STATE, lasting=False)
         for of in model.properties
-        if of.scope in (Scope.EVERY_STATE, Scope.SOMETIMES)
+        if of.scope in (PropertyKind.EVERY_STATE, PropertyKind.SOMETIMES)
     )
     return replace(model, properties=asked, idle=model.promises.seems_idle)
 
@@ -158,7 +160,7 @@ def uncollected() -> Iterator[None]:
 
 
 def result(
-    search: Search,
+    search: CompiledSearch,
     model: Model,
     cycles: Cycles,
     complete: bool,
@@ -232,7 +234,7 @@ def collision_bound(states: int, bits: int) -> float:
     return min(1.0, states * (states - 1) * 2.0 ** -(bits + 1))
 
 
-def growth(search: Search) -> Growth:
+def growth(search: CompiledSearch) -> Growth:
     """Where the states come from."""
     tables, model = search.tables, search.model
     values = {

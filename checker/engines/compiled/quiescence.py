@@ -15,7 +15,7 @@ from roamcheck.checker.liveness.properties import (
     finite_counterexample,
 )
 from roamcheck.checker.verdict import Counterexample
-from roamcheck.model.interface import Model, Scope
+from roamcheck.model.interface import Model, PropertyKind
 
 from .kernels.expand import BY_NODES, IS_OWED
 from .predicates import failing
@@ -42,7 +42,7 @@ class Resting:
         self.states += len(at_rest)
         decided = False
         for of in self.model.properties:
-            asked = {Scope.QUIESCENT: at_rest, Scope.RUN: ended}.get(of.scope, ())
+            asked = {PropertyKind.QUIESCENT: at_rest, PropertyKind.RUN: ended}.get(of.scope, ())
             if len(asked) and of.name not in self.found:
                 rows = batch.rows[asked]
                 wrong = [failing(values, rows, predicate) for predicate in of.predicates]

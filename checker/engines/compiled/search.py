@@ -39,7 +39,7 @@ class Enough(Exception):
     """The search was told to stop here."""
 
 
-class Search(Expanding):
+class CompiledSearch(Expanding):
     """The loop, level by level.
 
     With several workers, one thread settles what batches lead to while the others expand the

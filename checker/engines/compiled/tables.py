@@ -18,16 +18,16 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from roamcheck.model.interface import (
-    At,
     Disabled,
     Footprint,
-    Kind,
     Model,
     Predicate,
-    Scope,
+    PropertyKind,
     Slot,
     State,
     Step,
+    StepContext,
+    StepKind,
     Value,
     Word,
     asked,
@@ -146,7 +146,7 @@ class Tables:
         ] = {}
         self._touched: dict[tuple[Touched, tuple[int | None, ...]], tuple[int, int, int]] = {}
         # the checks of the properties with this scope, in order
-        self.asked_of: dict[Scope, list[int]] = {scope: [] for scope in Scope}
+        self.asked_of: dict[PropertyKind, list[int]] = {scope: [] for scope in PropertyKind}
         # what is not looked up, since it may look at everything: the check, the property
         self.by_place: list[tuple[int, int, Predicate]] = []
         for i, of in enumerate(model.properties):
@@ -163,7 +163,7 @@ class Tables:
         self.spent = self._add_check(-1, model.budget, lambda values: model.spent(values) or None)
         self._bounded = {slot for bound in model.within for slot in bound.reads}
         alike: dict[tuple[Slot, ...], list[int]] = {}
-        for check in self.asked_of[Scope.EVERY_STATE]:
+        for check in self.asked_of[PropertyKind.EVERY_STATE]:
             slots_of = self.questions[check][2]
             if not slots_of:
                 self._constant.append(check)
@@ -280,10 +280,10 @@ class Tables:
             self._fed.setdefault(self.mouth[index], []).append(index)
         but = 1 if step.serves is None else step.serves + 2
         self.silent.append(but if step.only_when_quiescent else 0)
-        self.owed.append(step.kind is Kind.PROTOCOL)
+        self.owed.append(step.kind is StepKind.PROTOCOL)
         self.kind.append(
-            BY_NODES * step.kind.of_nodes
-            | IS_OWED * step.kind.owed
+            BY_NODES * step.kind.is_node_step
+            | IS_OWED * step.kind.is_fair
             | NEEDS_EFFECT * step.needs_effect
         )
 
@@ -426,7 +426,7 @@ class Tables:
         index: int,
         footprint: Footprint,
         old: dict[Slot, int],
-        at: At,
+        at: StepContext,
     ) -> int:
         """Values that stay are left out, except where the slot is also taken from: there they undo
         the taking.

@@ -18,7 +18,7 @@ from roamcheck.checker.liveness.properties import (
     Path,
     check_liveness,
 )
-from roamcheck.model.interface import Kind, Model, Scope
+from roamcheck.model.interface import Model, PropertyKind, StepKind
 
 from . import cycle_candidates, scc
 from .expand import Expanding
@@ -108,11 +108,14 @@ def sort_out(
     )
     is_spent = spent[first]
     liveness, on_cycle = LivenessResult(), label >= 0
-    if any(prop.scope is Scope.RUN for prop in model.properties) and (on_cycle & spent).any():
+    if (
+        any(prop.scope is PropertyKind.RUN for prop in model.properties)
+        and (on_cycle & spent).any()
+    ):
         liveness = check_liveness(subgraph(model, edges, on_cycle & spent, rows, depth, path))
     waits = ~is_spent & fair
     state, step = edges.enabled(np.flatnonzero(on_cycle)[waits[label[on_cycle]]])
-    is_move = np.array([step.kind is Kind.ENVIRONMENT for step in model.steps])
+    is_move = np.array([step.kind is StepKind.ENVIRONMENT for step in model.steps])
     waits[label[state[is_move[step]]]] = False
     return Cycles(int(np.count_nonzero(is_spent & ~fair)), int(np.count_nonzero(waits)), liveness)
 
@@ -134,7 +137,7 @@ def subgraph(
     ]
     order = np.argsort(columns[0], kind="stable")
     termination = replace(
-        model, properties=tuple(p for p in model.properties if p.scope is Scope.RUN)
+        model, properties=tuple(p for p in model.properties if p.scope is PropertyKind.RUN)
     )
     return ArrayGraph(termination, [], rows, [column[order] for column in columns], depth, path)
 
@@ -162,7 +165,7 @@ def protocol_edges(search: Expanding, states: Any, rebuilt: Chunk) -> Edges:
     """The protocol steps among the states that are given with their
     numbers, which are renumbered from 0 in order.
     """
-    owed = np.array([step.kind is Kind.PROTOCOL for step in search.model.steps])
+    owed = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
     place, found = np.full(search.states, -1, np.int32), []
     place[states] = np.arange(len(states))
     for row, step, target in successors(search, states, rebuilt):

@@ -11,22 +11,22 @@ import numpy as np
 
 from roamcheck.checker.interrupts import held_back
 from roamcheck.model.interface import (
-    At,
     Footprint,
-    Kind,
     Layout,
     Model,
     Predicate,
     Property,
-    Scope,
+    PropertyKind,
     SlotSpec,
     Step,
+    StepContext,
+    StepKind,
 )
 
 from .kernels import visited
 from .kernels.jit import compiling
 from .reduction.proviso import run
-from .search import Search
+from .search import CompiledSearch
 from .store import where
 from .termination import judge_cycles
 
@@ -34,11 +34,11 @@ from .termination import judge_cycles
 @cache
 def load() -> None:
     """Have every loop ready: all are used on a model of two states that lead to each other."""
-    search = Search(TWO_STATES, None, None, False)
+    search = CompiledSearch(TWO_STATES, None, None, False)
     parts, c = search.visited.parts, search.candidates
     with compiling(), held_back():  # the compiler may lose an interrupt
         run(search, None)
-        run(Search(TWO_STATES, None, None, False, reduce=True), None)
+        run(CompiledSearch(TWO_STATES, None, None, False, reduce=True), None)
         for part in parts:
             part.grow()
             part.file = BytesIO()  # there may be no room on a disk
@@ -62,12 +62,12 @@ def load() -> None:
             judge_cycles(search)
 
 
-def _turn(at: At) -> None:
+def _turn(at: StepContext) -> None:
     at[0] = 1 - at[0]
 
 
-TURN = Step("turn", (), Kind.PROTOCOL, _turn, Footprint(reads=(0,)), serves=0)
-SMALL = Property("small", Scope.EVERY_STATE, (Predicate((0,), lambda values: None),))
+TURN = Step("turn", (), StepKind.PROTOCOL, _turn, Footprint(reads=(0,)), serves=0)
+SMALL = Property("small", PropertyKind.EVERY_STATE, (Predicate((0,), lambda values: None),))
 TWO_STATES = Model(
     "two states", Layout((SlotSpec("bit"),)), ((0,),), (TURN,), (SMALL,), lambda slot, value: False
 )

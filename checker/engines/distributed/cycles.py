@@ -16,7 +16,7 @@ import pyarrow.parquet as pq
 
 from roamcheck.checker.engines.compiled import cycle_candidates, scc
 from roamcheck.checker.engines.compiled.cycle_candidates import Changes
-from roamcheck.checker.engines.compiled.search import Search
+from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.engines.compiled.store import Chunk, StoreError
 from roamcheck.checker.engines.compiled.termination import (
     Cycles,
@@ -26,7 +26,7 @@ from roamcheck.checker.engines.compiled.termination import (
     no_cycles,
     sort_out,
 )
-from roamcheck.model.interface import Kind
+from roamcheck.model.interface import StepKind
 
 from .files import BLOCK, Change, read_frontier
 from .tasks import Scan, part_of
@@ -155,9 +155,9 @@ def rows_of(search: Frontier, prints: Any, depths: Any, labels: Any) -> Any:
     return rows
 
 
-def protocol_edges(search: Search, rows: Any, prints: Any) -> Edges:
+def protocol_edges(search: CompiledSearch, rows: Any, prints: Any) -> Edges:
     """Return the protocol steps among the states on cycles."""
-    owed = np.array([step.kind is Kind.PROTOCOL for step in search.model.steps])
+    owed = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
     order = np.argsort(prints)
     busy = search.tables.busy.array[rows].sum(axis=1, dtype=np.uint16)
     states, found = Chunk(rows, prints.reshape(-1, 1), busy, 0), []

@@ -12,10 +12,10 @@ import numpy as np
 from roamcheck.checker.engines.compiled.commit import settle
 from roamcheck.checker.engines.compiled.kernels import frontier as kernels
 from roamcheck.checker.engines.compiled.kernels.rows import materialise
-from roamcheck.checker.engines.compiled.search import Search
+from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.engines.compiled.store import Chunk
 from roamcheck.checker.engines.compiled.warmup import load
-from roamcheck.model.interface import Kind, Model
+from roamcheck.model.interface import Model, StepKind
 
 from .blocks import Block, decode, encode
 from .files import Change
@@ -30,11 +30,11 @@ class Expander:
 
     def __init__(self, model: Model) -> None:
         load()
-        self.model, self.search = model, Search(model, None, None, False)
+        self.model, self.search = model, CompiledSearch(model, None, None, False)
         self.tables = self.search.tables
         # so many files of shared values were learnt
         self.known, self.files = Translation(self.tables), 0
-        self.owed = np.array([step.kind is Kind.PROTOCOL for step in model.steps], np.uint8)
+        self.owed = np.array([step.kind is StepKind.PROTOCOL for step in model.steps], np.uint8)
         # by firing of this process: the change, and its name
         self._met: dict[int, tuple[int, Change]] = {}
         self.begin((), (), 0)

@@ -27,7 +27,7 @@ from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.interrupts import heed
 from roamcheck.checker.spark.failures import versions
 from roamcheck.checker.verdict import Counterexample, Progress, StepFailed
-from roamcheck.model.interface import Model, Scope, State, fire, state_after
+from roamcheck.model.interface import Model, PropertyKind, State, fire, state_after
 
 from .blocks import encode
 from .expander import Expander, Recipe
@@ -192,10 +192,12 @@ class Frontier:
 
     def breaches(self, label: int, state: State) -> Iterator[tuple[int, tuple[int, int, int]]]:
         """The properties that fail in an initial state."""
-        asked = [Scope.EVERY_STATE]
+        asked = [PropertyKind.EVERY_STATE]
         if self.model.quiescent(state):
             spent = self.model.spent(tuple(state[slot] for slot in self.model.budget))
-            asked += [Scope.QUIESCENT, Scope.RUN] if spent else [Scope.QUIESCENT]
+            asked += (
+                [PropertyKind.QUIESCENT, PropertyKind.RUN] if spent else [PropertyKind.QUIESCENT]
+            )
         for check in chain.from_iterable(self.home.tables.asked_of[scope] for scope in asked):
             of, function, slots = self.home.tables.questions[check]
             if function(tuple(state[slot] for slot in slots)) is not None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from roamcheck.checker.pubsub.config import Question
+from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import Disabled, Model, State, Step, fire, seen
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
@@ -43,7 +43,7 @@ class CauseFinder:
 
     def cause(
         self,
-        question: Question,
+        question: ScenarioConfig,
         model: Model,
         name: str,
         found: Counterexample,
@@ -51,7 +51,7 @@ class CauseFinder:
     ) -> Cause:
         """The cause of one violation; without lines where the algorithms are not as `printed`."""
         if not printed:
-            return Cause(question.protocol, name, found.breach.conjunct, ())
+            return Cause(question.protocol, name, found.violation.conjunct, ())
         passed: set[Passed] = set()
         state = model.initial_states[found.initial]
         for index in found.steps:
@@ -70,9 +70,9 @@ class CauseFinder:
                     range(claim.first, claim.last + 1)
                 )
         lines = tuple(Lines(*place, tuple(sorted(some))) for place, some in sorted(numbers.items()))
-        return Cause(question.protocol, name, found.breach.conjunct, lines)
+        return Cause(question.protocol, name, found.violation.conjunct, lines)
 
-    def lines(self, question: Question, step: Step, state: State) -> tuple[Passed, ...]:
+    def lines(self, question: ScenarioConfig, step: Step, state: State) -> tuple[Passed, ...]:
         """The lines of the algorithms that a step passes."""
         about = question.protocol, question.readings, question.assume, step.action, step.arguments
         at = seen(step, state)

@@ -21,7 +21,7 @@ from types import ModuleType
 from typing import Any
 
 from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.pubsub.config import Question, question
+from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.spec.errors import (
     UsageError,
@@ -221,10 +221,10 @@ def ask(
     readings: str,
     world: str,
     properties: tuple[str, ...] = (),
-) -> Question:
+) -> ScenarioConfig:
     """The question about a bundled scenario."""
     named, *single = readings.split()
-    return question(
+    return make_config(
         load_scenario(scenario),
         protocol=protocol,
         readings=named,

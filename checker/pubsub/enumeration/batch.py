@@ -20,7 +20,7 @@ from roamcheck.checker.check import check_system
 from roamcheck.checker.interrupts import heed
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.options import EngineOptions
-from roamcheck.checker.pubsub.config import Question
+from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.causes import Cause, CauseFinder
 from roamcheck.checker.verdict import ExitCode, Violated
 from roamcheck.model.scenario import Scenario
@@ -33,7 +33,7 @@ CHUNK = 32  # scenarios that a process is given at once
 class Task:
     """What is asked of each scenario; can be sent to other processes."""
 
-    ask: Callable[[Scenario], Question]
+    ask: Callable[[Scenario], ScenarioConfig]
     mutant: str | None = None
     max_states: int | None = None
     max_depth: int | None = None

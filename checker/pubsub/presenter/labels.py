@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from roamcheck.checker.pubsub.config import Question
+from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 from roamcheck.spec.readings import NAMED_SETS, PRINTED, named_set
 
 
-def readings_label(question: Question) -> str:
+def readings_label(question: ScenarioConfig) -> str:
     """Return the name of the set of readings in force, or "mixed"."""
     printed = KNOWN_PROTOCOLS[question.protocol].printed()
     has_overlay = question.scenario.overlay is not None
@@ -15,7 +15,7 @@ def readings_label(question: Question) -> str:
     return next((name for name, values in sets.items() if values == question.readings), "mixed")
 
 
-def readings_text(question: Question) -> str:
+def readings_text(question: ScenarioConfig) -> str:
     """The readings in force: the name of the set, and what differs from the printed values."""
     label = readings_label(question)
     if label != "mixed":
@@ -30,12 +30,12 @@ def readings_text(question: Question) -> str:
     )
 
 
-def assumptions_text(question: Question) -> str:
+def assumptions_text(question: ScenarioConfig) -> str:
     """The assumptions in force."""
     return f"world {question.assume.world_text()}; {network_text(question)}"
 
 
-def network_text(question: Question) -> str:
+def network_text(question: ScenarioConfig) -> str:
     """The assumptions that no world decides."""
     assume, losses = question.assume, question.scenario.free.losses
     radio = (

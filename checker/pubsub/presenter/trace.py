@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.checker.failures import INDENT
-from roamcheck.checker.pubsub.config import Question
+from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.line_tags import Legend, Lines, printed_lines
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
 from roamcheck.checker.traces.changes import Change, changes, in_full
@@ -29,7 +29,7 @@ AGAIN = {properties.AGAIN: "here", properties.SAME: "to where it was before the 
 
 @dataclass(frozen=True)
 class PubSubPresenter(Presenter):
-    config: Question
+    config: ScenarioConfig
 
     def nodes(self, model: Model, state: State) -> dict[str, Any]:
         return {v.me: v for v in state if isinstance(v, Broker | Subscriber | Publisher)}
@@ -86,7 +86,7 @@ class PubSubPresenter(Presenter):
         return "\n".join([text, "   printed lines:", *entries]) if entries else text
 
 
-def config_of(trace: Trace) -> Question:
+def config_of(trace: Trace) -> ScenarioConfig:
     """Return the scenario, protocol, readings and assumptions of a scenario's trace."""
     presenter = trace.system.presenter
     assert isinstance(presenter, PubSubPresenter)

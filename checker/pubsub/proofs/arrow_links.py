@@ -45,7 +45,7 @@ from roamcheck.spec.readings import Readings
 from roamcheck.spec.repaired.arrow import reversal
 from roamcheck.spec.repaired.state import HOST, JOINER, ArrowBroker
 from roamcheck.spec.rules import Reaction
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .induction import RAISED, Induction, Unkept
 from .symbolic import Infeasible, Oracle, concrete, paths
@@ -285,7 +285,7 @@ def _shown(
             for to, message in reaction.sends
         ),
     ]
-    breach = Breach(wrong, (("link", f"{i.me}–{case.y}"), ("subscriber", str(S1))))
+    breach = Violation(wrong, (("link", f"{i.me}–{case.y}"), ("subscriber", str(S1))))
     return Unkept("arrow", wrong == ARROW, case.reaction, breach, (*lines, f"fails   {wrong}"))
 
 

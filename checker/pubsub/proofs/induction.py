@@ -16,7 +16,7 @@ from typing import Any, cast
 
 from roamcheck.checker.pubsub.solver import Undecided
 from roamcheck.model.compiler.layout import Way
-from roamcheck.model.interface import At, Disabled, Model, Slot, State, Step, fire
+from roamcheck.model.interface import Disabled, Model, Slot, State, Step, StepContext, fire
 from roamcheck.model.pubsub.properties import predicates
 from roamcheck.model.pubsub.world import World
 from roamcheck.spec import properties as p
@@ -35,7 +35,7 @@ from roamcheck.spec.messages import (
     kind,
 )
 from roamcheck.spec.state import Broker, Subscriber
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .symbolic import Infeasible, Oracle, concrete, paths
 from .universe import Frame, Local, Places, Universe
@@ -78,7 +78,7 @@ ASSUMED = (
     " it falls"
 )
 
-Finding = tuple[str, Breach]  # the property that fails, or whose strengthening does
+Finding = tuple[str, Violation]  # the property that fails, or whose strengthening does
 
 
 @dataclass(frozen=True)
@@ -88,7 +88,7 @@ class Change:
     places: Places
     step: Step
     before: Mapping[Slot, Any]
-    after: At
+    after: StepContext
 
 
 @dataclass(frozen=True)
@@ -98,7 +98,7 @@ class Counterexample:
     property: str
     own: bool  # the property itself fails, not what strengthens it
     reaction: str
-    breach: Breach
+    breach: Violation
     model: Model
     step: Step
     assumptions: Mapping[str, str]
@@ -117,7 +117,7 @@ class Unkept:
     property: str
     own: bool
     reaction: str
-    breach: Breach
+    breach: Violation
     lines: tuple[str, ...]
 
 
@@ -216,7 +216,7 @@ def judged_broker(
                 ("subscriber", str(s)),
                 ("T_i(s).t", f"{i.stamp(s).t} → {j.stamp(s).t}"),
             )
-            yield MONOTONE, Breach("T_i(s).t never goes back", what)
+            yield MONOTONE, Violation("T_i(s).t never goes back", what)
 
 
 def judged_subscriber(
@@ -227,7 +227,7 @@ def judged_subscriber(
         if after.wants is not s.wants and not universe.filters.issuperset(after.wants):
             yield (
                 WELL_FORMED,
-                Breach(
+                Violation(
                     "a subscriber wants filters that exist",
                     (("subscriber", s.me), ("wants", ", ".join(after.wants))),
                 ),
@@ -235,7 +235,7 @@ def judged_subscriber(
         if after.broker is not None and after.broker not in universe.brokers:
             yield (
                 WELL_FORMED,
-                Breach(
+                Violation(
                     "a subscriber is at a broker that exists",
                     (("subscriber", s.me), ("broker", after.broker)),
                 ),
@@ -243,14 +243,14 @@ def judged_subscriber(
     if BOUND in wanted and after.sent < s.sent:
         yield (
             BOUND,
-            Breach(
+            Violation(
                 "what s has sent never goes back",
                 (("subscriber", s.me), ("sent", f"{s.sent} → {after.sent}")),
             ),
         )
 
 
-def misplaced(m: Message, way: Way | None, w: World) -> Breach | None:
+def misplaced(m: Message, way: Way | None, w: World) -> Violation | None:
     """Strengthening of well-formed: who sends what to whom; `way` is None for what comes back."""
     if way is None:
         fits = isinstance(m, Pub | Rep)
@@ -267,23 +267,25 @@ def misplaced(m: Message, way: Way | None, w: World) -> Breach | None:
     if fits:
         return None
     u, v = way if way is not None else ("a link", "the sender")
-    return Breach("messages go where they belong", (("from", u), ("to", v), ("message", kind(m))))
+    return Violation(
+        "messages go where they belong", (("from", u), ("to", v), ("message", kind(m)))
+    )
 
 
-def beyond(m: Message, clocks: Mapping[SubscriberId, Any]) -> Breach | None:
+def beyond(m: Message, clocks: Mapping[SubscriberId, Any]) -> Violation | None:
     """Strengthening of timestamp-bound: what a message carries."""
     for s, t, h, least in carried(m):
         if t > clocks[s]:
-            return Breach(
+            return Violation(
                 "a message under way is no newer than what s has sent",
                 (("subscriber", s), ("t", str(t)), ("sent", str(clocks[s]))),
             )
         if h < least:
-            return Breach(
+            return Violation(
                 f"a hop count under way is at least {least}", (("subscriber", s), ("h", str(h)))
             )
     if isinstance(m, Bmig | Bsub) and m.h < 0:
-        return Breach("a hop count under way is at least 0", (("h", str(m.h)),))
+        return Violation("a hop count under way is at least 0", (("h", str(m.h)),))
     return None
 
 
@@ -348,13 +350,13 @@ def reaction(
     if frame is None:
         return None
     try:
-        at = At(((slot, frame.values[slot]) for slot in frame.reads), frame.head)
+        at = StepContext(((slot, frame.values[slot]) for slot in frame.reads), frame.head)
         refused = local.step.act(at)
     except (Infeasible, Undecided):
         raise
     except Exception as error:  # of the transition function
         return frame, [
-            (name, Breach(RAISED, (("raised", type(error).__name__),))) for name in wanted
+            (name, Violation(RAISED, (("raised", type(error).__name__),))) for name in wanted
         ]
     if refused is not None:
         return None
@@ -389,7 +391,7 @@ def confirmed(
     frame: Frame,
     oracle: Oracle,
     failed: str,
-    breach: Breach,
+    breach: Violation,
     name: str,
     wanted: Sequence[str],
 ) -> Counterexample:
@@ -418,7 +420,7 @@ def confirmed(
             before,
         )
     after = fire(model, step, before)
-    at = At(((slot, before[slot]) for slot in frame.reads), head)
+    at = StepContext(((slot, before[slot]) for slot in frame.reads), head)
     if isinstance(after, Disabled) or step.act(at) is not None:
         raise Undecided(f"{step}: a counterexample to induction cannot be fired")
     change = Change(universe.places, step, dict(enumerate(before)), at)

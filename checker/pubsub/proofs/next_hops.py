@@ -15,7 +15,7 @@ from typing import Any, NamedTuple, cast
 from roamcheck.spec.heartbeats import Heartbeat, Member, priority
 from roamcheck.spec.messages import BrokerId
 from roamcheck.spec.readings import Readings
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .induction import Induction, Unkept
 from .symbolic import Oracle, concrete, paths
@@ -110,7 +110,7 @@ def induct(
                     NO_HOP_CYCLE,
                     breach == ORDER,
                     reaction,
-                    Breach(breach, (("beside", beside),)),
+                    Violation(breach, (("beside", beside),)),
                     (*lines, f"fails   {breach}"),
                 )
         observe(sum(found.paths.values()))

@@ -17,7 +17,7 @@ from itertools import combinations, product
 from types import ModuleType
 from typing import Any, cast
 
-from roamcheck.checker.pubsub.config import Question, question
+from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.model.compiler.layout import Way
 from roamcheck.model.interface import Disabled, Footprint, Model, Slot, State, Step, fire
 from roamcheck.model.pubsub.budget import Budget
@@ -122,7 +122,7 @@ def subsets(items: tuple[Any, ...]) -> tuple[tuple[Any, ...], ...]:
 
 def universe_question(
     protocol: Protocol, readings: Readings, assumptions: Mapping[str, str]
-) -> Question:
+) -> ScenarioConfig:
     """The universe as a scenario in which everything that the protocol knows may happen."""
     moves = [
         {"id": "take", "do": "subscribe", "subscriber": S1, "filter": F2},
@@ -151,7 +151,7 @@ def universe_question(
         "free": free,
         "assume": {"radio": "detected"},
     }
-    return question(
+    return make_config(
         from_data(data, "universe"),
         protocol=protocol.name,
         reading=readings.as_dict(),

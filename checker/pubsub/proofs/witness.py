@@ -14,7 +14,7 @@ from roamcheck.checker.check import check_system
 from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.options import EngineOptions
-from roamcheck.checker.pubsub.config import Question, question
+from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.pubsub.coverage.mutants import apply
 from roamcheck.checker.pubsub.solver import Undecided
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
@@ -22,7 +22,7 @@ from roamcheck.model.scenario import Scenario
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.readings import Readings
 from roamcheck.spec.state import Broker
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 from .induction import MONOTONE, volatile
 
@@ -36,7 +36,7 @@ class Reached:
     scenario: str
     radio: str
     length: int
-    breach: Breach
+    breach: Violation
 
 
 @dataclass(frozen=True)
@@ -69,7 +69,7 @@ def reach(
     scenarios = states = 0
     for scenario in in_order():
         properties = (name,) if name in PROPERTIES else ()
-        asked = question(
+        asked = make_config(
             scenario,
             protocol=protocol,
             readings="printed",
@@ -98,7 +98,9 @@ def in_order() -> tuple[Scenario, ...]:
     )
 
 
-def explored_for(name: str, asked: Question, mutant: str | None) -> tuple[Reached | None, int]:
+def explored_for(
+    name: str, asked: ScenarioConfig, mutant: str | None
+) -> tuple[Reached | None, int]:
     """A breach of a property of the registry, or a step that raises;
     and how many states were explored.
     """
@@ -111,7 +113,7 @@ def explored_for(name: str, asked: Question, mutant: str | None) -> tuple[Reache
     return reached, result.stats.states
 
 
-def watched(name: str, asked: Question, mutant: str | None) -> tuple[Reached | None, int]:
+def watched(name: str, asked: ScenarioConfig, mutant: str | None) -> tuple[Reached | None, int]:
     """A step that sets a T_i(s).t back, breadth first; no property of states says so."""
     algorithms: Mapping[str, ModuleType] | None = apply(mutant) if mutant is not None else None
     model, world = asked.model(algorithms), asked.world(algorithms)
@@ -152,7 +154,7 @@ def successors(model: Model, state: State) -> Iterator[tuple[Step, State]]:
             yield step, after
 
 
-def set_back(before: object, after: object) -> Breach | None:
+def set_back(before: object, after: object) -> Violation | None:
     """Some T_i(s).t is lower than before."""
     assert isinstance(before, Broker)
     assert isinstance(after, Broker)
@@ -163,5 +165,5 @@ def set_back(before: object, after: object) -> Breach | None:
                 ("subscriber", str(s)),
                 ("T_i(s).t", f"{stamp.t} → {after.stamp(s).t}"),
             )
-            return Breach("T_i(s).t never goes back", what)
+            return Violation("T_i(s).t never goes back", what)
     return None

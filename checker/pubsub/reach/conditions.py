@@ -14,17 +14,17 @@ from typing import Any, cast
 
 from roamcheck.model.compiler.layout import Way
 from roamcheck.model.interface import (
-    At,
     Disabled,
     Layout,
     Model,
     Predicate,
     Property,
-    Scope,
+    PropertyKind,
     Slot,
     SlotSpec,
     State,
     Step,
+    StepContext,
     Value,
     Word,
     fire,
@@ -36,7 +36,7 @@ from roamcheck.spec.errors import (
     UsageError,
 )
 from roamcheck.spec.messages import Bmig, BmigOnce, Bsub, Frame, Message, Pub, PubFor, Turn, kind
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 
 REACHED = "reached"
 Memory = Any  # what a condition remembers of the run so far; hashable
@@ -342,10 +342,10 @@ def watching(w: World, model: Model, wanted: Condition) -> Model:
     layout = Layout((*model.layout.slots, SlotSpec("(watch)")))
     starts = tuple((*state, wanted.start()) for state in model.initial_states)
     steps = tuple(_watched(w, wanted, memory, step) for step in model.steps)
-    breach = Breach("the condition arises", ())
+    breach = Violation("the condition arises", ())
     never = Property(
         "reach",
-        Scope.EVERY_STATE,
+        PropertyKind.EVERY_STATE,
         (Predicate((memory,), lambda values: breach if values[0] == REACHED else None),),
         lasting=True,
     )
@@ -366,10 +366,10 @@ def _watched(w: World, wanted: Condition, memory: Slot, step: Step) -> Step:
     rest = () if own.takes is None or own.takes not in slots else (own.takes,)
     touches = replace(own, reads=(*own.reads, memory, *besides, *rest))
 
-    def act(at: At) -> Disabled | None:
+    def act(at: StepContext) -> Disabled | None:
         here = {slot: at[slot] for slot in slots}
         here |= {slot: at[slot][1:] for slot in rest}
-        mine = At(((slot, at[slot]) for slot in own.reads), at.head)
+        mine = StepContext(((slot, at[slot]) for slot in own.reads), at.head)
         refused = step.act(mine)
         if refused is not None:
             return refused

@@ -21,7 +21,16 @@ import z3
 
 from roamcheck.checker.interrupts import heed
 from roamcheck.checker.pubsub.solver import new_solver
-from roamcheck.model.interface import Disabled, Footprint, Kind, Model, Slot, State, fire, narrowed
+from roamcheck.model.interface import (
+    Disabled,
+    Footprint,
+    Model,
+    Slot,
+    State,
+    StepKind,
+    fire,
+    narrowed,
+)
 from roamcheck.model.pubsub.world import World
 from roamcheck.spec.messages import kind
 
@@ -166,7 +175,7 @@ class Interleavings:
             if not isinstance(moved, Disabled):
                 meant = isinstance(self.wanted, InFlight) and self.wanted.when.fits(step)
                 enabled[
-                    "meant" if meant else "rest" if step.kind is Kind.PROTOCOL else "moves"
+                    "meant" if meant else "rest" if step.kind is StepKind.PROTOCOL else "moves"
                 ].append((index, moved))
         some = [way for way in enabled.values() if way]
         return self.random.choice(self.random.choice(some)) if some else None

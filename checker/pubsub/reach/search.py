@@ -10,7 +10,7 @@ from typing import Any
 
 from roamcheck.checker.engines import auto
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.config import Question
+from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import ExitCode, Holds, Progress, Violated
@@ -26,7 +26,7 @@ ARISES, CANNOT, NOT_FOUND = "arises", "cannot arise", "not found"
 class Reach:
     """What came of it."""
 
-    question: Question
+    question: ScenarioConfig
     text: str
     answer: str  # ARISES, CANNOT or NOT_FOUND
     how: str  # which search says so, within which bounds
@@ -43,7 +43,7 @@ class Reach:
 
 
 def reach(
-    question: Question,
+    question: ScenarioConfig,
     text: str,
     *,
     solutions: int = 200,
@@ -90,7 +90,7 @@ def reach(
 
 
 def recorded(
-    question: Question, model: Model, steps: tuple[int, ...], engine: str, seed: int
+    question: ScenarioConfig, model: Model, steps: tuple[int, ...], engine: str, seed: int
 ) -> Trace:
     """The run as a trace."""
     return build_trace(scenario_system(question), model, Execution(steps), engine=engine, seed=seed)

@@ -13,7 +13,7 @@ from itertools import product
 from typing import Any
 
 from roamcheck import __version__
-from roamcheck.checker.pubsub.config import Question, question
+from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.pubsub.trace_format import header_assumptions
 from roamcheck.model.scenario import ASSUMPTIONS, Assumptions, Scenario, as_data, from_data
 from roamcheck.spec.errors import (
@@ -89,7 +89,7 @@ class Job:
 
     number: int  # its place among the questions of the sweep, from 0
     place: str
-    question: Question | None  # None: there is no scenario, and `error` says why
+    question: ScenarioConfig | None  # None: there is no scenario, and `error` says why
     readings: str = OWN  # the label of the set
     seed: int | None = None
     error: str | None = None
@@ -163,7 +163,7 @@ def jobs_of(source: Source, axes: Axes) -> Iterator[Job]:
             "client-links": client_links,
             "radio": None if radio is None else radio.kind,
         }
-        asked = question(
+        asked = make_config(
             scenario,
             protocol=protocol,
             readings=readings,
@@ -184,7 +184,7 @@ def fixes_losses(scenario: Scenario) -> bool:
 # ---- as data -------------------------------------------------------------------------------------
 
 
-def question_data(asked: Question) -> dict[str, Any]:
+def question_data(asked: ScenarioConfig) -> dict[str, Any]:
     """All that a verdict depends on."""
     return {
         "scenario": as_data(asked.scenario),
@@ -195,7 +195,7 @@ def question_data(asked: Question) -> dict[str, Any]:
     }
 
 
-def question_from(data: Mapping[str, Any]) -> Question:
+def question_from(data: Mapping[str, Any]) -> ScenarioConfig:
     """From what `question_data` gives."""
     values = {
         name.replace("-", "_"): data["assumptions"][name]
@@ -208,7 +208,7 @@ def question_from(data: Mapping[str, Any]) -> Question:
     assume = Assumptions(
         **values, lossy=tuple(data["assumptions"]["lossy"]), world=data["assumptions"]["world"]
     )
-    return Question(scenario, data["protocol"], readings, assume, properties)
+    return ScenarioConfig(scenario, data["protocol"], readings, assume, properties)
 
 
 # ---- in chunks -----------------------------------------------------------------------------------

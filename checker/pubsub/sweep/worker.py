@@ -16,7 +16,7 @@ from roamcheck import __version__
 from roamcheck.checker.check import check_system
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.options import EngineOptions, SamplingOptions
-from roamcheck.checker.pubsub.config import Question
+from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.causes import CauseFinder
 from roamcheck.checker.pubsub.coverage.line_coverage import LineCoverage
 from roamcheck.checker.result import PropertyResult
@@ -190,7 +190,7 @@ def verdict_row(name: str, prop: PropertyResult) -> Row:
     return {"property": name, **record, "why": None if prop.ok or prop.failed else prop.reason}
 
 
-def violation_row(config: Question, name: str, prop: PropertyResult) -> Row:
+def violation_row(config: ScenarioConfig, name: str, prop: PropertyResult) -> Row:
     """Return the violation, the printed lines that cause it, and its trace."""
     assert isinstance(prop.verdict, Violated)
     assert prop.trace is not None
@@ -200,8 +200,8 @@ def violation_row(config: Question, name: str, prop: PropertyResult) -> Row:
         "property": name,
         "promised": PROPERTIES[name].decisive,
         "length": found.length,
-        "conjunct": found.breach.conjunct,
-        "values": dict(found.breach.values),
+        "conjunct": found.violation.conjunct,
+        "values": dict(found.violation.values),
         "cause": signature(
             cause.protocol, cause.property, cause.conjunct, [str(lines) for lines in cause.lines]
         ),

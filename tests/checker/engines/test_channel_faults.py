@@ -129,7 +129,7 @@ class Diary:
 
 def test_what_is_new_in_each_state_is_asked_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """Look-up tables would only get in the way."""
-    monkeypatch.setattr(auto, "FEW", 20)
+    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 20)
     monkeypatch.setattr(compiled, "explore", None)
     net = Network({"diary": Diary()}, [], [Tell("diary", word) for word in range(5)])
     assert check(net).stats.states == sum(perm(5, known) for known in range(6))

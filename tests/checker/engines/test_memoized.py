@@ -15,7 +15,7 @@ from roamcheck.checker.engines import auto, reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.liveness.graph import cyclic_sccs
 from roamcheck.checker.verdict import Exploration
-from roamcheck.model.interface import Model, Scope
+from roamcheck.model.interface import Model, PropertyKind
 from support import random_models
 from support.profiles import examples
 from support.toys import TwoPhase, arrived, counter, crane, lossy_channel, never, ping_pong
@@ -41,7 +41,7 @@ def told(found: Exploration) -> tuple[Any, ...]:
 def agree(model: Model, few: int, reduce: bool = False, **options: Any) -> None:
     """The same comes out where the change is after so many states."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(auto, "FEW", few)
+        patch.setattr(auto, "COMPILE_THRESHOLD", few)
         found = auto.explore(model, reduce=reduce, **options)
     assert told(found) == told(reference.explore(model, **options))
 
@@ -52,7 +52,7 @@ TOYS = {
     ),
     "failing": counter(30, never("below", 0, lambda value: value > 2), fails_at=9),
     "ping-pong": ping_pong(whistle=True),
-    "lossy": lossy_channel(4, 2, arrived(4, Scope.QUIESCENT)),
+    "lossy": lossy_channel(4, 2, arrived(4, PropertyKind.QUIESCENT)),
     "crane": crane(never("heap", 3, lambda value: len(value) > 2)),
 }
 

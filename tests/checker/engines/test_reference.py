@@ -33,15 +33,15 @@ from roamcheck.model.interface import (
     Disabled,
     Footprint,
     FootprintError,
-    Kind,
     Model,
     Predicate,
     Property,
-    Scope,
+    PropertyKind,
     State,
+    StepKind,
     fire,
 )
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 from support import naive, random_models
 from support.profiles import examples
 from support.toys import (
@@ -58,7 +58,7 @@ from support.toys import (
     ping_pong,
 )
 
-ENDLESS = Property("no endless run", Scope.RUN, ())
+ENDLESS = Property("no endless run", PropertyKind.RUN, ())
 
 
 def follow(model: Model, initial: int, taken: tuple[int, ...]) -> list[State]:
@@ -89,7 +89,7 @@ def violation(model: Model, name: str, exploration: Exploration | None = None) -
             predicate.check(tuple(run[-1][slot] for slot in predicate.reads))
             for predicate in asked.predicates
         ]
-        assert next(filter(None, breaches)) == found.breach
+        assert next(filter(None, breaches)) == found.violation
     return found
 
 
@@ -166,36 +166,38 @@ def test_a_breach_in_an_initial_state_has_length_zero_and_names_the_state() -> N
         [(0, 1), (0, 3)], never("not three", 0, lambda node: node == 3), initial=(0, 0, 3)
     )
     assert violation(model, "not three") == Counterexample(
-        2, (), None, Breach("bad", (("value", "3"),))
+        2, (), None, Violation("bad", (("value", "3"),))
     )
 
 
 def test_a_property_of_quiescent_states_is_asked_in_these_alone() -> None:
     always, silent = (
         replace(arrived(2, scope), name=scope.value)
-        for scope in (Scope.EVERY_STATE, Scope.QUIESCENT)
+        for scope in (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT)
     )
     lossless = lossy_channel(2, 0, always, silent)
-    assert violation(lossless, Scope.EVERY_STATE.value).steps == (1,)
-    assert explore(lossless).verdicts[Scope.QUIESCENT.value] == Holds()
-    assert violation(lossy_channel(2, 1, silent), Scope.QUIESCENT.value).steps == (1, 2)
+    assert violation(lossless, PropertyKind.EVERY_STATE.value).steps == (1,)
+    assert explore(lossless).verdicts[PropertyKind.QUIESCENT.value] == Holds()
+    assert violation(lossy_channel(2, 1, silent), PropertyKind.QUIESCENT.value).steps == (1, 2)
 
 
 def test_a_property_of_runs_is_asked_in_quiescent_states_with_the_budget_spent() -> None:
     # send, lose, send, deliver: nothing is left then
-    assert violation(lossy_channel(2, 1, arrived(2, Scope.RUN)), "arrived").length == 4
-    assert explore(lossy_channel(2, 0, arrived(2, Scope.RUN))).verdicts == {"arrived": Holds()}
+    assert violation(lossy_channel(2, 1, arrived(2, PropertyKind.RUN)), "arrived").length == 4
+    assert explore(lossy_channel(2, 0, arrived(2, PropertyKind.RUN))).verdicts == {
+        "arrived": Holds()
+    }
 
 
 def test_the_breach_is_that_of_the_first_predicate() -> None:
     one, other = (
         Predicate(
-            (0,), partial(lambda word, values: Breach(word) if values[0] == 2 else None, word)
+            (0,), partial(lambda word, values: Violation(word) if values[0] == 2 else None, word)
         )
         for word in ("one", "other")
     )
-    model = counter(3, Property("p", Scope.EVERY_STATE, (one, other)))
-    assert violation(model, "p") == Counterexample(0, (1,), None, Breach("one"))
+    model = counter(3, Property("p", PropertyKind.EVERY_STATE, (one, other)))
+    assert violation(model, "p") == Counterexample(0, (1,), None, Violation("one"))
 
 
 # ---- footprints ----
@@ -306,8 +308,8 @@ def test_a_fair_cycle_violates_with_the_shortest_stem_and_turn(
 ) -> None:
     found = violation(model, ENDLESS.name)
     assert (found.steps, found.loop) == (steps, loop)
-    assert found.breach.conjunct == "a run goes on for ever"
-    assert dict(found.breach.values)["turn"] == ", ".join(
+    assert found.violation.conjunct == "a run goes on for ever"
+    assert dict(found.violation.values)["turn"] == ", ".join(
         str(model.steps[step]) for step in steps[loop:]
     )
 
@@ -329,7 +331,7 @@ def test_a_fair_cycle_violates_with_the_shortest_stem_and_turn(
             id="served by leaving",
         ),
         pytest.param(
-            digraph([(0, 1), Edge(1, 0, kind=Kind.ENVIRONMENT)], ENDLESS),
+            digraph([(0, 1), Edge(1, 0, kind=StepKind.ENVIRONMENT)], ENDLESS),
             0,
             0,
             id="closed by the environment",
@@ -348,13 +350,15 @@ def test_a_fair_cycle_violates_with_the_shortest_stem_and_turn(
             id="waits, unfair",
         ),
         pytest.param(
-            digraph([(0, 0), Edge(0, 1, kind=Kind.ENVIRONMENT)], ENDLESS, unspent=frozenset({0})),
+            digraph(
+                [(0, 0), Edge(0, 1, kind=StepKind.ENVIRONMENT)], ENDLESS, unspent=frozenset({0})
+            ),
             0,
             0,
             id="the environment may end it",
         ),
         pytest.param(
-            digraph([(0, 0), Edge(0, 1, kind=Kind.LOSS)], ENDLESS, unspent=frozenset({0})),
+            digraph([(0, 0), Edge(0, 1, kind=StepKind.LOSS)], ENDLESS, unspent=frozenset({0})),
             0,
             1,
             id="a loss may not come",
@@ -375,7 +379,9 @@ def test_other_cycles_are_counted_and_violate_nothing(
 
 def test_the_shorter_of_a_breach_at_the_end_and_an_endless_run_is_reported() -> None:
     edges = [(0, 1), (1, 2), (2, 1)]
-    late, tied, early = (never(str(node), 0, partial(eq, node), Scope.RUN) for node in (4, 3, 2))
+    late, tied, early = (
+        never(str(node), 0, partial(eq, node), PropertyKind.RUN) for node in (4, 3, 2)
+    )
     model = digraph([*edges, (2, 3), (3, 4)], ENDLESS, late, tied, early)
     exploration = explore(model)
     assert [violation(model, of.name, exploration).loop for of in model.properties] == [
@@ -405,7 +411,9 @@ def rest(exploration: Exploration, *names: str) -> list[Verdict]:
 
 
 def test_a_bound_on_states_claims_no_more_than_was_seen() -> None:
-    model = counter(10, NEAR, FAR, replace(FAR, name="at rest", scope=Scope.QUIESCENT), ENDLESS)
+    model = counter(
+        10, NEAR, FAR, replace(FAR, name="at rest", scope=PropertyKind.QUIESCENT), ENDLESS
+    )
     exploration = explore(model, max_states=4)
     within = HoldsWithin("the first 4 states, depth 2")
     assert (exploration.counts.states, exploration.counts.depth, exploration.interrupted) == (
@@ -554,14 +562,14 @@ def test_it_agrees_with_a_naive_search_over_fire(model: Model) -> None:
     )
     for of in model.properties:
         nearest = seen.nearest.get(of.name)
-        if nearest is None and not (fair and of.scope is Scope.RUN):
+        if nearest is None and not (fair and of.scope is PropertyKind.RUN):
             assert exploration.verdicts[of.name] == Holds()
             continue
         found = violation(model, of.name, exploration)
         if found.loop is None:
             assert found.length == nearest
         else:
-            assert of.scope is Scope.RUN
+            assert of.scope is PropertyKind.RUN
             assert fair
             assert nearest is None or found.length < nearest
 

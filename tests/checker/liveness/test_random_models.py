@@ -20,33 +20,33 @@ from roamcheck.checker.verdict import (
     EVERY_RUN,
     Exploration,
     Holds,
-    Shown,
+    Reachable,
     Unknown,
     Violated,
 )
 from roamcheck.model.interface import (
-    At,
     Disabled,
     Footprint,
-    Kind,
     Layout,
     Model,
     Predicate,
     Property,
-    Scope,
+    PropertyKind,
     SlotSpec,
     State,
     Step,
+    StepContext,
+    StepKind,
     fire,
     not_said,
 )
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 from support import random_models
 from support.profiles import examples
 from support.random_models import code
 from support.toys import counter, digraph
 
-SCOPES = [scope for scope in Scope if scope is not Scope.LEADS_TO]
+SCOPES = [scope for scope in PropertyKind if scope is not PropertyKind.LEADS_TO]
 
 
 @st.composite
@@ -55,9 +55,9 @@ def by_place(draw: st.DrawFn) -> Predicate:
     one, other = draw(st.permutations(random_models.SLOTS))[:2]
     bad = draw(st.integers(0, 2))
 
-    def check(values: tuple[Any, ...]) -> Breach | None:
+    def check(values: tuple[Any, ...]) -> Violation | None:
         wrong = code(values[one]) % 2 and code(values[other]) % 3 == bad
-        return Breach(f"{one} is odd, and {other} is bad") if wrong else None
+        return Violation(f"{one} is odd, and {other} is bad") if wrong else None
 
     return Predicate(random_models.SLOTS, check, by_place=True)
 
@@ -73,12 +73,12 @@ def models(draw: st.DrawFn) -> Model:
         Property(
             scope.value,
             scope,
-            (draw(PREDICATES),) if scope is not Scope.RESTS else (),
+            (draw(PREDICATES),) if scope is not PropertyKind.RESTS else (),
         )
         for scope in SCOPES
     ]
     pair = (draw(PREDICATES), draw(PREDICATES))
-    asked.append(Property(Scope.LEADS_TO.value, Scope.LEADS_TO, pair))
+    asked.append(Property(PropertyKind.LEADS_TO.value, PropertyKind.LEADS_TO, pair))
     steps = tuple(replace(step, only_when_quiescent=False) for step in model.steps)
     bounds = tuple(draw(st.lists(PREDICATES, max_size=2)))
     promising = replace(model, idle=not_said, steps=steps, patient=frozenset())
@@ -122,8 +122,11 @@ def test_the_compiled_loops_say_it_too(
 
 @pytest.mark.parametrize("engine", [auto.explore, compiled.explore])
 def test_nothing_is_known_where_no_run_begins(engine: Any) -> None:
-    asked = tuple(Property(of.value, of, ()) for of in (Scope.EVERY_STATE, Scope.LAST, Scope.RESTS))
-    nowhere = Predicate((), lambda _: Breach("beyond"))
+    asked = tuple(
+        Property(of.value, of, ())
+        for of in (PropertyKind.EVERY_STATE, PropertyKind.LAST, PropertyKind.RESTS)
+    )
+    nowhere = Predicate((), lambda _: Violation("beyond"))
     model = replace(counter(3, *asked), idle=not_said, within=(nowhere,))
     assert {*map(type, engine(model).verdicts.values())} == {Unknown}
 
@@ -140,10 +143,10 @@ def test_a_reduction_keeps_what_is_at_rest_and_every_verdict(model: Model, few: 
     for of in asked.properties:
         one, other = whole.verdicts[of.name], reduced.verdicts[of.name]
         assert type(one) is type(other), of.name
-        if of.scope is Scope.QUIESCENT and isinstance(one, Violated):
+        if of.scope is PropertyKind.QUIESCENT and isinstance(one, Violated):
             assert isinstance(other, Violated)
             assert one.counterexample.length == other.counterexample.length
-            assert one.counterexample.breach == other.counterexample.breach
+            assert one.counterexample.violation == other.counterexample.violation
 
 
 # ---- a naive judge -------------------------------------------------------------------------------
@@ -166,7 +169,9 @@ def fair_turns(
     model: Model, edges: dict[State, list[tuple[int, State]]]
 ) -> Iterator[frozenset[State]]:
     """The states of each fair run that goes round, or stays where nothing owed is left."""
-    owed = {state: {n for n, _ in out if model.steps[n].kind.owed} for state, out in edges.items()}
+    owed = {
+        state: {n for n, _ in out if model.steps[n].kind.is_fair} for state, out in edges.items()
+    }
     yield from (frozenset([state]) for state in edges if not owed[state])
     for start in edges:
         walks = {(start, frozenset([start]), frozenset[int]())}
@@ -189,7 +194,7 @@ def test_what_holds_at_last_is_what_a_naive_judge_says(model: Model) -> None:
     model = replace(model, within=())
     edges = graph(model)
     assume(len(edges) <= 6)
-    (of,) = [of for of in model.properties if of.scope is Scope.LAST]
+    (of,) = [of for of in model.properties if of.scope is PropertyKind.LAST]
     (predicate,) = of.predicates
     wrong = {s for s in edges if predicate.check(tuple(s[slot] for slot in predicate.reads))}
     violated = any(turn & wrong for turn in fair_turns(model, edges))
@@ -201,7 +206,7 @@ def test_what_holds_at_last_is_what_a_naive_judge_says(model: Model) -> None:
 @given(models())
 def test_a_run_that_goes_on_for_ever_comes_back_to_where_it_was(model: Model) -> None:
     for verdict in auto.explore(model).verdicts.values():
-        if isinstance(verdict, Violated | Shown):
+        if isinstance(verdict, Violated | Reachable):
             run = verdict.counterexample if isinstance(verdict, Violated) else verdict.run
             states = [model.initial_states[run.initial]]
             for number in run.steps:
@@ -217,39 +222,39 @@ def test_a_run_that_goes_on_for_ever_comes_back_to_where_it_was(model: Model) ->
 def model(names: str, start: State, steps: tuple[Step, ...], right: Predicate) -> Model:
     """A model that declares nothing."""
     layout = Layout(tuple(map(SlotSpec, names.split())))
-    return Model("own", layout, (start,), steps, (Property("done", Scope.RUN, (right,)),))
+    return Model("own", layout, (start,), steps, (Property("done", PropertyKind.RUN, (right,)),))
 
 
 def reaches(slot: int, goal: object) -> Predicate:
     """The slot holds this in the end."""
-    return Predicate((slot,), lambda values: None if values[0] == goal else Breach("not done"))
+    return Predicate((slot,), lambda values: None if values[0] == goal else Violation("not done"))
 
 
-def puts_back(at: At) -> None:
+def puts_back(at: StepContext) -> None:
     """A job goes to the end of the queue, and nothing gets done."""
     at[0] = (*at[0][1:], at[0][0])
 
 
-def sends_once(at: At) -> Disabled | None:
+def sends_once(at: StepContext) -> Disabled | None:
     if at[0]:
         return Disabled("it was sent")
     at[0] = True
     return at.send(1, "word")
 
 
-def moves(at: At) -> Disabled | None:
+def moves(at: StepContext) -> Disabled | None:
     if at[0] == 2:
         return Disabled("a move is left")
     at[0] += 1
     return at.send(1, 1)
 
 
-def takes(at: At) -> None:
+def takes(at: StepContext) -> None:
     at[2] += 1
 
 
-RECEIVE = Step("receive", (), Kind.PROTOCOL, takes, Footprint(1, (2,)))
-LOSE = Step("lose", (), Kind.LOSS, lambda at: None, Footprint(1))
+RECEIVE = Step("receive", (), StepKind.PROTOCOL, takes, Footprint(1, (2,)))
+LOSE = Step("lose", (), StepKind.LOSS, lambda at: None, Footprint(1))
 
 
 @pytest.mark.parametrize("engine", [reference, auto, compiled])
@@ -261,7 +266,7 @@ LOSE = Step("lose", (), Kind.LOSS, lambda at: None, Footprint(1))
             model(
                 "queue",
                 ((1, 2),),
-                (Step("retry", (), Kind.PROTOCOL, puts_back, Footprint(None, (0,))),),
+                (Step("retry", (), StepKind.PROTOCOL, puts_back, Footprint(None, (0,))),),
                 reaches(0, ()),
             ),
             False,
@@ -272,7 +277,7 @@ LOSE = Step("lose", (), Kind.LOSS, lambda at: None, Footprint(1))
                 "sent link got",
                 (False, (), 0),
                 (
-                    Step("send", (), Kind.PROTOCOL, sends_once, Footprint(None, (0,), (1,))),
+                    Step("send", (), StepKind.PROTOCOL, sends_once, Footprint(None, (0,), (1,))),
                     RECEIVE,
                     LOSE,
                 ),
@@ -285,7 +290,10 @@ LOSE = Step("lose", (), Kind.LOSS, lambda at: None, Footprint(1))
             model(
                 "moves link got",
                 (0, (), 0),
-                (Step("move", (), Kind.ENVIRONMENT, moves, Footprint(None, (0,), (1,))), RECEIVE),
+                (
+                    Step("move", (), StepKind.ENVIRONMENT, moves, Footprint(None, (0,), (1,))),
+                    RECEIVE,
+                ),
                 reaches(2, 2),
             ),
             True,
@@ -303,10 +311,10 @@ def test_ways_are_looked_for_once_however_many_ends_there_are(
     """They were for each end, and thousands of these took minutes."""
     looked, ways = [], properties.Stems
     monkeypatch.setattr(properties, "Stems", lambda *asked: looked.append(asked) or ways(*asked))
-    begun = Predicate((0,), lambda values: None if values == (0,) else Breach("not begun"))
-    done = Predicate((0,), lambda values: Breach("not done"))
+    begun = Predicate((0,), lambda values: None if values == (0,) else Violation("not begun"))
+    done = Predicate((0,), lambda values: Violation("not done"))
     star = digraph(
-        [(0, end) for end in range(1, 9)], Property("ends", Scope.LEADS_TO, (begun, done))
+        [(0, end) for end in range(1, 9)], Property("ends", PropertyKind.LEADS_TO, (begun, done))
     )
     found = auto.explore(replace(star, idle=not_said)).verdicts["ends"]
     assert isinstance(found, Violated)

@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.costs import Chain, Cost, cost
-from roamcheck.model.interface import Disabled, Kind, Model, Step, fire
+from roamcheck.model.interface import Disabled, Model, Step, StepKind, fire
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.scenario import Scenario, from_data
 from roamcheck.spec.errors import (
@@ -69,9 +69,9 @@ def test_still_trees_cost_what_the_formulas_say(tree: str, protocol: str) -> Non
     """PF12 §4.1: Δ_SUB, Δ_UNS and Δ_PUB for a tree of diameter d."""
     links, ends = TREES[tree]
     scenario = still(links, ends)
-    w = question(scenario).world()
+    w = make_config(scenario).world()
     d = max(w.net.ground.distance(u, v) for u in w.broker for v in w.broker)
-    found = cost(question(scenario, protocol=protocol))
+    found = cost(make_config(scenario, protocol=protocol))
     assert isinstance(found, Cost)
     assert found.chains == {
         "SUB": Chain(1, d, d + 1),
@@ -94,13 +94,13 @@ def test_still_trees_cost_what_the_formulas_say(tree: str, protocol: str) -> Non
 def test_no_run_costs_more_than_the_papers_figure(
     figure: str, scenario: str, protocol: str, messages: int
 ) -> None:
-    found = cost(question(load_scenario(scenario), protocol=protocol, world="ideal"))
+    found = cost(make_config(load_scenario(scenario), protocol=protocol, world="ideal"))
     assert isinstance(found, Cost)
     assert found.messages == messages, figure
 
 
 def test_single_matching_matches_once() -> None:
-    asked = question(
+    asked = make_config(
         still(*TREES["fork"]), protocol="phoenix", reading={"matching": "first-broker"}
     )
     found = cost(asked)
@@ -165,7 +165,7 @@ def brute(asked: Any) -> tuple[int, Chain]:
     ],
 )
 def test_a_brute_search_finds_the_same(scenario: str, protocol: str) -> None:
-    asked = question(load_scenario(scenario), protocol=protocol, world="ideal")
+    asked = make_config(load_scenario(scenario), protocol=protocol, world="ideal")
     if asked.why_not_applicable() is None:
         found = cost(asked)
         assert isinstance(found, Cost)
@@ -173,14 +173,14 @@ def test_a_brute_search_finds_the_same(scenario: str, protocol: str) -> None:
 
 
 def test_an_event_that_goes_round_has_no_longest_chain() -> None:
-    found = cost(question(load_scenario("child-above-parent")))
+    found = cost(make_config(load_scenario("child-above-parent")))
     assert isinstance(found, Cost)
     assert (found.messages, found.chains["PUB"]) == (None, None)
     assert found.chains["BMIG"] == Chain(0, 2, 2)
 
 
 def test_too_many_states_are_no_answer() -> None:
-    asked = question(load_scenario("client-migration-publish"))
+    asked = make_config(load_scenario("client-migration-publish"))
     assert cost(asked, 490) == "there are more than 490 states"
     assert isinstance(cost(asked, 491), Cost)
 
@@ -188,10 +188,10 @@ def test_too_many_states_are_no_answer() -> None:
 def test_a_step_that_fails_is_no_answer(monkeypatch: pytest.MonkeyPatch) -> None:
     def broken(w: Any, properties: Any) -> Model:
         model = build(w, properties)
-        return replace(model, steps=(Step("break", (), Kind.PROTOCOL, lambda at: 1 / 0),))
+        return replace(model, steps=(Step("break", (), StepKind.PROTOCOL, lambda at: 1 / 0),))
 
     monkeypatch.setattr("roamcheck.checker.pubsub.costs.build", broken)
-    found = cost(question(load_scenario("client-migration")))
+    found = cost(make_config(load_scenario("client-migration")))
     assert str(found).startswith("a step fails: break()")
 
 
@@ -204,7 +204,7 @@ def test_a_step_that_fails_is_no_answer(monkeypatch: pytest.MonkeyPatch) -> None
 )
 def test_what_it_cannot_count_is_refused(scenario: str, says: str) -> None:
     with pytest.raises(UsageError, match=says):
-        cost(question(load_scenario(scenario)))
+        cost(make_config(load_scenario(scenario)))
 
 
 # ---- check --cost --------------------------------------------------------------------------------

@@ -38,9 +38,9 @@ from roamcheck.checker.pubsub.enumeration.space import (
     to_scenario,
 )
 from roamcheck.checker.verdict import Violated
-from roamcheck.model.interface import Predicate, Property, Scope
+from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.scenario import parse_scenario, to_toml
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 from support import brute_force
 from support.ideal_world import question
 
@@ -151,11 +151,11 @@ def test_what_is_said_to_fire_fires_and_nothing_else(bounds: Bounds) -> None:
         fired = Predicate(
             model.budget,
             lambda values, spent=model.spent: (
-                Breach("all have fired", ()) if spent(values) else None
+                Violation("all have fired", ()) if spent(values) else None
             ),
         )  # type: ignore[misc]
         found = auto.explore(
-            replace(model, properties=(Property("fired", Scope.EVERY_STATE, (fired,)),))
+            replace(model, properties=(Property("fired", PropertyKind.EVERY_STATE, (fired,)),))
         )
         assert found.complete
         assert isinstance(found.verdicts["fired"], Violated) == fires(c), c

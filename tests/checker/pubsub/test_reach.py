@@ -9,7 +9,7 @@ from collections import deque
 import pytest
 
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.pubsub.config import Question
+from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.reach.conditions import (
     REACHED,
     ConditionError,
@@ -25,11 +25,11 @@ from support.ideal_world import question
 from support.recordings import replay_parsed
 
 
-def asked(scenario: str) -> Question:
+def asked(scenario: str) -> ScenarioConfig:
     return question(load_scenario(scenario))
 
 
-def nearest(q: Question, text: str) -> int | None:
+def nearest(q: ScenarioConfig, text: str) -> int | None:
     """How many steps away the condition is, by plain breadth-first
     search over states and what is remembered.
     """

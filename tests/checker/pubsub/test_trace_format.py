@@ -30,7 +30,7 @@ from roamcheck.checker.pubsub.trace_format import (
     record,
 )
 from roamcheck.checker.traces.replay import Execution, build_trace
-from roamcheck.model.interface import Kind
+from roamcheck.model.interface import StepKind
 from roamcheck.spec.errors import ReplayMismatch
 from roamcheck.spec.protocols import PROTOCOLS
 from support.ideal_world import question
@@ -198,7 +198,7 @@ def test_every_kind_of_step_has_a_place_in_the_format() -> None:
                     if name != "move" or step.action in OWN_ACCORD
                 )
                 assert names in ARGUMENTS[step.action], step
-                assert (step.kind is not Kind.ENVIRONMENT) == (step.action in OWN_ACCORD)
+                assert (step.kind is not StepKind.ENVIRONMENT) == (step.action in OWN_ACCORD)
                 seen.add(step.action)
     assert seen == set(ARGUMENTS)
 

@@ -30,17 +30,17 @@ from roamcheck.checker.traces.replay import build_trace
 from roamcheck.checker.traces.violations import ReferenceSpace
 from roamcheck.checker.verdict import Counterexample, ExitCode, HoldsWithin, Unknown, Violated
 from roamcheck.model.interface import (
-    At,
     Footprint,
     FootprintError,
-    Kind,
     Layout,
     Measure,
     Model,
     Property,
-    Scope,
+    PropertyKind,
     SlotSpec,
     Step,
+    StepContext,
+    StepKind,
 )
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.measures import measures
@@ -64,7 +64,7 @@ from support.toys import (
     ping_pong,
 )
 
-ENDLESS = Property("no endless run", Scope.RUN, ())
+ENDLESS = Property("no endless run", PropertyKind.RUN, ())
 Strategy = Callable[[Sampler, int], None]
 STRATEGIES: dict[str, Strategy] = {
     "hypothesis": hypothesis_guide.guided,
@@ -86,7 +86,7 @@ def searched(model: Model, strategy: str, seed: int = 1, **budget: object) -> Sa
 def confirm(model: Model, prop: Property, path: Counterexample) -> None:
     """Replay the counterexample with the reference semantics. Raises ReplayMismatch."""
     trace = build_trace(system_of(model), model, path, prop.name, engine="test")
-    assert trace.violation == path.breach
+    assert trace.violation == path.violation
 
 
 def two_phase() -> Model:
@@ -151,8 +151,10 @@ def test_what_is_asked_by_look_up_is_what_the_predicates_say() -> None:
 
 
 def test_a_step_that_writes_what_it_does_not_declare_is_refused() -> None:
-    sly = Step("sly", (), Kind.PROTOCOL, lambda at: at.send(1, "word"))
-    sampler = searched(replace(lossy_channel(1, 0, arrived(1, Scope.RUN)), steps=(sly,)), "random")
+    sly = Step("sly", (), StepKind.PROTOCOL, lambda at: at.send(1, "word"))
+    sampler = searched(
+        replace(lossy_channel(1, 0, arrived(1, PropertyKind.RUN)), steps=(sly,)), "random"
+    )
     assert sampler.found == {}
     assert isinstance(sampler.error, FootprintError)
 
@@ -196,13 +198,16 @@ def test_a_run_that_starves_a_channel_or_waits_violates_nothing(strategy: str) -
 
 @every_strategy
 def test_properties_are_asked_where_their_scope_says(strategy: str) -> None:
-    for scope in (Scope.EVERY_STATE, Scope.QUIESCENT, Scope.RUN):
+    for scope in (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN):
         model = lossy_channel(2, 1, arrived(2, scope))
         sampler = searched(model, strategy)
         shrunk = shrink(sampler.graph, 0, sampler.found["arrived"].counterexample)
-        assert shrunk.length == {Scope.EVERY_STATE: 1, Scope.QUIESCENT: 2, Scope.RUN: 4}[scope]
+        assert (
+            shrunk.length
+            == {PropertyKind.EVERY_STATE: 1, PropertyKind.QUIESCENT: 2, PropertyKind.RUN: 4}[scope]
+        )
         confirm(model, model.properties[0], shrunk)
-    assert searched(lossy_channel(2, 0, arrived(2, Scope.QUIESCENT)), strategy).found == {}
+    assert searched(lossy_channel(2, 0, arrived(2, PropertyKind.QUIESCENT)), strategy).found == {}
 
 
 @every_strategy
@@ -258,11 +263,11 @@ def needle(depth: int) -> tuple[Model, Measure]:
     and the measure says how far one has come.
     """
 
-    def go(right: bool) -> Callable[[At], None]:
+    def go(right: bool) -> Callable[[StepContext], None]:
         return lambda at: at.update({0: at[0] + right})
 
     steps = tuple(
-        Step("go", (("right", str(right)),), Kind.PROTOCOL, go(right), Footprint(reads=(0,)))
+        Step("go", (("right", str(right)),), StepKind.PROTOCOL, go(right), Footprint(reads=(0,)))
         for right in (False, True)
     )
     model = Model(
@@ -336,12 +341,12 @@ def test_a_counterexample_that_is_none_is_refused() -> None:
     found = searched(committed, "random").found["never committed"].counterexample
     with pytest.raises(ReplayMismatch, match="holds at its end"):
         confirm(committed, committed.properties[1], replace(found, steps=found.steps[:-1]))
-    lossy = lossy_channel(2, 1, arrived(2, Scope.QUIESCENT))
+    lossy = lossy_channel(2, 1, arrived(2, PropertyKind.QUIESCENT))
     with pytest.raises(ReplayMismatch, match="not quiescent"):
-        confirm(lossy, lossy.properties[0], Counterexample(0, (1,), None, found.breach))
-    owed = lossy_channel(2, 1, arrived(2, Scope.RUN))
+        confirm(lossy, lossy.properties[0], Counterexample(0, (1,), None, found.violation))
+    owed = lossy_channel(2, 1, arrived(2, PropertyKind.RUN))
     with pytest.raises(ReplayMismatch, match="a move or a fair step remains"):
-        confirm(owed, owed.properties[0], Counterexample(0, (), None, found.breach))
+        confirm(owed, owed.properties[0], Counterexample(0, (), None, found.violation))
 
 
 # ---- publish/subscribe ----

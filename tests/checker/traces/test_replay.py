@@ -25,10 +25,10 @@ from roamcheck.checker.pubsub.trace_format import (
 )
 from roamcheck.checker.traces.replay import Execution, build_trace, enabled, why_disabled
 from roamcheck.checker.traces.violations import ReferenceSpace
-from roamcheck.model.interface import At, Kind, Model, fire
+from roamcheck.model.interface import Model, StepContext, StepKind, fire
 from roamcheck.model.scenario import as_data, from_data
 from roamcheck.spec.errors import ReplayMismatch
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 from support.ideal_world import question
 from support.profiles import examples
 from support.recordings import replay_parsed
@@ -218,11 +218,11 @@ def test_a_refusal_names_the_step_the_prefix_the_guard_and_what_is_enabled() -> 
         ({"digest": "0" * 32}, "the initial state differs"),
         ({"initial": 1}, "the initial state differs"),
         (
-            {"breach": Breach("a run goes on for ever")},
+            {"breach": Violation("a run goes on for ever")},
             "they show another violation: a run goes on for ever; turn =",
         ),
         (
-            {"breach": Breach("each event arrives at most once", (("subscriber", "s1"),))},
+            {"breach": Violation("each event arrives at most once", (("subscriber", "s1"),))},
             "another violation",
         ),
         ({"loop": None}, "the last state is not quiescent"),
@@ -278,7 +278,7 @@ def test_a_turn_needs_a_spent_budget_and_steps_that_are_owed(
         monkeypatch, unspent
     )
     steps = tuple(
-        replace(step, kind=Kind.ENVIRONMENT) if str(step) == "deliver(b3, b4)" else step
+        replace(step, kind=StepKind.ENVIRONMENT) if str(step) == "deliver(b3, b4)" else step
         for step in model.steps
     )
     assert "need not take" in refused_with(monkeypatch, replace(model, steps=steps))
@@ -291,7 +291,7 @@ def refused_with(monkeypatch: pytest.MonkeyPatch, model: Model) -> str:
 
 
 def test_a_model_that_raises_is_told_in_one_line(monkeypatch: pytest.MonkeyPatch) -> None:
-    def broken(at: At) -> None:
+    def broken(at: StepContext) -> None:
         raise ZeroDivisionError("by\nzero")
 
     model = lasso().header.question().model()
@@ -369,7 +369,7 @@ def test_any_breach_of_the_property_in_the_last_state_may_be_recorded() -> None:
         replace(
             trace,
             header=replace(
-                trace.header, breach=Breach(breaches[0].conjunct, breaches[1].values[:1])
+                trace.header, breach=Violation(breaches[0].conjunct, breaches[1].values[:1])
             ),
         )
     )

@@ -24,7 +24,7 @@ from roamcheck import (
     Walk,
     check,
 )
-from roamcheck.checker.verdict import Holds, Never, Shown, Unknown, Violated
+from roamcheck.checker.verdict import Holds, Reachable, Unknown, Unreachable, Violated
 from roamcheck.spec.errors import ModelError
 from support.networks import (
     Heart,
@@ -48,7 +48,7 @@ def verdicts(net: Network, **options: Any) -> dict[str, tuple[str, int | None]]:
     said = {}
     for name, verdict in found.verdicts.items():
         run = verdict.counterexample if isinstance(verdict, Violated) else None
-        run = verdict.run if isinstance(verdict, Shown) else run
+        run = verdict.run if isinstance(verdict, Reachable) else run
         said[name] = (type(verdict).__name__, None if run is None else run.length)
     return said
 
@@ -163,7 +163,7 @@ def test_on_a_real_network_each_end_notices_a_fall_by_itself() -> None:
     asked = replace(away, sometimes=[kept, sent_into_the_void])
     real, ideal = check(asked), check(replace(asked, world="ideal"))
     assert real.stats.states > ideal.stats.states
-    assert all(isinstance(verdict, Shown) for verdict in real.verdicts.values())
+    assert all(isinstance(verdict, Reachable) for verdict in real.verdicts.values())
 
 
 def test_a_node_that_is_down_hears_nothing_until_it_restarts() -> None:
@@ -174,7 +174,7 @@ def test_a_node_that_is_down_hears_nothing_until_it_restarts() -> None:
 
 def test_what_never_comes_about_is_said() -> None:
     found = check(Network(GREETING, sometimes=[arrives]))
-    assert isinstance(found.verdicts["arrives"], Never)
+    assert isinstance(found.verdicts["arrives"], Unreachable)
 
 
 def test_a_run_that_goes_on_for_ever_does_not_rest() -> None:
@@ -208,7 +208,7 @@ def lands(coin: Coin) -> bool:
 
 def test_each_of_several_answers_is_tried() -> None:
     found = verdicts(Network({"coin": Coin()}, moves=[Tell("coin", "flip")], sometimes=[lands]))
-    assert found == {"lands": ("Shown", 1)}
+    assert found == {"lands": ("Reachable", 1)}
 
 
 # ---- mistakes ------------------------------------------------------------------------------------
@@ -445,7 +445,9 @@ def shrinks(ground: int) -> Change | str:
     return Change(ground=ground - 1) if ground > 1 else "it is as small as can be"
 
 
-@pytest.mark.parametrize(("room", "reached"), [(0, "Never"), (1, "Shown"), (2, "Shown")])
+@pytest.mark.parametrize(
+    ("room", "reached"), [(0, "Unreachable"), (1, "Reachable"), (2, "Reachable")]
+)
 def test_a_move_of_ones_own_is_a_function_of_the_ground(room: int, reached: str) -> None:
     nodes = {"a": Inn(), "reader": Reader()}
     net = Network(nodes, [], [enters], ground=room, settles=[shrinks], sometimes=[arrives])

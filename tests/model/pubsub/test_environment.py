@@ -15,7 +15,7 @@ from roamcheck import check, load
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.pubsub.config import unknown_moves
 from roamcheck.checker.verdict import Violated
-from roamcheck.model.interface import Kind, Model, State, fire
+from roamcheck.model.interface import Model, State, StepKind, fire
 from roamcheck.model.pubsub.build import spent
 from roamcheck.spec.messages import Filters, Mig, Rep, Sub, Uns
 from roamcheck.spec.protocols import PROTOCOLS
@@ -236,7 +236,7 @@ def test_a_reliable_radio_loses_nothing():
     assert not [
         s
         for s in Run(moves=("a: publish e1",), free={"losses": 1}).model.steps
-        if s.kind is Kind.LOSS
+        if s.kind is StepKind.LOSS
     ]
 
 
@@ -481,10 +481,10 @@ def test_environment_and_loss_steps_are_not_owed():
     assert not run.spent
     kinds = {step.action: step.kind for step in run.model.steps}
     assert kinds == {
-        "deliver": Kind.PROTOCOL,
-        "turn": Kind.PROTOCOL,
-        "publish": Kind.ENVIRONMENT,
-        "lose": Kind.LOSS,
+        "deliver": StepKind.PROTOCOL,
+        "turn": StepKind.PROTOCOL,
+        "publish": StepKind.ENVIRONMENT,
+        "lose": StepKind.LOSS,
     }
 
 
@@ -697,10 +697,10 @@ def test_a_state_is_quiescent_exactly_when_no_protocol_step_can_fire_and_spent_w
     assert any(map(model.quiescent, states))
     for state in states:
         kinds = {step.kind for step, _ in enabled(model, state)}
-        assert model.quiescent(state) == (Kind.PROTOCOL not in kinds)
+        assert model.quiescent(state) == (StepKind.PROTOCOL not in kinds)
         if spent(world, (state[world.budget],)):
             assert all(
                 step.action == "attach"
                 for step, _ in enabled(model, state)
-                if step.kind is Kind.ENVIRONMENT
+                if step.kind is StepKind.ENVIRONMENT
             )

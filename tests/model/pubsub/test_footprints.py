@@ -11,18 +11,18 @@ from typing import Any
 import pytest
 
 from roamcheck.checker.files import load_scenario
-from roamcheck.model.compiler.hints import NONE, Promises
+from roamcheck.model.compiler.hints import NONE, ReductionHints
 from roamcheck.model.interface import (
-    At,
     Disabled,
     Footprint,
-    Kind,
     Layout,
     Model,
     Slot,
     SlotSpec,
     State,
     Step,
+    StepContext,
+    StepKind,
     seen,
 )
 from roamcheck.model.scenario import Move
@@ -298,22 +298,22 @@ STATES: list[State] = [
 HONEST = Footprint(takes=2, reads=(0,), appends=(3,))
 
 
-def honest(at: At) -> None:
+def honest(at: StepContext) -> None:
     at[0] += at.head
     at.send(3, at.head)
 
 
-STEP = Step("deliver", (("from", "x"), ("to", "y")), Kind.PROTOCOL, honest, HONEST)
+STEP = Step("deliver", (("from", "x"), ("to", "y")), StepKind.PROTOCOL, honest, HONEST)
 
 
-def toy(step: Step, promises: Promises = NONE) -> Model:
+def toy(step: Step, promises: ReductionHints = NONE) -> Model:
     layout = Layout(tuple(map(SlotSpec, "abcd")))
     return Model("toy", layout, (STATES[0],), (step,), (), lambda *_: True, promises=promises)
 
 
-def narrow(footprint: Footprint) -> Promises:
+def narrow(footprint: Footprint) -> ReductionHints:
     """A promise that the step touches no more."""
-    return Promises({(STEP.action, STEP.arguments): (1, lambda value: footprint)})
+    return ReductionHints({(STEP.action, STEP.arguments): (1, lambda value: footprint)})
 
 
 def test_an_honest_step_passes() -> None:
@@ -341,7 +341,7 @@ CALLS = itertools.count()
         (STEP, narrow(replace(HONEST, reads=(0, 1))), "goes beyond what it promises"),
     ],
 )
-def test_a_cheating_step_is_found_out(step: Step, promises: Promises, said: str) -> None:
+def test_a_cheating_step_is_found_out(step: Step, promises: ReductionHints, said: str) -> None:
     model = toy(step, promises)
     with pytest.raises(Cheat, match=said):
         check_walk(model, STATES)
@@ -353,7 +353,7 @@ def test_a_step_of_the_model_that_remembers_is_found_out() -> None:
     number = next(k for k, step in enumerate(model.steps) if step.action == "publish")
     step = model.steps[number]
 
-    def forgetful(at: At) -> Any:
+    def forgetful(at: StepContext) -> Any:
         return step.act(at) if next(CALLS) % 2 else Disabled("forgotten")
 
     steps = (*model.steps[:number], replace(step, act=forgetful), *model.steps[number + 1 :])

@@ -13,14 +13,14 @@ import pytest
 
 from roamcheck import Result, check, load
 from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.enumeration.generator import enumerate_scenarios
 from roamcheck.checker.pubsub.enumeration.space import BY_MESSAGES, Bounds, Size, to_scenario
 from roamcheck.checker.pubsub.proofs.induction import Induction
 from roamcheck.checker.pubsub.proofs.next_hops import CASES, HEARS, NO_HOP_CYCLE, ORDER, induct
 from roamcheck.checker.pubsub.proofs.symbolic import Oracle
 from roamcheck.checker.verdict import Violated
-from roamcheck.model.interface import Disabled, Kind, State, fire
+from roamcheck.model.interface import Disabled, State, StepKind, fire
 from roamcheck.model.scenario import (
     Free,
     Heartbeats,
@@ -146,7 +146,7 @@ def test_heartbeats_with_ages_and_with_numbers_reach_the_same_states() -> None:
 def by_age(scenario: Scenario, next_hop: str) -> Iterator[set[Any]]:
     """The states of each period, as the checker has them."""
     chosen = {"next-hop": next_hop, "broadcast": "all-but-source"}
-    model = question(scenario, protocol="none", reading=chosen, world="ideal").model()
+    model = make_config(scenario, protocol="none", reading=chosen, world="ideal").model()
     begins: set[State] = {*model.initial_states}
     while True:
         known, todo = set(begins), deque(begins)
@@ -157,7 +157,7 @@ def by_age(scenario: Scenario, next_hop: str) -> Iterator[set[Any]]:
                 after = fire(model, step, state)
                 if isinstance(after, Disabled):
                     continue
-                if step.kind is Kind.MAY:
+                if step.kind is StepKind.MAY:
                     begins.add(after)
                 elif after not in known:
                     known.add(after)

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.pubsub.config import Question
-from roamcheck.model.interface import Kind, Model, fire
+from roamcheck.checker.pubsub.config import ScenarioConfig
+from roamcheck.model.interface import Model, StepKind, fire
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.world import World
 from roamcheck.spec.messages import Pub, PubFor, Sub
@@ -61,7 +61,7 @@ def noted(world: World) -> Iterator[list[str]]:
     del world.react  # type: ignore[attr-defined]
 
 
-def asked(name: str, protocol: str) -> Question:
+def asked(name: str, protocol: str) -> ScenarioConfig:
     """The scenario, with clients that talk through channels."""
     options = {"client-links": "queued"}
     return question(load_scenario(name), protocol=protocol, assumptions=options, world="real")
@@ -87,7 +87,7 @@ def see_who_changes(world: World, model: Model) -> None:
             with noted(world) as who:
                 fire(model, step, state)
             assert changed <= set(who), f"{step} changes {changed}, and {who} react"
-            if step.kind is Kind.PROTOCOL:  # those who take note of a ghost apart
+            if step.kind is StepKind.PROTOCOL:  # those who take note of a ghost apart
                 before, then = ({*at[world.overlay].links} for at in (state, after))
                 joined = {end for pair in before ^ then for end in pair}
                 others = set(who) - set(world.subscriber) - joined

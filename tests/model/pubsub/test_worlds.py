@@ -13,10 +13,10 @@ from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.vacuity import explored
 from roamcheck.checker.verdict import Exploration, Holds, Unknown, Violated
-from roamcheck.model.interface import Predicate, Property, Scope
+from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.scenario import from_data
 from support.runs import Run
 from support.toys import ping_pong
@@ -32,7 +32,7 @@ def asked(assume: dict[str, Any], **options: Any) -> Any:
         "subscribers": {"s1": {"at": "b2", "filters": ["f1"]}},
         "assume": assume,
     }
-    return question(from_data(data, "mine"), **options)
+    return make_config(from_data(data, "mine"), **options)
 
 
 @pytest.mark.parametrize(
@@ -196,7 +196,7 @@ def test_events_that_are_lost_while_nobody_has_noticed(
         "readings": readings,
         "properties": ("delivered",),
     }
-    apart = question(
+    apart = make_config(
         load_scenario(scenario), assumptions={"notice": "apart", "bounce": "atomic"}, **options
     )
     assert (
@@ -206,7 +206,9 @@ def test_events_that_are_lost_while_nobody_has_noticed(
     )
     assert (
         lengths(
-            reference.explore(question(load_scenario(scenario), world="ideal", **options).model())
+            reference.explore(
+                make_config(load_scenario(scenario), world="ideal", **options).model()
+            )
         )
         == {}
     )
@@ -267,7 +269,7 @@ def test_a_broker_that_forgets_everything_forgets_what_is_in_doubt() -> None:
 
 def test_then_no_protocol_delivers_once_and_the_engines_agree() -> None:
     for protocol in ("phoenix", "mft-pubsub-r"):
-        model = question(
+        model = make_config(
             load_scenario("client-migration-publish"), protocol=protocol, assumptions=DOUBTFUL
         ).model()
         slow, fast = reference.explore(model), compiled.explore(model)
@@ -287,7 +289,7 @@ def test_a_property_that_nothing_tested_says_so() -> None:
 
 def test_what_is_asked_in_no_state_is_not_said_to_hold() -> None:
     """The ball flies for ever, so that nothing is quiescent."""
-    quiet = Property("quiet", Scope.QUIESCENT, (Predicate((0,), lambda _: None),))
+    quiet = Property("quiet", PropertyKind.QUIESCENT, (Predicate((0,), lambda _: None),))
     assert explored(reference.explore, ping_pong(quiet)).verdicts["quiet"] == Unknown(
         "it was asked in no state: no run comes to rest"
     )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.pubsub.config import question
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.model.network import Change
 from roamcheck.model.pubsub.initial import initial_state
 from roamcheck.model.runtime.moves import Outside, Possible, part_of, possible
@@ -11,7 +11,7 @@ from roamcheck.model.runtime.moves import Outside, Possible, part_of, possible
 
 def seen(name: str) -> tuple[Outside, dict[str, Possible]]:
     """A scenario from outside, and its moves by name."""
-    w = question(load_scenario(name)).world()
+    w = make_config(load_scenario(name)).world()
     at = {name: w.dressed(name, v) for name, v in zip(w.names, initial_state(w), strict=True)}
     return Outside(w, at, w.nodes), {one.words.split(",")[0]: one for one in possible(w)}
 

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from roamcheck.checker.engines.compiled.search import Enough, Search
+from roamcheck.checker.engines.compiled.search import CompiledSearch, Enough
 
 TRIED = 5_000  # states that are tried, and the rest of the level
 MOST = 0.93  # of the last level that is tried: the share that is explored in full all the same
 
 
-def pays(search: Search) -> bool:
+def pays(search: CompiledSearch) -> bool:
     """It does, to judge by the first levels of a search with a reduction.
 
     They are tried as a whole, so that it says the same again when a search is resumed.

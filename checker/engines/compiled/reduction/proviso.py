@@ -14,11 +14,11 @@ import numpy as np
 
 from roamcheck.checker.engines.compiled import cycle_candidates
 from roamcheck.checker.engines.compiled.reconstruct import rebuild
-from roamcheck.checker.engines.compiled.search import Search
+from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.verdict import Progress
 
 
-def run(search: Search, observe: Callable[[Progress], None] | None) -> None:
+def run(search: CompiledSearch, observe: Callable[[Progress], None] | None) -> None:
     """Find all states, or with a reduction as many as the verdicts need; or those that are left.
 
     Raises Enough when told to stop earlier.

@@ -6,16 +6,16 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from roamcheck.checker.engines.compiled.search import Enough, Search
+from roamcheck.checker.engines.compiled.search import CompiledSearch, Enough
 from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.verdict import Counterexample
-from roamcheck.model.interface import Scope
+from roamcheck.model.interface import PropertyKind
 
 MOST_STATES = 100_000  # that are looked at for it
 
 
 def shorten(
-    known: Search, found: Mapping[str, Counterexample]
+    known: CompiledSearch, found: Mapping[str, Counterexample]
 ) -> tuple[dict[str, Counterexample], frozenset[str]]:
     """Shortest runs to the breaches of properties of every state, as far as a search of the first
     states without a reduction finds them; and which of all runs in `found` may not be the shortest.
@@ -24,13 +24,13 @@ def shorten(
     sought = {
         number: of.name
         for number, of in enumerate(model.properties)
-        if of.scope is Scope.EVERY_STATE and of.name in found
+        if of.scope is PropertyKind.EVERY_STATE and of.name in found
     }
     endless = {name for name, run in found.items() if run.loop is not None}
     if not sought:
         return {}, frozenset(endless)
     wide = known.width > 1
-    search = Search(model, MOST_STATES, 0, False, known.workers, wide, known=known)
+    search = CompiledSearch(model, MOST_STATES, 0, False, known.workers, wide, known=known)
     search.active[:-1] = 0
     search.active[[*sought]] = 1
     longest, complete = max(found[name].length for name in sought.values()), False
@@ -54,7 +54,7 @@ def shorten(
     return shortest, frozenset(endless | {*sought.values()} - told)
 
 
-def deeper(search: Search) -> bool:
+def deeper(search: CompiledSearch) -> bool:
     """One level more; whether there is no other.  Raises Enough when there are too many states."""
     try:
         search.run(None)

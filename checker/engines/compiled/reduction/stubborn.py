@@ -30,7 +30,7 @@ from roamcheck.checker.engines.compiled.kernels.expand import (
     UNSELECTED,
     Stubborn,
 )
-from roamcheck.model.interface import Model, Predicate, Scope, Slot, Step, Value, extend
+from roamcheck.model.interface import Model, Predicate, PropertyKind, Slot, Step, Value, extend
 
 Masks = NDArray[np.uint64]
 Apart = Callable[[Slot, int, int], bool]  # what `Promises.unordered` says of two steps, by number
@@ -93,7 +93,7 @@ class Reduction:
                 ],
                 np.int32,
             ),
-            np.array([step.kind.of_nodes for step in model.steps], np.uint8),
+            np.array([step.kind.is_node_step for step in model.steps], np.uint8),
             self.slot,
             changers,
             self.numbers,
@@ -215,7 +215,7 @@ def visible(model: Model) -> list[Predicate]:
     asked = [
         predicate
         for of in model.properties
-        if of.scope is Scope.EVERY_STATE and not of.lasting
+        if of.scope is PropertyKind.EVERY_STATE and not of.lasting
         for predicate in of.predicates
     ]
     return [predicate for predicate in asked if not predicate.wordwise]

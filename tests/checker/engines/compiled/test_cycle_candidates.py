@@ -14,37 +14,37 @@ from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import cycle_candidates, scc
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled.reduction.proviso import run
-from roamcheck.checker.engines.compiled.search import Enough, Search
+from roamcheck.checker.engines.compiled.search import CompiledSearch, Enough
 from roamcheck.checker.engines.compiled.termination import number_distinct
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.verdict import Exploration
 from roamcheck.model.interface import (
-    At,
     Footprint,
-    Kind,
     Layout,
     Model,
-    Scope,
+    PropertyKind,
     SlotSpec,
     Step,
+    StepContext,
+    StepKind,
 )
 from support import random_models
 from support.ideal_world import question
 from support.profiles import examples
 from support.toys import never, ping_pong
 
-ENDLESS = replace(never("endless", 0, lambda value: False, Scope.RUN), predicates=())
+ENDLESS = replace(never("endless", 0, lambda value: False, PropertyKind.RUN), predicates=())
 
 
-def explored(model: Model, reduce: bool = False, workers: int = 1) -> Search:
+def explored(model: Model, reduce: bool = False, workers: int = 1) -> CompiledSearch:
     """A search at its end, or where it was stopped."""
-    search = Search(model, None, None, False, workers, reduce=reduce)
+    search = CompiledSearch(model, None, None, False, workers, reduce=reduce)
     with suppress(Enough):
         run(search, None)
     return search
 
 
-def same_cycles(search: Search, alive: np.ndarray) -> None:
+def same_cycles(search: CompiledSearch, alive: np.ndarray) -> None:
     """Both ways lead to the same states and components."""
     assert cycle_candidates.returning(search) is not None
     known, found = (
@@ -98,14 +98,14 @@ def carousel(written: bool) -> Model:
     as part of what is left of the channel.
     """
 
-    def turn(at: At) -> None:
+    def turn(at: StepContext) -> None:
         if written:
             at[0] = (*at[0][1:], at.head)
         else:
             at.send(0, at.head)
 
     footprint = Footprint(takes=0, reads=(0,)) if written else Footprint(takes=0, appends=(0,))
-    step = Step("turn", (), Kind.PROTOCOL, turn, footprint, serves=0)
+    step = Step("turn", (), StepKind.PROTOCOL, turn, footprint, serves=0)
     return Model(
         "carousel",
         Layout((SlotSpec("ring"),)),
@@ -147,7 +147,7 @@ def squares(side: int) -> Model:
     """
 
     def move(which: int) -> Step:
-        def act(at: At) -> None:
+        def act(at: StepContext) -> None:
             if at[0] == at[1] == side:
                 at[2] = 1 - at[2]
             at[which] = min(at[which] + 1, side)
@@ -155,7 +155,7 @@ def squares(side: int) -> Model:
         return Step(
             "move",
             (("which", str(which)),),
-            Kind.PROTOCOL,
+            StepKind.PROTOCOL,
             act,
             Footprint(reads=(0, 1, 2)),
             serves=2,

@@ -20,30 +20,30 @@ from roamcheck.checker.engines.compiled import memory, search, workers
 from roamcheck.checker.engines.compiled.commit import settle
 from roamcheck.checker.engines.compiled.kernels import visited
 from roamcheck.checker.engines.compiled.reduction.proviso import run
-from roamcheck.checker.engines.compiled.search import Search
+from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.verdict import Exploration, Violated
 from roamcheck.model.interface import (
-    At,
     Disabled,
     Footprint,
-    Kind,
     Layout,
     Model,
     Predicate,
     Property,
-    Scope,
+    PropertyKind,
     SlotSpec,
     Step,
+    StepContext,
+    StepKind,
     Word,
 )
-from roamcheck.spec.violation import Breach
+from roamcheck.spec.violation import Violation
 from support import random_models
 from support.ideal_world import question
 from support.profiles import examples
 from support.toys import TwoPhase, arrived, counter, crane, lossy_channel, never, ping_pong
 
-ENDLESS = replace(never("endless", 0, lambda value: False, Scope.RUN), predicates=())
+ENDLESS = replace(never("endless", 0, lambda value: False, PropertyKind.RUN), predicates=())
 
 
 def told(found: Exploration) -> tuple[Any, ...]:
@@ -78,14 +78,14 @@ TOYS = {
     "ping-pong": ping_pong(ENDLESS),
     "whistle": ping_pong(ENDLESS, whistle=True),
     "closing": ping_pong(ENDLESS, whistle=True, closing=True),
-    "lossy": lossy_channel(4, 2, arrived(4, Scope.QUIESCENT), ENDLESS),
+    "lossy": lossy_channel(4, 2, arrived(4, PropertyKind.QUIESCENT), ENDLESS),
     "crane": crane(never("heap", 3, lambda value: len(value) > 2)),
 }
 
 
 FAILING = replace(
     TOYS["failing"],
-    steps=tuple(replace(step, kind=Kind.PROTOCOL) for step in TOYS["failing"].steps),
+    steps=tuple(replace(step, kind=StepKind.PROTOCOL) for step in TOYS["failing"].steps),
 )
 
 
@@ -203,7 +203,10 @@ def test_an_interrupt_leaves_the_beginning_of_the_whole(
         return settle(*given)
 
     model = question(load_scenario("peers-b")).model()
-    whole, part = Search(model, None, None, False), Search(model, None, None, False, threads)
+    whole, part = (
+        CompiledSearch(model, None, None, False),
+        CompiledSearch(model, None, None, False, threads),
+    )
     run(whole, None)
     monkeypatch.setattr(search, "settle", settle_slowly)
     monkeypatch.setattr(memory, "BATCH", 1 << 6)
@@ -238,7 +241,7 @@ def test_a_reduction_keeps_the_quiescent_states_and_every_verdict(model: Model) 
         if (
             isinstance(one, Violated)
             and isinstance(other, Violated)
-            and of.scope is Scope.QUIESCENT
+            and of.scope is PropertyKind.QUIESCENT
         ):
             assert one.counterexample.length == other.counterexample.length
 
@@ -282,20 +285,20 @@ def test_what_is_put_together_is_asked_all_that_it_touches() -> None:
     """
     left, at, ready, said = range(4)
 
-    def spend(here: At) -> Disabled | None:
+    def spend(here: StepContext) -> Disabled | None:
         if here[at] not in (0, 1):
             return Disabled("at 0 or 1")
         here[at] = {0: 10, 1: 2}[here[at]]
         return here.send(said, "on")
 
-    def walk(left_before: int, ways: dict[int, int]) -> Callable[[At], Disabled | None]:
+    def walk(left_before: int, ways: dict[int, int]) -> Callable[[StepContext], Disabled | None]:
         return lambda here: (
             here.update({at: ways[here[at]]})
             if here[left] == left_before and here[at] in ways
             else Disabled("a way")
         )
 
-    def prepare(here: At) -> Disabled | None:
+    def prepare(here: StepContext) -> Disabled | None:
         if (here[left], here[at], here[ready]) != (3, 1, 0):
             return Disabled("at 1 with 3 left")
         return here.update({ready: 1})
@@ -304,22 +307,26 @@ def test_what_is_put_together_is_asked_all_that_it_touches() -> None:
         Step(
             "spend",
             (),
-            Kind.ENVIRONMENT,
+            StepKind.ENVIRONMENT,
             spend,
             Footprint(None, (at,), (said,)),
             claims=(left, lambda n: n - 1 if n else Disabled("something is left")),
         ),
-        Step("back", (), Kind.ENVIRONMENT, walk(2, {10: 1}), Footprint(None, (left, at))),
+        Step("back", (), StepKind.ENVIRONMENT, walk(2, {10: 1}), Footprint(None, (left, at))),
         Step(
-            "round", (), Kind.ENVIRONMENT, walk(3, {0: 5, 5: 6, 6: 1}), Footprint(None, (left, at))
+            "round",
+            (),
+            StepKind.ENVIRONMENT,
+            walk(3, {0: 5, 5: 6, 6: 1}),
+            Footprint(None, (left, at)),
         ),
-        Step("prepare", (), Kind.ENVIRONMENT, prepare, Footprint(None, (left, at, ready))),
+        Step("prepare", (), StepKind.ENVIRONMENT, prepare, Footprint(None, (left, at, ready))),
     )
     asked = tuple(
         Property(
             f"never ready and {what}",
-            Scope.EVERY_STATE,
-            (Predicate(slots, lambda v, bad=bad: Breach("bad") if v == bad else None),),
+            PropertyKind.EVERY_STATE,
+            (Predicate(slots, lambda v, bad=bad: Violation("bad") if v == bad else None),),
         )  # type: ignore[misc]
         for what, slots, bad in (
             ("at 2", (at, ready), (2, 1)),
@@ -357,7 +364,7 @@ def test_a_reaction_is_asked_for_once_by_head_and_reads() -> None:
     model, asked = lossy_channel(3, 1), list[Word | None]()
     deliver = model.steps[0]
 
-    def act(at: At) -> Disabled | None:
+    def act(at: StepContext) -> Disabled | None:
         asked.append(at.head)
         return deliver.act(at)
 

@@ -31,12 +31,12 @@ from roamcheck.checker.verdict import Exploration, Unknown, Violated
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
-    Kind,
     Layout,
     Model,
-    Scope,
+    PropertyKind,
     SlotSpec,
     Step,
+    StepKind,
 )
 from support import random_models
 from support.ideal_world import question
@@ -380,7 +380,7 @@ def test_a_claim_that_raises_ends_the_search_and_is_named() -> None:
     spend = Step(
         "spend",
         (),
-        Kind.ENVIRONMENT,
+        StepKind.ENVIRONMENT,
         lambda at: None,
         Footprint(reads=(1,)),
         claims=(0, lambda left: left // 0),
@@ -393,6 +393,6 @@ def test_a_claim_that_raises_ends_the_search_and_is_named() -> None:
 
 
 def test_debug_mode_finds_nothing_where_nothing_is() -> None:
-    endless = never("endless", 0, lambda value: False, Scope.RUN)
+    endless = never("endless", 0, lambda value: False, PropertyKind.RUN)
     for model in (question(load_scenario("figure-1b")).model(), ping_pong(endless), counter(30)):
         assert told(compiled.explore(model, debug=True)) == told(compiled.explore(model))

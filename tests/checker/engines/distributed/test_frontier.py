@@ -37,8 +37,8 @@ from roamcheck.checker.engines.distributed.expander import Expander, name_of
 from roamcheck.checker.engines.distributed.values import Damaged, from_data, to_data
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.verdict import Exploration, HoldsWithin, Unknown, Violated
-from roamcheck.model.interface import Layout, Model, Predicate, Property, Scope, SlotSpec
-from roamcheck.spec.violation import Breach
+from roamcheck.model.interface import Layout, Model, Predicate, Property, PropertyKind, SlotSpec
+from roamcheck.spec.violation import Violation
 from support import random_models
 from support.ideal_world import question
 from support.local_cluster import PlainCluster, explore
@@ -57,7 +57,7 @@ from support.toys import (
 
 pytestmark = pytest.mark.integration
 
-ENDLESS = replace(never("endless", 0, lambda value: False, Scope.RUN), predicates=())
+ENDLESS = replace(never("endless", 0, lambda value: False, PropertyKind.RUN), predicates=())
 RAISED = dict.fromkeys(range(3), frozenset({1, 2}))
 
 TABLE = json.loads((Path(__file__).parents[3] / "agreement" / "ideal.json").read_text())
@@ -70,7 +70,7 @@ TOYS = {
     "ping-pong": ping_pong(ENDLESS),
     "whistle": ping_pong(ENDLESS, whistle=True),
     "closing": ping_pong(ENDLESS, whistle=True, closing=True),
-    "lossy": lossy_channel(4, 2, arrived(4, Scope.QUIESCENT), ENDLESS),
+    "lossy": lossy_channel(4, 2, arrived(4, PropertyKind.QUIESCENT), ENDLESS),
     "crane": crane(never("heap", 3, lambda value: len(value) > 2)),
     "starts": digraph(
         [(0, 1), (0, 3)], never("not three", 0, lambda node: node == 3), initial=(0, 0, 3)
@@ -138,10 +138,10 @@ def test_the_first_breach_of_random_models(model: Model) -> None:
 def test_of_two_breaches_in_an_initial_state_the_property_listed_first_ends_the_search(
     tmp_path: Path,
 ) -> None:
-    wrong = Predicate((0,), lambda values: Breach("wrong") if values[0] else None)
+    wrong = Predicate((0,), lambda values: Violation("wrong") if values[0] else None)
     properties = (
-        Property("quiet", Scope.QUIESCENT, (wrong,)),
-        Property("always", Scope.EVERY_STATE, (wrong,)),
+        Property("quiet", PropertyKind.QUIESCENT, (wrong,)),
+        Property("always", PropertyKind.EVERY_STATE, (wrong,)),
     )
     model = Model(
         "two at once",

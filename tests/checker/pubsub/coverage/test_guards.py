@@ -5,14 +5,14 @@ from importlib import resources
 import pytest
 
 from roamcheck.checker.engines.auto import explore
-from roamcheck.checker.pubsub.config import Question
+from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.guards import GuardCoverage, guards, never
 from roamcheck.model.scenario import parse_scenario
 from roamcheck.spec.protocols import PROTOCOLS
 from support.ideal_world import question
 
 
-def ask(scenario: str, protocol: str) -> Question:
+def ask(scenario: str, protocol: str) -> ScenarioConfig:
     text = (resources.files("roamcheck.model") / "scenarios" / f"{scenario}.toml").read_text(
         encoding="utf-8"
     )

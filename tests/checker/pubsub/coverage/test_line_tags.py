@@ -21,7 +21,16 @@ from roamcheck.checker.pubsub.coverage.line_tags import (
     ranges,
 )
 from roamcheck.checker.verdict import Violated
-from roamcheck.model.interface import At, Disabled, Footprint, Kind, Model, State, Step, fire
+from roamcheck.model.interface import (
+    Disabled,
+    Footprint,
+    Model,
+    State,
+    Step,
+    StepContext,
+    StepKind,
+    fire,
+)
 from roamcheck.spec.protocols import ALGORITHMS, PROTOCOLS
 from support.ideal_world import question
 
@@ -151,10 +160,10 @@ def test_a_step_that_cannot_fire_runs_nothing() -> None:
 
 
 def test_a_step_that_raises_is_watched_to_where_it_does() -> None:
-    def act(at: At) -> Any:
+    def act(at: StepContext) -> Any:
         ALGORITHMS["alg7_consistency"].on_bquery(None, None, None, None)  # fails on its first line
 
-    step = Step("fail", (), Kind.PROTOCOL, act, Footprint())
+    step = Step("fail", (), StepKind.PROTOCOL, act, Footprint())
     assert {module for module, _ in executed(step, ())} == {"alg7_consistency"}
 
 
@@ -165,7 +174,7 @@ def test_whoever_watched_before_watches_afterwards(fails: bool) -> None:
     def watcher(frame: FrameType, event: str, argument: Any) -> None:
         return None
 
-    def act(at: At) -> Any:
+    def act(at: StepContext) -> Any:
         raise RuntimeError
 
     step, state = run("child-above-parent", "mft-pubsub", "eventual-quiescence")[1][2]
@@ -173,7 +182,7 @@ def test_whoever_watched_before_watches_afterwards(fails: bool) -> None:
     sys.settrace(watcher)
     try:
         found = executed(
-            Step("fail", (), Kind.PROTOCOL, act, Footprint()) if fails else step, state
+            Step("fail", (), StepKind.PROTOCOL, act, Footprint()) if fails else step, state
         )
         left = sys.gettrace()
     finally:

@@ -34,7 +34,7 @@ from roamcheck.checker.pubsub.proofs.symbolic import Integer, Oracle, concrete, 
 from roamcheck.checker.pubsub.proofs.universe import B1, B2, B3, Local, Universe
 from roamcheck.checker.pubsub.proofs.witness import Reached, reach
 from roamcheck.checker.pubsub.solver import Undecided
-from roamcheck.model.interface import At, Disabled, fire
+from roamcheck.model.interface import Disabled, StepContext, fire
 from roamcheck.model.pubsub.properties import predicates
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS, PRINTED
@@ -104,10 +104,10 @@ def test_unknown_integers_that_are_pinned_go_the_way_of_plain_ones(protocol, rea
     frame = u.frame(local, oracle, overlays) if overlays else None
     if frame is None:
         return
-    at = At(((slot, frame.values[slot]) for slot in frame.reads), frame.head)
+    at = StepContext(((slot, frame.values[slot]) for slot in frame.reads), frame.head)
     refused = local.step.act(at)
     plain = {slot: concrete(frame.values[slot], oracle.numbers) for slot in frame.reads}
-    again = At(plain.items(), concrete(frame.head, oracle.numbers))
+    again = StepContext(plain.items(), concrete(frame.head, oracle.numbers))
     assert refused == local.step.act(again)
     if refused is None:
         assert concrete(tuple(at.values()), oracle.numbers) == tuple(again.values())
@@ -188,8 +188,8 @@ def test_overlays_of_one_kind_make_no_difference_to_a_broker(data):
     values = settled_frame(u, local, Drawn(data), alike)
     if values is None:
         return
-    one = At((slot, values[slot]) for slot in footprint.reads)
-    two = At({**one, u.world.overlay: overlay}.items())
+    one = StepContext((slot, values[slot]) for slot in footprint.reads)
+    two = StepContext({**one, u.world.overlay: overlay}.items())
     assert step.act(one) == step.act(two)
     assert {**one, u.world.overlay: overlay} == {**two, u.world.overlay: overlay}
     assert one.sent == two.sent
@@ -327,7 +327,9 @@ def test_judging_plain_integers_is_judging_unknown_ones():
             frame, findings = answer
             solution = oracle.solution()
             values = {slot: concrete(value, solution) for slot, value in frame.values.items()}
-            at = At(((slot, values[slot]) for slot in frame.reads), concrete(frame.head, solution))
+            at = StepContext(
+                ((slot, values[slot]) for slot in frame.reads), concrete(frame.head, solution)
+            )
             assert local.step.act(at) is None
             change = induction.Change(u.places, local.step, values, at)
             assert [name for name, _ in judged(change, (BOUND,))] == [name for name, _ in findings]

@@ -1,0 +1,38 @@
+"""Translate stored strings into the terms that are shown to the user.
+
+Violation texts and the names of their values are saved in traces and compared on replay, so they
+cannot change. They are translated here, for display only.
+"""
+
+_DISPLAY_TEXTS = {
+    "a run goes on for ever": "the execution never terminates",
+    "the run ends here": "the execution ends here",
+    "it has not come to rest": "the execution was cut off before it became quiescent",
+    "beyond the bound": "outside the state constraint",
+    "the condition arises": "the condition is reached",
+    "something is owed": "a delivery is outstanding",
+    "every event owed has arrived": "every expected event has arrived",
+    "next hops never lead round": "next hops never form a cycle",
+    "next hops stay as they are from some point on": "next hops eventually stop changing",
+    "all who can hear of each other follow the best of them": (
+        "all connected nodes follow the best leader among them"
+    ),
+    "what arrives was published": "every received event was published",
+    "what arrives matches a filter that was asked for": (
+        "every received event matches a subscribed filter"
+    ),
+    "what was missed and is not wanted does not arrive": (
+        "a missed event that is no longer wanted is not delivered"
+    ),
+    "whom the first broker names are those whom the table matches": (
+        "the first broker addresses exactly the subscribers that its table matches"
+    ),
+    "one end of each link points over it, or one reversal is on its way": (
+        "one end of each link points over it, or one reversal is in flight"
+    ),
+}
+
+
+def display_text(stored: str) -> str:
+    """Return the display form of a stored violation text. User-defined texts are unchanged."""
+    return _DISPLAY_TEXTS.get(stored, stored)

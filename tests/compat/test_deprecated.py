@@ -6,7 +6,7 @@ from importlib import import_module
 import pytest
 
 from roamcheck.app.cli import main
-from roamcheck.checker.lines.ablations import EDITS
+from roamcheck.checker.pubsub.coverage.ablations import EDITS
 from roamcheck.model import interface
 from roamcheck.model.interface import (
     Disabled,

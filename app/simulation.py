@@ -26,7 +26,7 @@ from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Counterexample, ExitCode
 from roamcheck.model.compiler.layout import Places
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
-from roamcheck.simulator.scheduler import Clocks
+from roamcheck.simulator.scheduler import Scheduler
 from roamcheck.simulator.timing import Timing
 from roamcheck.spec.errors import ModelError, UsageError
 from roamcheck.spec.violation import Violation
@@ -221,8 +221,8 @@ def simulate_system(
             raise ModelError("no initial state satisfies the `within` constraint")
         with suppress(KeyboardInterrupt), held_back():
             for number in range(1, runs + 1):
-                clocks = Clocks(model, layout, timing, f"{seed} {number}")
-                execution = add_run(result, graph, clocks, clocks.draw.choice(starts))
+                clocks = Scheduler(model, layout, timing, f"{seed} {number}")
+                execution = add_run(result, graph, clocks, clocks.rng.choice(starts))
                 if keep_runs:
                     result.executions.append(execution)
                 if progress is not None:
@@ -234,7 +234,7 @@ def simulate_system(
     return system.with_layout(simulate_model)
 
 
-def add_run(result: SimulationResult, graph: Graph, clocks: Clocks, initial: int) -> Execution:
+def add_run(result: SimulationResult, graph: Graph, clocks: Scheduler, initial: int) -> Execution:
     """Simulate one run and add it to the counts."""
     node, monitor, steps, times = graph.initial(initial), Monitor(graph), list[int](), [0.0]
     monitor.observe(node)

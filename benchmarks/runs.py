@@ -21,7 +21,7 @@ from roamcheck.app.commands.run import play
 from roamcheck.checker.files import FileError, load_scenario
 from roamcheck.checker.logs.validation import Verdict, validate_logs
 from roamcheck.checker.pubsub.coverage.mutants import MUTANTS
-from roamcheck.server.driver import Pace
+from roamcheck.server.driver import RunTiming
 from roamcheck.spec.errors import ModelError
 
 RESULTS = Path(__file__).parent / "results" / "runs.json"
@@ -49,8 +49,8 @@ def runs(times: int = 20) -> dict[str, dict[str, int]]:
             system = load(scenario, protocol=protocol).on_sockets()
             with TemporaryDirectory() as folder:
                 settings = system.node_configs()
-                for ran, held in play(system, settings, {}, Pace(), times, 0, Path(folder)):
-                    what = held.verdict.value if ran.silent else "still going"
+                for ran, held in play(system, settings, {}, RunTiming(), times, 0, Path(folder)):
+                    what = held.verdict.value if ran.is_quiescent else "still going"
                     found[protocol].update((what, *held.violations))
                     if held.verdict is not Verdict.RUN:
                         print(scenario, protocol, what, held.alternative, held.explanation.why[:1])
@@ -74,7 +74,9 @@ def faults() -> dict[str, int]:
             with TemporaryDirectory() as folder:
                 settings = system.node_configs(f"{mutant.name}@{node}")
                 try:
-                    played = [*play(system, settings, {}, Pace(most=5), 1, 0, Path(folder))]
+                    played = [
+                        *play(system, settings, {}, RunTiming(time_limit=5), 1, 0, Path(folder))
+                    ]
                 except ModelError:
                     found["the node raised something"] += 1
                     continue
@@ -97,7 +99,7 @@ def altered(times: int = ALTERED) -> dict[str, int]:
     with TemporaryDirectory() as name:
         folder = Path(name)
         system = load("client-there-and-back").on_sockets()
-        [*play(system, system.node_configs(), {}, Pace(), 10, 0, folder)]
+        [*play(system, system.node_configs(), {}, RunTiming(), 10, 0, folder)]
         for number in range(times):
             run = folder / f"{number % 10:04}"
             log = draw.choice(sorted(run.glob("*.ndjson")))

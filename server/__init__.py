@@ -1,5 +1,5 @@
-"""Nodes as processes: the functions that were checked, fed by sockets and timers.
+"""Run the checked handlers as real processes, driven by TCP connections and timers.
 
-Nothing here knows a protocol.  Moves, and what the overlay does by itself, are those of the model;
-whoever plays them says to each node what happens to it, and the node reacts.
+The code is protocol independent. A driver (`driver.py`) chooses the model's moves and sends each
+node (`node.py`) its part in them over a control connection.
 """

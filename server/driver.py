@@ -1,7 +1,7 @@
-"""Plays a run: it says to each node when a link falls or opens, and what it is told from outside.
+"""Drive a run: choose moves at random and apply them to the running nodes.
 
-A move is one step of the model, and here as well: who takes part in it is held until all others
-know of it, and of what was under way on a link that falls it is counted what has arrived.
+A move is one atomic step of the model. To match that, the driver pauses every participant until all
+have been informed. When a link goes down, it counts the messages that had been delivered.
 """
 
 from __future__ import annotations
@@ -22,252 +22,273 @@ from roamcheck.spec.errors import (
     ModelError,
 )
 
-from .node import DRIVER, orders_of
-from .wire import Wire, as_line
+from .node import DRIVER, control_codec
+from .wire import Connection, json_line
 
 Address = tuple[str, int]
-PATIENCE = 5  # seconds, with a node that does not answer
+RESPONSE_TIMEOUT = 5  # seconds
 
 
 @dataclass(frozen=True, slots=True)
-class Pace:
-    """How a run is played."""
+class RunTiming:
+    """The delays, in seconds, and the injected faults of a run."""
 
-    spread: float = 0.005  # seconds from one move to the next, at most
-    finds_out: float = 0.005  # until an end of a link notices that it has fallen, at most
-    loss: float = 0.0  # the share of messages that are lost
-    delay: float = 0.0  # seconds that a message takes besides
-    most: float = 30.0  # seconds
+    move_interval: float = 0.005  # the maximum pause between moves
+    detection_delay: float = 0.005  # the maximum time to detect that a link is down
+    loss: float = 0.0  # the probability of losing a message
+    delay: float = 0.0  # added to every message's latency
+    time_limit: float = 30.0
 
 
 @dataclass(frozen=True, slots=True)
-class Ran:
-    """A run that was played."""
+class RunRecord:
+    """The logs and statistics of a finished run."""
 
     logs: dict[str, str]
-    silent: bool  # or it was still going
-    steps: int  # that nodes took
+    is_quiescent: bool  # False if the run was cut off
+    steps: int  # summed over the nodes
     seconds: float
     lost: int  # messages
     moves: list[str]
 
 
-class Control:
+class ControlConnection:
     """The driver's connection to a node."""
 
     def __init__(self, name: str, driver: Driver) -> None:
-        self.name, self.driver, self.failed = name, driver, ""
-        self.answers = deque[asyncio.Future[Any]]()
-        self.wire = Wire(self.hears, lambda _: self.fails(f"{name} has ended"))
+        self.name, self.driver, self.error = name, driver, ""
+        self.replies = deque[asyncio.Future[Any]]()
+        self.wire = Connection(
+            self.on_lines, lambda _: self.fail(f"the process of node {name} exited")
+        )
 
-    def hears(self, wire: Wire, lines: list[bytes]) -> None:
-        """Answers, and what the node tells by itself."""
-        for (what, data), *_ in (json.loads(line).items() for line in lines):
-            if what == "re":
-                answer = self.answers.popleft()
-                if not answer.done():  # nobody waits any more where the command was interrupted
-                    answer.set_result(data)
-            elif what == "noticed":
+    def on_lines(self, wire: Connection, lines: list[bytes]) -> None:
+        """Handle the node's replies and notifications."""
+        for (kind, data), *_ in (json.loads(line).items() for line in lines):
+            if kind == "re":
+                reply = self.replies.popleft()
+                if not reply.done():  # an interrupt cancels it
+                    reply.set_result(data)
+            elif kind == "noticed":
                 self.driver.view.noticed(self.name, data)
-            elif what == "raised":
+            elif kind == "raised":
                 self.driver.has_raised = True
-            elif what == "failed":
-                self.fails(data)
+            elif kind == "failed":
+                self.fail(data)
             else:
                 queues = self.driver.requests
-                queues[self.name] = enqueue(queues[self.name], self.driver.orders.decode(data))
+                queues[self.name] = enqueue(queues[self.name], self.driver.codec.decode(data))
 
-    def fails(self, why: str) -> None:
-        """There will be no more answers."""
-        self.failed = self.failed or why
-        while self.answers:
-            answer = self.answers.popleft()
-            if not answer.done():
-                answer.set_exception(ModelError(self.failed))
+    def fail(self, reason: str) -> None:
+        """Fail every pending and future request."""
+        self.error = self.error or reason
+        while self.replies:
+            reply = self.replies.popleft()
+            if not reply.done():
+                reply.set_exception(ModelError(self.error))
 
-    def order(self, do: str, **what: Any) -> asyncio.Future[Any]:
-        """Say something to the node.  Raises ModelError where it has failed."""
-        if self.failed:
-            raise ModelError(self.failed)
-        self.answers.append(asyncio.get_running_loop().create_future())
-        self.wire.say(as_line({"do": do, **what}))
-        return self.answers[-1]
+    def request(self, command: str, **arguments: Any) -> asyncio.Future[Any]:
+        """Send a command and return its future reply. Raises ModelError if the node has failed."""
+        if self.error:
+            raise ModelError(self.error)
+        self.replies.append(asyncio.get_running_loop().create_future())
+        self.wire.send_line(json_line({"do": command, **arguments}))
+        return self.replies[-1]
 
 
 class Driver:
-    """Plays one run after the other with the same processes."""
+    """Executes runs one after another on the same node processes."""
 
-    def __init__(self, setting: NodeConfig, at: Mapping[str, Address], pace: Pace) -> None:
-        self.setting, self.at, self.pace = setting, at, pace
-        self.possible, self.orders = possible(setting.of), orders_of(setting.of)
-        self.nodes = {name: Control(name, self) for name in at}
-        self.begin(0)
+    def __init__(
+        self, config: NodeConfig, addresses: Mapping[str, Address], timing: RunTiming
+    ) -> None:
+        self.config, self.addresses, self.timing = config, addresses, timing
+        self.moves, self.codec = possible(config.of), control_codec(config.of)
+        self.nodes = {name: ControlConnection(name, self) for name in addresses}
+        self.reset(0)
 
-    def begin(self, initial: int) -> None:
-        """Nothing has happened yet."""
+    def reset(self, initial: int) -> None:
+        """Reset the driver's view to the initial state with index `initial`."""
         self.has_raised = False  # a handler has raised, which ends the run
-        self.view = Outside(self.setting.of, self.setting.initial[initial], self.nodes)
-        self.wired = set[frozenset[str]]()
+        self.view = Outside(self.config.of, self.config.initial[initial], self.nodes)
+        self.connected = set[frozenset[str]]()
         self.requests: dict[str, Queue] = {
-            name: self.setting.initial[initial].get(("wish", name, ""), ()) for name in self.nodes
+            name: self.config.initial[initial].get(("wish", name, ""), ()) for name in self.nodes
         }
 
     async def connect(self) -> None:
-        """To all nodes."""
+        """Open a control connection to every node."""
         for name, control in self.nodes.items():
             loop, wire = asyncio.get_running_loop(), control.wire
-            await loop.create_connection(lambda wire=wire: wire, *self.at[name])  # type: ignore[misc]
-            wire.say(as_line({"hello": DRIVER}))
+            await loop.create_connection(lambda wire=wire: wire, *self.addresses[name])  # type: ignore[misc]
+            wire.send_line(json_line({"hello": DRIVER}))
 
-    async def all(self, do: str, names: Iterable[str], **what: Any) -> dict[str, Any]:
-        """Say the same to several nodes, and wait for their answers."""
-        mine = [*names]
-        answers = await asyncio.gather(*(self.nodes[name].order(do, **what) for name in mine))
-        return dict(zip(mine, answers, strict=True))
+    async def broadcast(
+        self, command: str, names: Iterable[str], **arguments: Any
+    ) -> dict[str, Any]:
+        """Send a command to several nodes, and return their replies by name."""
+        targets = [*names]
+        replies = await asyncio.gather(
+            *(self.nodes[name].request(command, **arguments) for name in targets)
+        )
+        return dict(zip(targets, replies, strict=True))
 
-    # ---- a run -----------------------------------------------------------------------------------
+    # ---- Runs ------------------------------------------------------------------------------------
 
-    async def run(self, seed: str) -> Ran:
-        """A run.  Raises ModelError where a node has failed, or does not answer any more."""
+    async def run(self, seed: str) -> RunRecord:
+        """Execute one run. Raises ModelError if a node fails or stops responding."""
         try:
-            async with asyncio.timeout(self.pace.most + PATIENCE):
-                return await self.one_run(seed)
+            async with asyncio.timeout(self.timing.time_limit + RESPONSE_TIMEOUT):
+                return await self.execute(seed)
         except TimeoutError:
-            who = ", ".join(name for name, control in self.nodes.items() if control.answers)
-            raise ModelError(f"{who} does not answer any more: does it loop for ever?") from None
+            names = ", ".join(name for name, control in self.nodes.items() if control.replies)
+            raise ModelError(
+                f"{names} stopped responding; check its handlers for an infinite loop"
+            ) from None
 
-    async def one_run(self, seed: str) -> Ran:
-        """From the beginning until nothing happens any more, or its time is over."""
-        loop, pace, self.draw = asyncio.get_running_loop(), self.pace, Random(seed)
-        began, which = loop.time(), self.draw.randrange(len(self.setting.initial))
-        how = {"initial": which, "seed": seed, "loses": pace.loss, "delay": pace.delay}
-        await self.all("begin", self.nodes, **how)
-        self.begin(which)  # not before: what they tell until then is of an earlier run
+    async def execute(self, seed: str) -> RunRecord:
+        """Run from a random initial state until quiescence or the time limit."""
+        loop, timing, self.rng = asyncio.get_running_loop(), self.timing, Random(seed)
+        start, initial = loop.time(), self.rng.randrange(len(self.config.initial))
+        options = {"initial": initial, "seed": seed, "loses": timing.loss, "delay": timing.delay}
+        await self.broadcast("begin", self.nodes, **options)
+        self.reset(initial)  # only now, since earlier notifications belong to the previous run
         view = self.view
         await self.dial((u, v) for u in view.links for v in view.links[u] & self.nodes.keys())
-        await self.all("go", self.nodes)
-        silent = await self.plays(began + pace.most)
-        reports = (await self.all("report", self.nodes)).values()
+        await self.broadcast("go", self.nodes)
+        is_quiescent = await self.apply_moves(start + timing.time_limit)
+        reports = (await self.broadcast("report", self.nodes)).values()
         steps, lost = (sum(report[key] for report in reports) for key in ("steps", "lost"))
-        logs, moves = await self.all("end", self.nodes), [one.words for one in view.taken]
-        return Ran(logs, silent, steps, loop.time() - began, lost, moves)
+        logs, moves = await self.broadcast("end", self.nodes), [move.words for move in view.taken]
+        return RunRecord(logs, is_quiescent, steps, loop.time() - start, lost, moves)
 
     async def dial(self, pairs: Iterable[Sequence[str]]) -> None:
-        """They are connected."""
+        """Connect each pair of nodes that has no connection yet."""
         for u, v in pairs:
-            if frozenset((u, v)) not in self.wired:
-                self.wired.add(frozenset((u, v)))
-                await self.nodes[u].order("dial", other=v, host=self.at[v][0], port=self.at[v][1])
+            if frozenset((u, v)) not in self.connected:
+                self.connected.add(frozenset((u, v)))
+                await self.nodes[u].request(
+                    "dial", other=v, host=self.addresses[v][0], port=self.addresses[v][1]
+                )
 
-    async def plays(self, until: float) -> bool:
-        """One move after the other, as they can come; whether nothing was left to do in the end."""
+    async def apply_moves(self, deadline: float) -> bool:
+        """Apply enabled moves at random; return whether the run ended before the deadline."""
         loop, pause = asyncio.get_running_loop(), 0.001
-        while loop.time() < until and not self.has_raised:
+        while loop.time() < deadline and not self.has_raised:
             for name in self.nodes:
                 # A move may overtake a request, as in the model.
-                if self.requests[name] and self.draw.random() < 0.75:
+                if self.requests[name] and self.rng.random() < 0.75:
                     await self.relink(name)
                     pause = 0.001
-            now = [one for one in self.possible if self.view.what(one) is not None]
-            options, hurry = [one for one in now if not one.quiet], self.draw.random() < 0.5
+            enabled = [move for move in self.moves if self.view.what(move) is not None]
+            options, is_immediate = (
+                [move for move in enabled if not move.quiet],
+                self.rng.random() < 0.5,
+            )
             if not options:
-                silent, waits = await self.is_silent()
-                now = [one for one in self.possible if self.view.what(one) is not None]
-                if silent and not now and not any(self.requests.values()):
+                is_quiescent, deferred = await self.poll_quiescence()
+                enabled = [move for move in self.moves if self.view.what(move) is not None]
+                if is_quiescent and not enabled and not any(self.requests.values()):
                     return True
-                options, hurry = now if silent and not waits else [], True
-            if options and not hurry:  # most goes wrong in a hurry
-                await asyncio.sleep(self.draw.uniform(0, self.pace.spread))
-            if options and await self.some(options):
+                options, is_immediate = enabled if is_quiescent and not deferred else [], True
+            if options and not is_immediate:  # back-to-back moves expose the most races
+                await asyncio.sleep(self.rng.uniform(0, self.timing.move_interval))
+            if options and await self.apply_random(options):
                 pause = 0.001
             else:
                 await asyncio.sleep(pause)
                 pause = min(0.02, 2 * pause)
         return False
 
-    async def is_silent(self) -> tuple[bool, int]:
-        """Nobody has anything to do, and nothing is under way; and how much nobody takes."""
-        said = await self.all("report", self.nodes)
-        quiet = not self.view.fallen and not any(report["busy"] for report in said.values())
+    async def poll_quiescence(self) -> tuple[bool, int]:
+        """Return whether the network is quiescent, and the number of deferred messages."""
+        reports = await self.broadcast("report", self.nodes)
+        is_idle = not self.view.fallen and not any(report["busy"] for report in reports.values())
         arrived = all(
-            said[to]["came"].get(who) == number
-            for who, report in said.items()
+            reports[to]["came"].get(sender) == number
+            for sender, report in reports.items()
             for to, number in report["sent"].items()
         )
-        return quiet and arrived, sum(report["waits"] for report in said.values())
+        return is_idle and arrived, sum(report["waits"] for report in reports.values())
 
-    # ---- moves -----------------------------------------------------------------------------------
+    # ---- Moves -----------------------------------------------------------------------------------
 
-    async def some(self, options: Sequence[Possible]) -> bool:
-        """One of these happens, and perhaps others are told something at the same time."""
-        first = self.draw.choice(options)
-        told = {one.who: one for one in options if one.who != first.who and self.only_tells(one)}
+    async def apply_random(self, options: Sequence[Possible]) -> bool:
+        """Apply a random move, perhaps with concurrent `Tell`s; return whether any took place."""
+        first = self.rng.choice(options)
+        injections = {
+            move.who: move for move in options if move.who != first.who and self.is_injection(move)
+        }
         # A concurrent `Tell` would release a node that is held for a change of its links.
         others = [
-            one for one in told.values() if self.only_tells(first) and self.draw.random() < 0.5
+            move
+            for move in injections.values()
+            if self.is_injection(first) and self.rng.random() < 0.5
         ]
-        return any(await asyncio.gather(*map(self.do, (first, *others))))
+        return any(await asyncio.gather(*map(self.try_move, (first, *others))))
 
-    def only_tells(self, one: Possible) -> bool:
-        """No link changes."""
-        what = self.view.what(one)
-        return isinstance(what, Change) and what == Change(tells=what.tells)
+    def is_injection(self, move: Possible) -> bool:
+        """Return whether the move only injects messages."""
+        change = self.view.what(move)
+        return isinstance(change, Change) and change == Change(tells=change.tells)
 
-    async def do(self, one: Possible) -> bool:
-        """It happens, if it still can, and nobody refuses what he is told."""
-        what = self.view.what(one)
-        if what is None:
+    async def try_move(self, move: Possible) -> bool:
+        """Apply a move, and return False if it is disabled or a node defers its message."""
+        change = self.view.what(move)
+        if change is None:
             return False
-        self.view.take(one)
-        done = await self.changes(what, one.who, one.action)
+        self.view.take(move)
+        done = await self.apply_change(change, move.who, move.action)
         if not done:
-            self.view.take_back(one)
+            self.view.take_back(move)
         return done
 
-    async def relink(self, who: str) -> None:
+    async def relink(self, node: str) -> None:
         """Serve a node's first request, unless an end has yet to notice that the link went down."""
         view = self.view
-        await self.nodes[who].order("hold")  # its queue and its links are now up to date
-        change, rest = serve(who, self.requests[who], view.links[who], view.down)
+        await self.nodes[node].request("hold")  # its queue and its links are now up to date
+        change, rest = serve(node, self.requests[node], view.links[node], view.down)
         if not any(view.fallen & {(u, v), (v, u)} for u, v in (*change.falls, *change.opens)):
-            self.requests[who] = rest
-            await self.changes(change, who, "relink")
-        await self.nodes[who].order("go")
+            self.requests[node] = rest
+            await self.apply_change(change, node, "relink")
+        await self.nodes[node].request("go")
 
-    async def changes(self, what: Any, who: str, action: str) -> bool:
-        """Links fall and open, and nodes react."""
-        if not isinstance(what, Change):
-            self.view.down ^= {who}
-            encoded = self.orders.encode(what)
-            is_done = await self.nodes[who].order("part", change=encoded, moves=action)
-            if who in self.view.down:
-                self.requests[who] = ()
+    async def apply_change(self, change: Any, actor: str, action: str) -> bool:
+        """Apply a `Change`, crash or restart to the nodes; return whether all accepted it."""
+        if not isinstance(change, Change):
+            self.view.down ^= {actor}
+            encoded = self.codec.encode(change)
+            is_done = await self.nodes[actor].request("part", change=encoded, moves=action)
+            if actor in self.view.down:
+                self.requests[actor] = ()
             return bool(is_done)
-        falls = [pair for pair in what.falls if pair[1] in self.view.links[pair[0]]]
-        parts = {me: part_of(what, falls, me) for me in self.nodes}
-        parts = {me: part for me, part in parts.items() if part != Change()}
-        if what != Change(tells=what.tells):
-            await self.all("hold", parts)
-        self.requests |= dict.fromkeys(what.forgets, ())
-        gone, later = self.view.changes(what)
-        ends = [end for u, v in gone for end in ((u, v), (v, u))]
-        self.wired -= {frozenset(end) for end in ends}
-        taken = await asyncio.gather(*(self.nodes[v].order("unplug", of=u) for u, v in ends))
+        falls = [pair for pair in change.falls if pair[1] in self.view.links[pair[0]]]
+        parts = {name: part_of(change, falls, name) for name in self.nodes}
+        parts = {name: part for name, part in parts.items() if part != Change()}
+        if change != Change(tells=change.tells):
+            await self.broadcast("hold", parts)
+        self.requests |= dict.fromkeys(change.forgets, ())
+        closed, undetected = self.view.changes(change)
+        ends = [end for u, v in closed for end in ((u, v), (v, u))]
+        self.connected -= {frozenset(end) for end in ends}
+        taken = await asyncio.gather(*(self.nodes[v].request("unplug", of=u) for u, v in ends))
         for (u, v), number in zip(ends, taken, strict=True):
-            after = self.draw.uniform(0, self.pace.finds_out) if (u, v) in later else None
-            await self.nodes[u].order("falls", of=v, taken=number, after=after)
-        for u, v in [end for pair in what.parts for end in (pair, pair[::-1])]:
-            sent = (await self.nodes[u].order("report"))["sent"].get(v, 0)
-            await self.nodes[v].order("parts", of=u, sent=sent)
-        await self.dial([pair[:2] for pair in (*what.opens, *what.meets)])
+            delay = (
+                self.rng.uniform(0, self.timing.detection_delay) if (u, v) in undetected else None
+            )
+            await self.nodes[u].request("falls", of=v, taken=number, after=delay)
+        for u, v in [end for pair in change.parts for end in (pair, pair[::-1])]:
+            sent = (await self.nodes[u].request("report"))["sent"].get(v, 0)
+            await self.nodes[v].request("parts", of=u, sent=sent)
+        await self.dial([pair[:2] for pair in (*change.opens, *change.meets)])
         done = await asyncio.gather(
             *(
-                self.nodes[me].order(
-                    "part", change=self.orders.encode(part), moves=action if me == who else ""
+                self.nodes[name].request(
+                    "part", change=self.codec.encode(part), moves=action if name == actor else ""
                 )
-                for me, part in parts.items()
+                for name, part in parts.items()
             )
         )
-        if all(done) and what.ground is not None:
-            self.view.ground = what.ground
+        if all(done) and change.ground is not None:
+            self.view.ground = change.ground
         return all(done)

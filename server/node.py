@@ -1,4 +1,4 @@
-"""A node that runs by itself: it takes what comes over its links, and answers."""
+"""A running node: an asyncio loop that feeds messages, timeouts and link events to its handlers."""
 
 from __future__ import annotations
 
@@ -24,41 +24,47 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.identity import identity
 from roamcheck.spec.pubsub import Wish
 
-from .wire import Language, Link, Wire, as_line
+from .wire import Connection, LineCodec, Link, json_line
 
-AT_ONCE = 100  # messages, before others have their turn
-DRIVER = "(driver)"  # as it greets
+BATCH_SIZE = 100  # rounds of deliveries before yielding to the event loop
+DRIVER = "(driver)"  # the name in the driver's greeting
 
 
-def orders_of(of: Places) -> Words:
-    """How a driver says what happens."""
+def control_codec(layout: Places) -> Words:
+    """Return the codec for the values in the driver's commands."""
     return Words(
-        [Change, Crash, Restart, Wish, *(() if isinstance(of, World) else network_definitions(of))]
+        [
+            Change,
+            Crash,
+            Restart,
+            Wish,
+            *(() if isinstance(layout, World) else network_definitions(layout)),
+        ]
     )
 
 
 class Node:
     """One node, its links, and its log."""
 
-    def __init__(self, me: str, setting: NodeConfig) -> None:
-        self.me, self.setting, self.of = me, setting, setting.of
-        key = (lambda message: message) if isinstance(self.of, World) else identity
-        self.language = Language(setting.terms.encode, setting.terms.decode, key)
-        self.orders = orders_of(setting.of)
-        self.driver: Wire | None = None
+    def __init__(self, name: str, config: NodeConfig) -> None:
+        self.name, self.config, self.layout = name, config, config.of
+        key = (lambda message: message) if isinstance(self.layout, World) else identity
+        self.codec = LineCodec(config.terms.encode, config.terms.decode, key)
+        self.control_codec = control_codec(config.of)
+        self.driver: Connection | None = None
         self.links: dict[str, Link] = {}
         self.timers: dict[str, asyncio.TimerHandle] = {}
         self.log: list[bytes] = []
         self.on_begin(0)
-        self.held = False
+        self.is_paused = False
 
     def link(self, other: str) -> Link:
-        """This end of the link to another."""
+        """Return this node's end of the link to `other`, creating it on first use."""
         if other not in self.links:
             self.links[other] = Link()
         return self.links[other]
 
-    # ---- what happens ----------------------------------------------------------------------------
+    # ---- Handlers --------------------------------------------------------------------------------
 
     def guarded(self, action: Callable[..., Any], *arguments: Any) -> Any:
         """Run code that calls handlers. Once one has raised, the node does nothing in this run."""
@@ -66,314 +72,331 @@ class Node:
             return None if self.has_raised else action(*arguments)
         except Exception as error:
             # A scenario's handlers are called directly, so their exceptions are not wrapped.
-            is_direct = isinstance(self.of, World) and not isinstance(error, ModelError)
+            is_direct = isinstance(self.layout, World) and not isinstance(error, ModelError)
             if isinstance(error, HandlerError) or is_direct:
-                self.report_exception(self.setting.format_error(error))
+                self.report_exception(self.config.format_error(error))
             else:
-                self.fails(error)
+                self.report_failure(error)
             return None
 
     def report_exception(self, text: str) -> None:
-        self.log.append(as_line({RAISED: text}))
+        self.log.append(json_line({RAISED: text}))
         self.has_raised = self.driver is not None
-        self.tell(raised=True)
+        self.notify_driver(raised=True)
         if self.driver is None:
-            logging.getLogger(__name__).error("%s: %s", self.me, text)
+            logging.getLogger(__name__).error("%s: %s", self.name, text)
 
-    def later(self, seconds: float, *call: Any) -> asyncio.TimerHandle:
+    def schedule(self, seconds: float, *call: Any) -> asyncio.TimerHandle:
         """Schedule a guarded call."""
         return asyncio.get_running_loop().call_later(seconds, self.guarded, *call)
 
-    def reacts(self, event: str, *arguments: Any) -> bool:
-        """Something happens to the node; whether it takes it now."""
-        return self.goes_on(self.node.reacts(self.draw.choice, event, *arguments))
+    def handle(self, event: str, *arguments: Any) -> bool:
+        """Call the handler for `event`, and return False if it defers the event."""
+        return self.apply(self.node.reacts(self.rng.choice, event, *arguments))
 
-    def goes_on(self, done: Done | None) -> bool:
-        """What came of it goes on its way."""
-        if done is None:
+    def apply(self, effects: Done | None) -> bool:
+        """Send and log a handler's effects. Return False if there was no step."""
+        if effects is None:
             return False
-        for to, words in done.sends.items():
-            for word in words:
-                self.send(to, word)
-        self.back.extend(done.back)
-        if done.wishes:
-            self.tell(wish=self.orders.encode(tuple(done.wishes)))
-        if done.line is not None:
-            self.log.append(as_line(done.line))
+        for to, messages in effects.sends.items():
+            for message in messages:
+                self.send(to, message)
+        self.undelivered.extend(effects.back)
+        if effects.wishes:
+            self.notify_driver(wish=self.control_codec.encode(tuple(effects.wishes)))
+        if effects.line is not None:
+            self.log.append(json_line(effects.line))
         self.steps += 1
-        self.vain.clear()
+        self.idle_timers.clear()
         return True
 
     def send(self, to: str, message: Any) -> None:
-        """A message leaves; one to itself is there at once."""
-        self.waits_anew(to)
-        if self.of.net.loss_told and self.draws_loss():  # here, since the sender must learn of it
+        """Send a message. One addressed to this node goes straight to its inbox."""
+        self.reset_peer_timer(to)
+        if (
+            self.layout.net.loss_told and self.draws_loss()
+        ):  # here, since the sender must learn of it
             self.lost += 1
-            self.back.append((to, message))
-        elif to == self.me:
-            self.link(to).came.append(message)
+            self.undelivered.append((to, message))
+        elif to == self.name:
+            self.link(to).inbox.append(message)
         else:
-            self.link(to).send(message, self.language)
+            self.link(to).send(message, self.codec)
 
     def draws_loss(self) -> bool:
-        return bool(self.loses) and self.draw.random() < self.loses
+        return bool(self.loss_rate) and self.rng.random() < self.loss_rate
 
-    def work(self) -> None:
-        """Take what has come, as long as there is something to take."""
-        for _ in range(AT_ONCE):
-            if self.held:
+    def process_inboxes(self) -> None:
+        """Handle returned and received messages, then acknowledge them and update the timers."""
+        for _ in range(BATCH_SIZE):
+            if self.is_paused:
                 return
-            if self.back:
-                self.reacts("returned", *self.back.popleft())
-            elif not sum(self.take(other, link) for other, link in [*self.links.items()]):
+            if self.undelivered:
+                self.handle("returned", *self.undelivered.popleft())
+            elif not sum(self.deliver_next(other, link) for other, link in [*self.links.items()]):
                 break
         else:
-            asyncio.get_running_loop().call_soon(self.guarded, self.work)
+            asyncio.get_running_loop().call_soon(self.guarded, self.process_inboxes)
         for link in self.links.values():
-            link.count()
-        self.wait()
+            link.send_ack()
+        self.update_timers()
 
-    def take(self, other: str, link: Link) -> bool:
-        """Take a message from another; in order the first, or else any."""
-        many = len(link.came) if link.up and not (self.back and self.of.net.loss_told) else 0
-        for place in range(min(many, 1) if self.of.in_order else many):
-            message = link.came[place]
-            if link.taken < link.before:
-                message = self.of.outdated(message)
-            lost = not self.of.net.loss_told and self.draws_loss()
-            if lost or self.reacts("receive", other, message):
-                self.waits_anew(other)
+    def deliver_next(self, other: str, link: Link) -> bool:
+        """Deliver one message from `other`; return whether one was consumed.
+
+        On an unordered channel, messages behind a deferred one are tried too.
+        """
+        available = (
+            len(link.inbox)
+            if link.up and not (self.undelivered and self.layout.net.loss_told)
+            else 0
+        )
+        for position in range(min(available, 1) if self.layout.in_order else available):
+            message = link.inbox[position]
+            if link.delivered < link.stale_count:
+                message = self.layout.outdated(message)
+            lost = not self.layout.net.loss_told and self.draws_loss()
+            if lost or self.handle("receive", other, message):
+                self.reset_peer_timer(other)
                 self.lost += lost
-                link.taken += 1
-                del link.came[place]
+                link.delivered += 1
+                del link.inbox[position]
                 return True
         return False
 
-    # ---- timers ----------------------------------------------------------------------------------
+    # ---- Timers ----------------------------------------------------------------------------------
 
-    def wait(self) -> None:
-        """Its timers run as long as they are wanted."""
-        waits = timer_durations(self.of, self.node.place)
-        for name in [name for name in self.timers if name not in waits]:
+    def update_timers(self) -> None:
+        """Start the timers that the node lists, and cancel the others."""
+        durations = timer_durations(self.layout, self.node.place)
+        for name in [name for name in self.timers if name not in durations]:
             self.timers.pop(name).cancel()
-        for name in waits.keys() - self.timers.keys() - self.vain:
-            # two who wait for each other do not ring at the same time
-            seconds = waits[name] * (1.5 if name in self.links and name < self.me else 1.0)
-            self.timers[name] = self.later(seconds, self.rings, name)
+        for name in durations.keys() - self.timers.keys() - self.idle_timers:
+            # Stagger the timers of two peers that wait for each other.
+            seconds = durations[name] * (1.5 if name in self.links and name < self.name else 1.0)
+            self.timers[name] = self.schedule(seconds, self.fire_timer, name)
 
-    def waits_anew(self, other: str) -> None:
-        """A wait for a neighbour begins anew with each message between the two."""
-        if other in self.timers and other != self.me:
+    def reset_peer_timer(self, other: str) -> None:
+        """Cancel the timer named after `other`; `update_timers` restarts it."""
+        if other in self.timers and other != self.name:
             self.timers.pop(other).cancel()
 
-    def rings(self, name: str) -> None:
-        """A wait is over; one that changes nothing is no step."""
+    def fire_timer(self, name: str) -> None:
+        """Fire a timer. One without effect is suspended until the node's next step."""
         del self.timers[name]
-        is_due = not self.held and name in self.of.timers(self.node.place)
-        if is_due and not self.goes_on(self.node.times_out(self.draw.choice, name)):
-            self.vain.add(name)
-        self.work()
+        is_due = not self.is_paused and name in self.layout.timers(self.node.place)
+        if is_due and not self.apply(self.node.times_out(self.rng.choice, name)):
+            self.idle_timers.add(name)
+        self.process_inboxes()
 
-    # ---- links -----------------------------------------------------------------------------------
+    # ---- Links -----------------------------------------------------------------------------------
 
-    def hears(self, wire: Wire, lines: list[bytes]) -> None:
-        """Lines have come."""
+    def receive_lines(self, wire: Connection, lines: list[bytes]) -> None:
         try:
-            if self.understands(wire, lines):
-                self.guarded(self.work)
+            if self.parse_lines(wire, lines):
+                self.guarded(self.process_inboxes)
         except Exception as error:
-            self.fails(error)
+            self.report_failure(error)
 
-    def understands(self, wire: Wire, lines: list[bytes]) -> bool:
-        """Who sends what makes no sense is not listened to any more."""
+    def parse_lines(self, wire: Connection, lines: list[bytes]) -> bool:
+        """Queue messages or execute commands; return whether the lines came from a peer.
+
+        Malformed input closes the connection.
+        """
         try:
-            if not wire.other:
-                self.greets(wire, **json.loads(lines.pop(0)))
-            if wire.other != DRIVER:
-                link = self.link(wire.other)
+            if not wire.peer:
+                self.accept_greeting(wire, **json.loads(lines.pop(0)))
+            if wire.peer != DRIVER:
+                link = self.link(wire.peer)
                 for line in lines:
                     if line.startswith(b'{"took":'):
-                        link.has_taken(json.loads(line)["took"])
+                        link.on_ack(json.loads(line)["took"])
                     elif not line.startswith(b'{"welcome":'):
-                        link.came.append(self.language.read(line))
+                        link.inbox.append(self.codec.from_line(line))
                 return True
         except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
-            why = " ".join(str(error).split())
-            self.log.append(as_line({"x-closed": f"{wire.other or 'a stranger'}: {why}"}))
+            reason = " ".join(str(error).split())
+            self.log.append(json_line({"x-closed": f"{wire.peer or 'unknown peer'}: {reason}"}))
             wire.transport.close()
             return False
         for line in lines:
-            self.obeys(**json.loads(line))
+            self.execute_command(**json.loads(line))
         return False
 
-    def greets(self, wire: Wire, hello: str, run: str = "", **_: Any) -> None:
-        """Somebody has connected.  Raises ValueError for a stranger, or who is in another run."""
-        wire.other = other = hello
+    def accept_greeting(self, wire: Connection, hello: str, run: str = "", **_: Any) -> None:
+        """Register an incoming connection. Raises ValueError for an unknown node or another run."""
+        wire.peer = other = hello
         if other == DRIVER:
             self.driver = wire
             return
-        if other == self.me or other not in self.of.nodes:
-            raise ValueError("there is no such node to be linked with")
+        if other == self.name or other not in self.layout.nodes:
+            raise ValueError(f"expected the name of another node, got {other!r}")
         if run != self.run:
-            raise ValueError("it is in another run")
+            raise ValueError("the peer belongs to another run")
         if other in self.links and self.links[other].wire is not None:
-            self.gone(self.links[other].wire)  # it comes back before this end noticed that it left
-        wire.say(as_line({"welcome": self.me}))
-        self.joins(wire)
+            self.connection_lost(self.links[other].wire)  # it reconnected before we saw it leave
+        wire.send_line(json_line({"welcome": self.name}))
+        self.attach(wire)
 
-    def joins(self, wire: Wire) -> None:
-        """The link to whoever is there has a connection."""
+    def attach(self, wire: Connection) -> None:
+        """Attach a new connection to the link to its peer."""
         wire.delay = self.delay
-        self.link(wire.other).connect(wire, self.language)
+        self.link(wire.peer).connect(wire, self.codec)
         # In a driven run, the driver's `part` order opens the link.
-        if not self.run and not self.node.place.linked(wire.other):
-            self.guarded(self.part, Change(opens=((wire.other, self.me, None),)))
+        if not self.run and not self.node.place.linked(wire.peer):
+            self.guarded(self.apply_move, Change(opens=((wire.peer, self.name, None),)))
 
-    def gone(self, wire: Wire | None) -> None:
-        """A connection has ended by itself."""
-        link = None if wire is None else self.links.get(wire.other)
+    def connection_lost(self, wire: Connection | None) -> None:
+        """Take the link down if its connection closed without a command from the driver."""
+        link = None if wire is None else self.links.get(wire.peer)
         if wire is not None and link is not None and link.wire is wire and link.up:
             link.up = False
-            self.guarded(self.notice, wire.other, link)
+            self.guarded(self.detect_disconnect, wire.peer, link)
 
-    def notice(self, other: str, link: Link) -> None:
-        """A link has fallen, and the node finds out."""
-        if self.links.get(other) is not link:  # it is of an earlier run
+    def detect_disconnect(self, other: str, link: Link) -> None:
+        """Tell the node that the link to `other` is down, once it is not paused."""
+        if self.links.get(other) is not link:  # the link belongs to an earlier run
             return
-        if self.held:
-            self.later(0.001, self.notice, other, link)
+        if self.is_paused:
+            self.schedule(0.001, self.detect_disconnect, other, link)
             return
         self.unlink(other)
-        self.goes_on(self.node.notices(other, link.under_way))
-        self.tell(noticed=other)
-        self.work()
+        self.apply(self.node.notices(other, link.unacknowledged))
+        self.notify_driver(noticed=other)
+        self.process_inboxes()
 
     def unlink(self, other: str) -> None:
-        """The link is no more."""
+        """Remove the link and close its connection."""
         link = self.links.pop(other, None)
         if link is not None and link.wire is not None:
-            link.wire.other = ""
+            link.wire.peer = ""
             link.wire.transport.close()
 
-    def part(self, what: Any, moves: str = "") -> bool:
-        """The node's part in a move; False if it does not take what it is told."""
-        falls = [v for _, v in what.falls] if isinstance(what, Change) else []
-        under_way = {other: link.under_way for other, link in self.links.items()}
-        done = self.node.takes_part(what, under_way, moves, self.draw.choice)
-        if isinstance(what, Change) and what.forgets and self.node.place.up:
-            self.back.clear()
-        for other in falls:
+    def apply_move(self, change: Any, moves: str = "") -> bool:
+        """Apply this node's part in a move. Return False if it defers the injected message."""
+        closed = [v for _, v in change.falls] if isinstance(change, Change) else []
+        in_flight = {other: link.unacknowledged for other, link in self.links.items()}
+        effects = self.node.takes_part(change, in_flight, moves, self.rng.choice)
+        if isinstance(change, Change) and change.forgets and self.node.place.up:
+            self.undelivered.clear()
+        for other in closed:
             self.unlink(other)
-        self.held = False
-        taken = self.goes_on(done)
-        self.work()
-        return taken
+        self.is_paused = False
+        is_accepted = self.apply(effects)
+        self.process_inboxes()
+        return is_accepted
 
-    # ---- orders ----------------------------------------------------------------------------------
+    # ---- Commands of the driver ------------------------------------------------------------------
 
-    def tell(self, **what: Any) -> None:
-        """The driver, if there is one, learns something."""
+    def notify_driver(self, **fields: Any) -> None:
         if self.driver is not None:
-            self.driver.say(as_line(what))
+            self.driver.send_line(json_line(fields))
 
-    def obeys(self, do: str, **what: Any) -> None:
-        """The driver says what happens, and gets an answer."""
-        answer = getattr(self, f"on_{do}")(**what)
-        if asyncio.iscoroutine(answer):
-            task = asyncio.ensure_future(answer)
-            task.add_done_callback(lambda done: self.tell(re=done.result()))
+    def execute_command(self, do: str, **arguments: Any) -> None:
+        """Call `on_<do>` and send its result. Parameter names are keys of the control protocol."""
+        reply = getattr(self, f"on_{do}")(**arguments)
+        if asyncio.iscoroutine(reply):
+            task = asyncio.ensure_future(reply)
+            task.add_done_callback(lambda done: self.notify_driver(re=done.result()))
         else:
-            self.tell(re=answer)
+            self.notify_driver(re=reply)
 
     def on_begin(
         self, initial: int, seed: str = "", loses: float = 0.0, delay: float = 0.0
     ) -> None:
-        """A new run from one of the initial states; the node is held until all are linked.
+        """Reset to an initial state, and pause until the driver has connected the links.
 
-        It loses this share of what arrives, and gets the rest so many seconds late.
+        `loses` is the probability of losing a message, and `delay` the added latency in seconds.
         """
         for other in [*self.links]:
             self.unlink(other)
         self.links, self.run = {}, seed
         for timer in self.timers.values():
             timer.cancel()
-        at = self.setting.initial[initial]
-        terms = self.setting.terms if self.setting.keeps_log else None
-        self.node = Alone(self.me, self.of, terms, at[self.me], at.get(ORIGIN))
-        self.held, self.has_raised, self.draw = True, False, Random(f"{seed} {self.me}")
-        self.loses, self.delay, self.steps, self.lost = loses, delay, 0, 0
-        self.back, self.log = deque[tuple[str, Any]](), list[bytes]()  # what did not arrive
-        self.timers, self.vain = {}, set[str]()  # those that change nothing now
-        for way, words in at.items():
-            for word in (
-                words if isinstance(way, tuple) and len(way) == 2 and way[0] == self.me else ()
+        state = self.config.initial[initial]
+        terms = self.config.terms if self.config.keeps_log else None
+        self.node = Alone(self.name, self.layout, terms, state[self.name], state.get(ORIGIN))
+        self.is_paused, self.has_raised, self.rng = True, False, Random(f"{seed} {self.name}")
+        self.loss_rate, self.delay, self.steps, self.lost = loses, delay, 0, 0
+        self.undelivered, self.log = deque[tuple[str, Any]](), list[bytes]()
+        self.timers, self.idle_timers = {}, set[str]()
+        for channel, messages in state.items():
+            for message in (
+                messages
+                if isinstance(channel, tuple) and len(channel) == 2 and channel[0] == self.name
+                else ()
             ):
-                self.send(way[1], word)
+                self.send(channel[1], message)
 
     async def on_dial(self, other: str, host: str, port: int) -> None:
-        """Connect to another."""
+        """Connect to the node `other`."""
         loop, links = asyncio.get_running_loop(), self.links
-        _, wire = await loop.create_connection(lambda: Wire(self.hears, self.gone), host, port)
+        _, wire = await loop.create_connection(
+            lambda: Connection(self.receive_lines, self.connection_lost), host, port
+        )
         if links is not self.links:  # another run has begun meanwhile
             wire.transport.close()
             return
-        wire.other = other
-        wire.say(as_line({"hello": self.me, "run": self.run}))
-        self.joins(wire)
+        wire.peer = other
+        wire.send_line(json_line({"hello": self.name, "run": self.run}))
+        self.attach(wire)
         await wire.answered.wait()  # so that the greeting cannot arrive after a later move
 
     def on_hold(self) -> None:
-        """Nothing happens to the node for a moment."""
-        self.held = True
+        """Pause the node."""
+        self.is_paused = True
 
     def on_go(self) -> None:
-        """It goes on."""
-        self.held = False
-        self.guarded(self.work)
+        """Resume the node."""
+        self.is_paused = False
+        self.guarded(self.process_inboxes)
 
     def on_unplug(self, of: str) -> int:
-        """The link has fallen: nothing more is taken.  So many messages were."""
+        """Stop delivering messages from the peer `of`, and return how many were delivered."""
         self.link(of).up = False
-        return self.link(of).taken
+        return self.link(of).delivered
 
     def on_falls(self, of: str, taken: int, after: float | None) -> None:
-        """The other has taken so many messages; and the node will notice after so many seconds."""
-        self.link(of).has_taken(taken)
+        """Acknowledge `taken` messages, and detect the disconnect from `of` in `after` seconds."""
+        self.link(of).on_ack(taken)
         if after is not None:
-            self.later(after, self.notice, of, self.link(of))
+            self.schedule(after, self.detect_disconnect, of, self.link(of))
 
     def on_parts(self, of: str, sent: int) -> None:
-        """So many messages of the other are of earlier times as neighbours."""
-        self.link(of).before = sent
+        """Mark the first `sent` messages from the peer `of` as sent before the two parted."""
+        self.link(of).stale_count = sent
 
     def on_part(self, change: Any, moves: str) -> bool:
-        """A move."""
-        return bool(self.guarded(self.part, self.orders.decode(change), moves) or self.has_raised)
+        """Apply this node's part in a move, and return whether it was accepted."""
+        return bool(
+            self.guarded(self.apply_move, self.control_codec.decode(change), moves)
+            or self.has_raised
+        )
 
     def on_report(self) -> dict[str, Any]:
-        """Whether there is something left to do, and how many messages passed each link."""
-        there = {other: link for other, link in self.links.items() if link.wire and link.up}
+        """Return whether work is pending, and the message counts of each link."""
+        connected = {other: link for other, link in self.links.items() if link.wire and link.up}
         return {
-            "busy": bool(self.back or self.timers)
+            "busy": bool(self.undelivered or self.timers)
             or not all(link.up for link in self.links.values()),
-            "sent": {other: link.sent for other, link in there.items()},
-            "came": {other: link.taken + len(link.came) for other, link in there.items()},
-            "waits": sum(len(link.came) for link in self.links.values()),
+            "sent": {other: link.sent for other, link in connected.items()},
+            "came": {other: link.delivered + len(link.inbox) for other, link in connected.items()},
+            "waits": sum(len(link.inbox) for link in self.links.values()),
             "steps": self.steps,
             "lost": self.lost,
         }
 
     def on_end(self) -> str:
-        """The log of the run."""
-        self.held = True
-        return b"".join([*self.log, as_line({"do": "end"})]).decode()
+        """Pause the node and return its log."""
+        self.is_paused = True
+        return b"".join([*self.log, json_line({"do": "end"})]).decode()
 
-    def fails(self, error: BaseException) -> None:
+    def report_failure(self, error: BaseException) -> None:
         """Report an error that is not a handler's exception; it ends the command."""
-        what = " ".join(str(error).split())
+        text = " ".join(str(error).split())
         if not isinstance(error, ModelError):
             frame = traceback.extract_tb(error.__traceback__)[-1]
-            what = f"{self.me}: {type(error).__name__}: {what} ({frame.filename}:{frame.lineno})"
-        self.tell(failed=what)
+            text = f"{self.name}: {type(error).__name__}: {text} ({frame.filename}:{frame.lineno})"
+        self.notify_driver(failed=text)
         if self.driver is not None:
             self.driver.flush()

@@ -1,4 +1,4 @@
-"""A process for each node, which ends with the one that started it, however that ends."""
+"""Start one process per node. Each exits when its parent does, even after SIGKILL."""
 
 from __future__ import annotations
 
@@ -15,48 +15,56 @@ from roamcheck.model.runtime.log import NodeConfig
 
 from .driver import Address
 from .node import Node
-from .wire import Wire
+from .wire import Connection
 
-HERE = ("127.0.0.1", 0)
-TASKS = set[Any]()  # which nobody else keeps
+LOOPBACK = ("127.0.0.1", 0)
+TASKS = set[Any]()  # asyncio holds only weak references to tasks
 
 
-def start(settings: Mapping[str, NodeConfig]) -> dict[str, Address]:
-    """A process for each, and where it listens."""
-    end, mine = os.pipe()  # which nobody writes to: it closes with this process
-    found: dict[str, Address] = {}
-    for name, setting in settings.items():
-        listens = socket.create_server(HERE)
+def start(configs: Mapping[str, NodeConfig]) -> dict[str, Address]:
+    """Fork a process for each node, and return their listening addresses."""
+    read_end, write_end = os.pipe()  # never written; the children wait for end of file
+    addresses: dict[str, Address] = {}
+    for name, config in configs.items():
+        listener = socket.create_server(LOOPBACK)
         fork: Any = get_context("fork")
-        fork.Process(target=child, args=(name, setting, listens, end, mine), daemon=True).start()
-        found[name] = listens.getsockname()
-        listens.close()
-    return found
+        fork.Process(
+            target=run_child, args=(name, config, listener, read_end, write_end), daemon=True
+        ).start()
+        addresses[name] = listener.getsockname()
+        listener.close()
+    return addresses
 
 
-def start_tasks(settings: Mapping[str, NodeConfig]) -> dict[str, Address]:
-    """A task for each, in the process that runs already."""
-    found: dict[str, Address] = {}
-    for name, setting in settings.items():
-        listens = socket.create_server(HERE)
-        found[name] = listens.getsockname()
-        TASKS.add(asyncio.ensure_future(serve(Node(name, setting), listens)))
-    return found
+def start_tasks(configs: Mapping[str, NodeConfig]) -> dict[str, Address]:
+    """Start each node as a task in this process, and return their listening addresses."""
+    addresses: dict[str, Address] = {}
+    for name, config in configs.items():
+        listener = socket.create_server(LOOPBACK)
+        addresses[name] = listener.getsockname()
+        TASKS.add(asyncio.ensure_future(serve(Node(name, config), listener)))
+    return addresses
 
 
-def child(name: str, setting: NodeConfig, listens: socket.socket, end: int, mine: int) -> None:
-    """The life of such a process."""
-    for number in (signal.SIGINT, signal.SIGHUP):  # the command heeds them
+def run_child(
+    name: str, config: NodeConfig, listener: socket.socket, read_end: int, write_end: int
+) -> None:
+    """Serve one node until the parent's end of the pipe closes."""
+    for number in (signal.SIGINT, signal.SIGHUP):  # the parent handles them
         signal.signal(number, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    os.close(mine)
-    Thread(target=lambda: os.read(end, 1) or os._exit(0), daemon=True).start()
-    asyncio.run(serve(Node(name, setting), listens))
+    os.close(write_end)
+    Thread(target=lambda: os.read(read_end, 1) or os._exit(0), daemon=True).start()
+    asyncio.run(serve(Node(name, config), listener))
 
 
-async def serve(node: Node, listens: socket.socket) -> None:
-    """The node takes connections, as long as somebody wants it."""
+async def serve(node: Node, listener: socket.socket) -> None:
+    """Accept connections for `node` until cancelled."""
     loop = asyncio.get_running_loop()
-    loop.set_exception_handler(lambda _, what: node.fails(what.get("exception") or what["message"]))
-    server = await loop.create_server(lambda: Wire(node.hears, node.gone), sock=listens)
+    loop.set_exception_handler(
+        lambda _, context: node.report_failure(context.get("exception") or context["message"])
+    )
+    server = await loop.create_server(
+        lambda: Connection(node.receive_lines, node.connection_lost), sock=listener
+    )
     await server.serve_forever()

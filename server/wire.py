@@ -1,4 +1,4 @@
-"""A connection: lines of JSON."""
+"""JSON Lines over TCP, and links with cumulative acknowledgements."""
 
 from __future__ import annotations
 
@@ -8,21 +8,23 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-LONGEST = 1 << 26  # bytes of a line
-RECENT = 5_000  # lines
+MAX_LINE_BYTES = 1 << 26
+MAX_CACHED_LINES = 5_000
 
 
-class Wire(asyncio.Protocol):
-    """One end.  What is said in one go leaves together."""
+class Connection(asyncio.Protocol):
+    """One end of a connection. Lines sent in one iteration of the event loop share a write."""
 
     transport: asyncio.Transport
 
     def __init__(
-        self, hears: Callable[[Wire, list[bytes]], None], lost: Callable[[Wire], None]
+        self,
+        on_lines: Callable[[Connection, list[bytes]], None],
+        on_close: Callable[[Connection], None],
     ) -> None:
-        self.hears, self.lost = hears, lost
-        self.rest, self.out, self.delay = bytearray(), list[bytes](), 0.0
-        self.other = ""  # who is there
+        self.on_lines, self.on_close = on_lines, on_close
+        self.partial_line, self.outgoing, self.delay = bytearray(), list[bytes](), 0.0
+        self.peer = ""  # set by the greeting
         self.answered = asyncio.Event()  # the other end has sent something, or hung up
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -33,63 +35,60 @@ class Wire(asyncio.Protocol):
         self.answered.set()
         *lines, tail = data.split(b"\n")
         if lines:
-            lines[0], self.rest = bytes(self.rest) + lines[0], bytearray()
-        self.rest += tail
-        if len(self.rest) > LONGEST:
+            lines[0], self.partial_line = bytes(self.partial_line) + lines[0], bytearray()
+        self.partial_line += tail
+        if len(self.partial_line) > MAX_LINE_BYTES:
             self.transport.close()
         elif lines and self.delay:
-            asyncio.get_running_loop().call_later(self.delay, self.hears, self, lines)
+            asyncio.get_running_loop().call_later(self.delay, self.on_lines, self, lines)
         elif lines:
-            self.hears(self, lines)
+            self.on_lines(self, lines)
 
     def connection_lost(self, exc: Exception | None) -> None:
         self.answered.set()
-        self.lost(self)
+        self.on_close(self)
 
-    def say(self, line: bytes) -> None:
-        """Send a line."""
-        if not self.out:
+    def send_line(self, line: bytes) -> None:
+        if not self.outgoing:
             asyncio.get_running_loop().call_soon(self.flush)
-        self.out.append(line)
+        self.outgoing.append(line)
 
     def flush(self) -> None:
-        """What was said leaves."""
         if not self.transport.is_closing():
-            self.transport.write(b"".join(self.out))
-        self.out.clear()
+            self.transport.write(b"".join(self.outgoing))
+        self.outgoing.clear()
 
 
-WRITER = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
+ENCODER = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
 
 
-def as_line(data: Any) -> bytes:
-    """JSON."""
-    return WRITER.encode(data).encode(errors="backslashreplace") + b"\n"
+def json_line(data: Any) -> bytes:
+    """Return `data` as one line of compact JSON."""
+    return ENCODER.encode(data).encode(errors="backslashreplace") + b"\n"
 
 
-class Language:
-    """How messages are written on a line, and read."""
+class LineCodec:
+    """Converts between messages and lines, and caches the lines."""
 
     def __init__(
         self, encode: Callable[[Any], Any], decode: Callable[[Any], Any], key: Callable[[Any], Any]
     ) -> None:
         self.encode, self.decode, self.key = encode, decode, key
-        self.lines: dict[Any, bytes] = {}  # of what was read or written lately
+        self.lines: dict[Any, bytes] = {}  # by the key of the message
 
-    def read(self, line: bytes) -> Any:
-        """The message on a line."""
+    def from_line(self, line: bytes) -> Any:
         message = self.decode(json.loads(line))
         self.remember(message, line + b"\n")
         return message
 
-    def written(self, message: Any) -> bytes:
-        """The line of a message; most are handed on as they came, and to several."""
+    def to_line(self, message: Any) -> bytes:
+        """Return a message's line. Forwarded and multicast messages hit the cache."""
         line = self.lines.get(self.key(message))
-        return line or self.remember(message, as_line(self.encode(message)))
+        return line or self.remember(message, json_line(self.encode(message)))
 
     def remember(self, message: Any, line: bytes) -> bytes:
-        """For a while."""
-        if len(self.lines) > RECENT:
+        """Cache and return the line. A full cache is emptied."""
+        if len(self.lines) > MAX_CACHED_LINES:
             self.lines.clear()
         self.lines[self.key(message)] = line
         return line
@@ -99,34 +98,33 @@ class Link:
     """A node's end of a link."""
 
     def __init__(self) -> None:
-        self.wire: Wire | None = None
-        self.up = True  # or it has fallen, and the node has yet to notice
-        self.under_way = deque[Any]()  # what the other is not known to have taken
-        self.sent = self.known = self.taken = self.told = 0
-        self.came = deque[Any]()  # and was not taken yet
-        self.before = 0  # so many of the other's messages are of earlier times as neighbours
+        self.wire: Connection | None = None
+        self.up = True  # False from a disconnect until the node detects it
+        self.unacknowledged = deque[Any]()
+        self.sent = self.acknowledged = self.delivered = self.last_ack_sent = 0
+        self.inbox = deque[Any]()
+        self.stale_count = 0  # the peer's first messages, sent before the two last parted
 
-    def connect(self, wire: Wire, language: Language) -> None:
-        """The other is there, and hears what waited for it."""
+    def connect(self, wire: Connection, codec: LineCodec) -> None:
+        """Attach a connection, and send the messages that waited for it."""
         self.wire = wire
-        for message in self.under_way:
-            wire.say(language.written(message))
+        for message in self.unacknowledged:
+            wire.send_line(codec.to_line(message))
 
-    def send(self, message: Any, language: Language) -> None:
-        """A message for the other."""
+    def send(self, message: Any, codec: LineCodec) -> None:
         self.sent += 1
-        self.under_way.append(message)
+        self.unacknowledged.append(message)
         if self.wire is not None and self.up:
-            self.wire.say(language.written(message))
+            self.wire.send_line(codec.to_line(message))
 
-    def has_taken(self, number: int) -> None:
-        """So many of the messages have arrived."""
-        while self.known < number and self.under_way:
-            self.known += 1
-            self.under_way.popleft()
+    def on_ack(self, count: int) -> None:
+        """Record that the peer has consumed the first `count` messages."""
+        while self.acknowledged < count and self.unacknowledged:
+            self.acknowledged += 1
+            self.unacknowledged.popleft()
 
-    def count(self) -> None:
-        """Tell the other how many of its messages were taken."""
-        if self.told < self.taken and self.wire is not None and self.up:
-            self.told = self.taken
-            self.wire.say(b'{"took":%d}\n' % self.taken)
+    def send_ack(self) -> None:
+        """Send a cumulative acknowledgement if more messages have been delivered."""
+        if self.last_ack_sent < self.delivered and self.wire is not None and self.up:
+            self.last_ack_sent = self.delivered
+            self.wire.send_line(b'{"took":%d}\n' % self.delivered)

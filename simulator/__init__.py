@@ -1,4 +1,5 @@
-"""Nodes in time: what happens when, where messages, timers and moves take as long as they do.
+"""Discrete-event simulation.
 
-Nothing here knows a protocol, or what is asked of it.
+`scheduler` and `timing` run any model with random delays. The other modules reproduce the papers'
+evaluation: mobile nodes that share a CSMA radio channel.
 """

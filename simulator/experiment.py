@@ -1,4 +1,4 @@
-"""The papers' evaluation: brokers, subscribers and publishers that walk, each with a radio."""
+"""One run of the papers' evaluation: mobile brokers, subscribers and publishers with radios."""
 
 from __future__ import annotations
 
@@ -16,163 +16,171 @@ from roamcheck.spec.pubsub import BrokerNode, PublisherNode, SubscriberNode, fam
 from roamcheck.spec.readings import Readings
 from roamcheck.spec.state import Publisher, Subscriber
 
-from .history import Joined, Lost
-from .metrics import Measured
-from .mobility import Walkers
-from .motes import BrokerMote, ClientMote, Mote, size
-from .parameters import Configuration, World
-from .radio import Air, Frame
+from .history import Attachment, DeliveryFailure
+from .metrics import Metrics
+from .mobility import RandomWaypoint
+from .motes import BrokerMote, ClientMote, Mote, frame_size
+from .parameters import Configuration, RadioParameters
+from .radio import Frame, RadioChannel
 from .routers import RouterMote
 
-FILTERS = (FilterId("f1"), FilterId("f2"))  # each event matches one; stated
+FILTERS = (FilterId("f1"), FilterId("f2"))  # the papers state that each event matches one
 
 
-class Run:
-    """One."""
+class Experiment:
+    """The event queue, nodes and statistics of one seeded run. Implements `motes.Environment`."""
 
     def __init__(
         self,
-        of: Configuration,
+        configuration: Configuration,
         protocol: str,
         readings: Readings,
-        world: World,
+        world: RadioParameters,
         seed: int,
         algorithms: Mapping[str, ModuleType] | None = None,
         careful: Careful = CAREFUL,
     ) -> None:
-        self.of, self.world, self.now, self.order = of, world, 0.0, count()
-        self.heap: list[Any] = []
-        self.draw = draw = Random(f"{seed}")
-        brokers = [f"b{n + 1}" for n in range(of.brokers)]
-        subscribers = [f"s{n + 1}" for n in range(of.subscribers)]
-        publishers = [f"p{n + 1}" for n in range(of.publishers)]
+        self.configuration, self.world, self.now, self.sequence = configuration, world, 0.0, count()
+        self.queue: list[Any] = []
+        self.rng = rng = Random(f"{seed}")
+        brokers = [f"b{n + 1}" for n in range(configuration.brokers)]
+        subscribers = [f"s{n + 1}" for n in range(configuration.subscribers)]
+        publishers = [f"p{n + 1}" for n in range(configuration.publishers)]
         self.names = [*brokers, *subscribers, *publishers]
-        self.number = {name: k for k, name in enumerate(self.names)}
+        self.index = {name: k for k, name in enumerate(self.names)}
         events = {
-            f"{p}-{n}": frozenset({draw.choice(FILTERS)})
+            f"{p}-{n}": frozenset({rng.choice(FILTERS)})
             for p in publishers
             for n in range(int(world.publishes))
         }
         self.motes: dict[str, Mote] = {}
         if protocol == "aodv":
             for name in self.names:
-                to = tuple(subscribers) if name in publishers else ()
-                self.motes[name] = RouterMote(name, self, careful, to)
+                recipients = tuple(subscribers) if name in publishers else ()
+                self.motes[name] = RouterMote(name, self, careful, recipients)
         else:
             shared = family(protocol, events, subscribers, publishers, readings, algorithms)  # type: ignore[arg-type]
             fresh = KNOWN_PROTOCOLS[protocol].broker.fresh
             for b in brokers:
-                own = fresh(b, (), (), (), None)  # type: ignore[arg-type]
-                self.motes[b] = BrokerMote(b, BrokerNode(own, shared), self, readings)
+                state = fresh(b, (), (), (), None)  # type: ignore[arg-type]
+                self.motes[b] = BrokerMote(b, BrokerNode(state, shared), self, readings)
             for s in subscribers:
                 client = Subscriber(SubscriberId(s), None, False, FILTERS, 0, FILTERS, (), ())
                 self.motes[s] = ClientMote(s, SubscriberNode(client, shared), self)
             for p in publishers:
-                speaker = Publisher(PublisherId(p), None, False, ())
-                self.motes[p] = ClientMote(p, PublisherNode(speaker, shared), self)
-        self.places = Walkers(len(self.names), of.side, world, draw)
-        self.air = Air(len(self.names), world, draw, self.later, self.arrived, self.left)
-        self.least = 10 ** (world.joins / 10)
-        self.debts: dict[str, set[str]] = {s: set() for s in subscribers}
-        self.has: dict[str, dict[str, tuple[int, float]]] = {s: {} for s in subscribers}
-        self.began: dict[str, float] = {}
-        self.twice, self.went_round = 0, set[str]()
-        self.again: list[tuple[str, str]] = []  # events that came twice, and to whom
-        self.history: list[Joined] = []
-        self.walk()
+                publisher = Publisher(PublisherId(p), None, False, ())
+                self.motes[p] = ClientMote(p, PublisherNode(publisher, shared), self)
+        self.mobility = RandomWaypoint(len(self.names), configuration.side, world, rng)
+        self.radio = RadioChannel(
+            len(self.names), world, rng, self.schedule, self.on_received, self.on_transmitted
+        )
+        self.join_threshold = 10 ** (world.joins / 10)
+        self.expected: dict[str, set[str]] = {s: set() for s in subscribers}
+        self.deliveries: dict[str, dict[str, tuple[int, float]]] = {s: {} for s in subscribers}
+        self.published_at: dict[str, float] = {}
+        self.duplicate_count, self.looping_events = 0, set[str]()
+        self.duplicates: list[tuple[str, str]] = []  # (event, subscriber)
+        self.history: list[Attachment] = []
+        self.move_nodes()
         for b in brokers * (protocol != "aodv"):
-            self.later(draw.uniform(0, world.period), self.motes[b].wait)  # type: ignore[attr-defined]
+            self.schedule(rng.uniform(0, world.period), self.motes[b].wait)  # type: ignore[attr-defined]
         for p in publishers:
-            phase = draw.uniform(0, 1)
+            phase = rng.uniform(0, 1)
             for n in range(int(world.publishes)):
-                self.later(n + phase, self.publish, p, f"{p}-{n}")
+                self.schedule(n + phase, self.publish, p, f"{p}-{n}")
 
-    def goes_on(self, seconds: float) -> bool:
-        """So long, or to the end; whether there is more."""
+    def advance(self, seconds: float) -> bool:
+        """Simulate up to `seconds` more, and return whether the run has time left."""
         until = min(self.now + seconds, self.world.lasts)
-        while self.heap[0][0] <= until:
-            self.now, _, what, arguments = heappop(self.heap)
-            self.air.now = self.now
-            what(*arguments)
+        while self.queue[0][0] <= until:
+            self.now, _, callback, arguments = heappop(self.queue)
+            self.radio.now = self.now
+            callback(*arguments)
         self.now = until
         return until < self.world.lasts
 
-    def measured(self) -> Measured:
-        """What came of it."""
-        got = [pair for mine in self.has.values() for pair in mine.values()]
-        people = len(self.has)
-        return Measured(
-            sum(map(len, self.debts.values())) / people,
-            sum(len(self.debts[s] & mine.keys()) for s, mine in self.has.items()) / people,
-            sum(hops for hops, _ in got) / max(1, len(got)),
-            sum(delay for _, delay in got) / max(1, len(got)),
-            sum(self.air.sent) / len(self.names),
-            sum(self.motes[s].migrations for s in self.has) / people,
-            self.twice / people,
-            len(self.went_round),
+    def metrics(self) -> Metrics:
+        """Return the metrics of the run so far."""
+        samples = [pair for delivered in self.deliveries.values() for pair in delivered.values()]
+        subscribers = len(self.deliveries)
+        return Metrics(
+            sum(map(len, self.expected.values())) / subscribers,
+            sum(
+                len(self.expected[s] & delivered.keys()) for s, delivered in self.deliveries.items()
+            )
+            / subscribers,
+            sum(hops for hops, _ in samples) / max(1, len(samples)),
+            sum(delay for _, delay in samples) / max(1, len(samples)),
+            sum(self.radio.sent) / len(self.names),
+            sum(self.motes[s].migrations for s in self.deliveries) / subscribers,
+            self.duplicate_count / subscribers,
+            len(self.looping_events),
         )
 
-    # ---- what happens ----------------------------------------------------------------------------
+    # ---- Events ----------------------------------------------------------------------------------
 
-    def later(self, seconds: float, what: Any, *arguments: Any) -> None:
-        """Something happens after so long."""
-        heappush(self.heap, (self.now + seconds, next(self.order), what, arguments))
+    def schedule(self, seconds: float, callback: Any, *arguments: Any) -> None:
+        """Call `callback` after a delay in simulated time."""
+        heappush(self.queue, (self.now + seconds, next(self.sequence), callback, arguments))
 
-    def walk(self) -> None:
-        """A second has gone by."""
-        self.places.walk(1.0)
-        self.air.power = self.places.power()
-        self.later(1.0, self.walk)
+    def move_nodes(self) -> None:
+        """Move every node and update the signal strengths, once per second."""
+        self.mobility.advance(1.0)
+        self.radio.power = self.mobility.power()
+        self.schedule(1.0, self.move_nodes)
 
-    def publish(self, p: str, event: str) -> None:
-        """A publisher has something to say."""
-        self.began[event] = self.now
-        self.motes[p].publish(event)  # type: ignore[attr-defined]
+    def publish(self, publisher: str, event: str) -> None:
+        self.published_at[event] = self.now
+        self.motes[publisher].publish(event)  # type: ignore[attr-defined]
 
-    def send(self, me: str, to: str | None, word: Any) -> None:
-        """By radio."""
+    def send(self, sender: str, to: str | None, payload: Any) -> None:
         frame = Frame(
-            self.number[me], None if to is None else self.number[to], size(word, self.world), word
+            self.index[sender],
+            None if to is None else self.index[to],
+            frame_size(payload, self.world),
+            payload,
         )
-        self.air.send(frame)
+        self.radio.send(frame)
 
-    def is_near(self, one: str, other: str) -> bool:
-        """They hear each other well."""
-        u, v = self.number[one], self.number[other]
-        return min(self.air.power[u][v], self.air.power[v][u]) >= self.least
+    def is_in_range(self, first: str, second: str) -> bool:
+        u, v = self.index[first], self.index[second]
+        return min(self.radio.power[u][v], self.radio.power[v][u]) >= self.join_threshold
 
-    def left(self, frame: Frame) -> None:
-        """A frame has left its radio."""
+    def on_transmitted(self, frame: Frame) -> None:
         if frame.to is not None:
-            self.motes[self.names[frame.sender]].has_sent(self.names[frame.to], frame.word)
+            self.motes[self.names[frame.sender]].on_transmitted(self.names[frame.to], frame.payload)
 
-    def arrived(self, at: int, frame: Frame) -> None:
-        """A frame has arrived."""
-        self.motes[self.names[at]].hear(self.names[frame.sender], frame.word)
+    def on_received(self, receiver: int, frame: Frame) -> None:
+        self.motes[self.names[receiver]].on_frame(self.names[frame.sender], frame.payload)
 
-    def owed(self, subscriber: str, event: str) -> None:
-        """A broker that knows the subscriber has got an event for it."""
-        self.debts[subscriber].add(event)
+    def expect_delivery(self, subscriber: str, event: str) -> None:
+        self.expected[subscriber].add(event)
 
-    def received(self, subscriber: str, event: str, hops: int) -> None:
-        """It has it."""
-        if event in self.has[subscriber]:
-            self.twice += 1
-            self.again.append((event, subscriber))
-        self.has[subscriber].setdefault(event, (hops, self.now - self.began[event]))
+    def record_delivery(self, subscriber: str, event: str, hops: int) -> None:
+        if event in self.deliveries[subscriber]:
+            self.duplicate_count += 1
+            self.duplicates.append((event, subscriber))
+        self.deliveries[subscriber].setdefault(event, (hops, self.now - self.published_at[event]))
 
-    def joined(self, who: str, to: str | None) -> None:
-        """A node has found another next hop, or leads."""
-        self.history.append(Joined(self.now, who, to))
+    def record_attachment(self, node: str, to: str | None) -> None:
+        self.history.append(Attachment(self.now, node, to))
 
-    def lost(self) -> list[Lost]:
-        """What never arrived, and what came twice, in the order in which it was published."""
-        never = [(e, s) for s, owed in self.debts.items() for e in owed - self.has[s].keys()]
-        found = [(pair, False) for pair in never] + [(pair, True) for pair in set(self.again)]
-        events = [Lost(e, e.partition("-")[0], s, self.began[e], twice) for (e, s), twice in found]
-        return sorted(events, key=lambda one: (one.at, one.subscriber))
+    def delivery_failures(self) -> list[DeliveryFailure]:
+        """Return the lost and the duplicated events, in order of publication."""
+        missing = [
+            (e, s)
+            for s, expected in self.expected.items()
+            for e in expected - self.deliveries[s].keys()
+        ]
+        failures = [(pair, False) for pair in missing] + [
+            (pair, True) for pair in set(self.duplicates)
+        ]
+        events = [
+            DeliveryFailure(e, e.partition("-")[0], s, self.published_at[e], twice)
+            for (e, s), twice in failures
+        ]
+        return sorted(events, key=lambda failure: (failure.published_at, failure.subscriber))
 
-    def carried(self, event: str, hops: int) -> None:
-        """It has come so far."""
+    def record_hops(self, event: str, hops: int) -> None:
         if hops > len(self.names):
-            self.went_round.add(event)
+            self.looping_events.add(event)

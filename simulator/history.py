@@ -1,7 +1,7 @@
-"""A moment of the papers' evaluation as a scenario: who followed whom, and who moved around then.
+"""Turn the part of a radio simulation around a delivery failure into a scenario.
 
-On the radio nodes find each other by heartbeats; here the same moves are listed, one after the
-other, and all that passes between nodes is left to whoever asks.
+The scenario lists the recorded topology changes in order. The checker then explores the
+interleavings of the messages.
 """
 
 from __future__ import annotations
@@ -14,89 +14,101 @@ from roamcheck.model.scenario import Event, Move, Publisher, Scenario, Subscribe
 from roamcheck.spec.filters import parse_filter
 
 
-class Joined(NamedTuple):
-    """A node has found another next hop, or another broker; None: it leads."""
+class Attachment(NamedTuple):
+    """A node chose `to` as its next hop or broker. None means that it became a leader."""
 
-    at: float  # s
-    who: str
+    time: float  # seconds
+    node: str
     to: str | None
 
 
 @dataclass(frozen=True, slots=True)
-class Lost:
-    """An event that a subscriber never got, or got twice."""
+class DeliveryFailure:
+    """An event that a subscriber never received, or received twice."""
 
     event: str
     publisher: str
     subscriber: str
-    at: float  # s, when it was published
-    twice: bool = False
+    published_at: float  # seconds
+    is_duplicate: bool = False
 
 
-def scenario_of(
-    lost: Lost, brokers: list[str], history: list[Joined], before: int, after: int
+def failure_scenario(
+    failure: DeliveryFailure, brokers: list[str], history: list[Attachment], before: int, after: int
 ) -> Scenario | None:
-    """The event, and so many moves before and after it; None where nobody was linked then."""
-    known = {*brokers, lost.subscriber}
-    moves = [one for one in history if one.who in known]
-    now = next((k for k, one in enumerate(moves) if one.at > lost.at), len(moves))
-    first = max(0, now - before)
-    begins = moves[first].at if first < len(moves) else lost.at
-    at = {one.who: one.to for one in history if one.at < begins}
-    home = {one.who: one.to for one in history if one.at <= lost.at}.get(lost.publisher)
-    hops = {b: at.get(b) for b in brokers}
+    """Return a scenario with the publication and the given numbers of moves around it.
+
+    Returns None if the publisher had no broker or the next hops formed a cycle.
+    """
+    relevant = {*brokers, failure.subscriber}
+    moves = [entry for entry in history if entry.node in relevant]
+    position = next(
+        (k for k, entry in enumerate(moves) if entry.time > failure.published_at), len(moves)
+    )
+    first = max(0, position - before)
+    start = moves[first].time if first < len(moves) else failure.published_at
+    parents = {entry.node: entry.to for entry in history if entry.time < start}
+    home = {entry.node: entry.to for entry in history if entry.time <= failure.published_at}.get(
+        failure.publisher
+    )
+    hops = {b: parents.get(b) for b in brokers}
     if home is None or any(leader(hops, b) is None for b in brokers):
         return None
-    happen = [*moves[first:now], None, *moves[now : now + after]]
-    listed = tuple(in_order([*as_moves(happen, {**hops}, at.get(lost.subscriber), lost)]))
+    timeline = [*moves[first:position], None, *moves[position : position + after]]
+    listed = tuple(
+        sequenced([*as_moves(timeline, {**hops}, parents.get(failure.subscriber), failure)])
+    )
     f1 = parse_filter({"topic": "news"})
     return Scenario(
-        name=f"{lost.event}-{lost.subscriber}",
-        title=f"{lost.event} {'comes twice to' if lost.twice else 'is lost for'} {lost.subscriber}",
+        name=f"{failure.event}-{failure.subscriber}",
+        title=f"{failure.event} {'comes twice to' if failure.is_duplicate else 'is lost for'} {failure.subscriber}",
         brokers=tuple(brokers),
         leaders=tuple(b for b in brokers if hops[b] is None),
         links=tuple((b, hop) for b, hop in hops.items() if hop is not None),
         filters=(("f1", f1),),
-        subscribers=(Subscriber(lost.subscriber, at.get(lost.subscriber), ("f1",)),),
-        publishers=(Publisher(lost.publisher, home),),
-        events=(Event("e1", lost.publisher, (("topic", "news"),)),),
+        subscribers=(Subscriber(failure.subscriber, parents.get(failure.subscriber), ("f1",)),),
+        publishers=(Publisher(failure.publisher, home),),
+        events=(Event("e1", failure.publisher, (("topic", "news"),)),),
         moves=listed,
     )
 
 
-def leader(hops: Mapping[str, str | None], b: str) -> str | None:
-    """Whom the next hops lead to; None if they lead round."""
+def leader(hops: Mapping[str, str | None], broker: str) -> str | None:
+    """Return the broker that the next hops lead to, or None if they form a cycle."""
     for _ in hops:
-        hop = hops[b]
+        hop = hops[broker]
         if hop is None:
-            return b
-        b = hop
+            return broker
+        broker = hop
     return None
 
 
 def as_moves(
-    happen: list[Joined | None], hops: dict[str, str | None], home: str | None, lost: Lost
+    timeline: list[Attachment | None],
+    hops: dict[str, str | None],
+    home: str | None,
+    failure: DeliveryFailure,
 ) -> Iterator[Move]:
-    """What happened, as moves of a scenario; None is the publication."""
-    for one in happen:
-        if one is None:
+    """Yield the scenario moves for `timeline`, in which None marks the publication."""
+    for entry in timeline:
+        if entry is None:
             yield Move("", "publish", event="e1")
-        elif one.who == lost.subscriber:
+        elif entry.node == failure.subscriber:
             if home is not None:
-                yield Move("", "detach", subscriber=one.who)
-            yield Move("", "attach", subscriber=one.who, to=one.to)
-            home = one.to
+                yield Move("", "detach", subscriber=entry.node)
+            yield Move("", "attach", subscriber=entry.node, to=entry.to)
+            home = entry.to
         else:
-            b, to, hop = one.who, one.to, hops[one.who]
+            b, to, hop = entry.node, entry.to, hops[entry.node]
             hops[b] = to
             if to is None:
                 if hop is not None:
                     yield Move("", "link-down", link=(b, hop))
-            elif hops[to] != b:  # or its next hop turns by itself, after a merge
+            elif hops[to] != b:  # otherwise this is the automatic reversal after a merge
                 yield Move("", "merge" if hop is None else "migrate", broker=b, to=to)
 
 
-def in_order(moves: list[Move]) -> Iterator[Move]:
-    """Each after the one before."""
+def sequenced(moves: list[Move]) -> Iterator[Move]:
+    """Number the moves, and make each depend on the previous one."""
     for k, move in enumerate(moves):
         yield replace(move, id=f"m{k + 1}", after=(f"m{k}",) if k else ())

@@ -1,4 +1,4 @@
-"""What there is to measure of a run of the papers' evaluation."""
+"""The metrics of one run of the papers' evaluation."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from math import nan
 
 
 @dataclass(frozen=True, slots=True)
-class Measured:
-    """What the papers measured: means over subscribers, and frames over nodes."""
+class Metrics:
+    """Means over subscribers; `sent` is frames per node. The field names are stored columns."""
 
     to_receive: float
     received: float
@@ -16,10 +16,10 @@ class Measured:
     delay: float
     sent: float
     migrations: float
-    twice: float = nan  # events that a subscriber got again
-    rounds: float = nan  # events that made more hops than there are nodes: they went round
+    twice: float = nan  # duplicate deliveries
+    rounds: float = nan  # looping events: those that made more hops than there are nodes
 
     @property
     def rate(self) -> float:
-        """Of what was to be received."""
+        """The fraction of the expected events that were received."""
         return self.received / self.to_receive if self.to_receive else 1.0

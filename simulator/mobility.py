@@ -1,6 +1,4 @@
-"""Where everybody is: nodes that walk to a random point, and on to the next; and how strong a
-signal is from one place to the other.
-"""
+"""Random waypoint mobility, and log-distance path loss with log-normal shadowing."""
 
 from __future__ import annotations
 
@@ -10,54 +8,55 @@ from random import Random
 import numpy as np
 from numpy.typing import NDArray
 
-from .parameters import World
+from .parameters import RadioParameters
 
 
-class Walkers:
-    """Nodes in a square."""
+class RandomWaypoint:
+    """The positions of nodes that move at constant speed in a square."""
 
-    def __init__(self, nodes: int, side: float, world: World, draw: Random) -> None:
-        self.side, self.world, self.draw = side, world, draw
-        self.at = [self.point() for _ in range(nodes)]
-        self.goal = [self.point() for _ in range(nodes)]
-        self.across = int(side // world.cell) + 1  # so many cells
-        self.strength = self.between_cells()
+    def __init__(self, nodes: int, side: float, world: RadioParameters, rng: Random) -> None:
+        self.side, self.world, self.rng = side, world, rng
+        self.positions = [self.random_point() for _ in range(nodes)]
+        self.waypoints = [self.random_point() for _ in range(nodes)]
+        self.cells_per_side = int(side // world.cell) + 1
+        self.strength = self.cell_gains()
 
-    def point(self) -> tuple[float, float]:
-        """Any."""
-        return self.draw.uniform(0, self.side), self.draw.uniform(0, self.side)
+    def random_point(self) -> tuple[float, float]:
+        return self.rng.uniform(0, self.side), self.rng.uniform(0, self.side)
 
-    def walk(self, seconds: float) -> None:
-        """All go on."""
-        for k, (x, y) in enumerate(self.at):
-            left = self.world.speed * seconds
-            while left > 0:
-                gx, gy = self.goal[k]
-                far = hypot(gx - x, gy - y)
-                if far > left:
-                    x, y = x + (gx - x) * left / far, y + (gy - y) * left / far
+    def advance(self, seconds: float) -> None:
+        """Move every node, choosing a new waypoint whenever it reaches one."""
+        for k, (x, y) in enumerate(self.positions):
+            remaining = self.world.speed * seconds
+            while remaining > 0:
+                gx, gy = self.waypoints[k]
+                distance = hypot(gx - x, gy - y)
+                if distance > remaining:
+                    x, y = x + (gx - x) * remaining / distance, y + (gy - y) * remaining / distance
                     break
-                x, y, left = gx, gy, left - far
-                self.goal[k] = self.point()
-            self.at[k] = x, y
+                x, y, remaining = gx, gy, remaining - distance
+                self.waypoints[k] = self.random_point()
+            self.positions[k] = x, y
 
     def power(self) -> list[list[float]]:
-        """mW, from each to each; all send with one."""
-        across, side = self.across, self.world.cell
-        cells = [int(x // side) * across + int(y // side) for x, y in self.at]
-        found: list[list[float]] = self.strength[np.ix_(cells, cells)].tolist()
-        return found
+        """Return the received power in mW, by sender and receiver. Every node transmits 1 mW."""
+        across, side = self.cells_per_side, self.world.cell
+        cells = [int(x // side) * across + int(y // side) for x, y in self.positions]
+        matrix: list[list[float]] = self.strength[np.ix_(cells, cells)].tolist()
+        return matrix
 
-    def between_cells(self) -> NDArray[np.float64]:
-        """mW from one cell to another: by distance, and by what stands between them."""
+    def cell_gains(self) -> NDArray[np.float64]:
+        """Return the received power in mW for each pair of cells, with random shadowing."""
         world = self.world
-        x, y = np.divmod(np.arange(self.across**2), self.across)
-        far = world.cell * np.hypot(x[:, None] - x, y[:, None] - y)
-        np.fill_diagonal(far, 1.0)
-        loss = world.near + 10 * world.exponent * np.log10(far)
+        x, y = np.divmod(np.arange(self.cells_per_side**2), self.cells_per_side)
+        distance = world.cell * np.hypot(x[:, None] - x, y[:, None] - y)
+        np.fill_diagonal(distance, 1.0)
+        loss = world.near + 10 * world.exponent * np.log10(distance)
         if world.shadow:
-            draw = np.random.default_rng(self.draw.getrandbits(64))
-            both, one = np.triu(draw.normal(0, 1, (2, *far.shape)), 1)
-            loss += world.shadow * (both + both.T) + world.skew / 2 * (one - one.T)
+            rng = np.random.default_rng(self.rng.getrandbits(64))
+            symmetric, directional = np.triu(rng.normal(0, 1, (2, *distance.shape)), 1)
+            loss += world.shadow * (symmetric + symmetric.T) + world.skew / 2 * (
+                directional - directional.T
+            )
         np.fill_diagonal(loss, 0.0)
         return np.asarray(10 ** (-loss / 10))

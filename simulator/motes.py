@@ -1,10 +1,9 @@
-"""What a node of the protocol needs on a radio: it finds out by heartbeats who its neighbours are,
-and sends again what was not acknowledged.
+"""The link layer below a protocol node: neighbour discovery by heartbeats, and stop-and-wait ARQ.
 
-The papers leave open how a broker learns that it was joined or left.  Here a message tells when its
-sender opened their link: a new link is one that has joined it, and what came over an old one is not
-answered.  Who is heard to follow another has left; and a heartbeat names whom its sender takes for
-a neighbour, so that nobody stays whom the other has given up.
+The papers do not say how a broker learns that a neighbour joined or left. Here each message carries
+the time at which its link was opened. A later time announces a new link, and messages of an earlier
+link are not acknowledged. A neighbour has left if its heartbeat names another next hop. A heartbeat
+also lists the sender's neighbours, so a node detects that it was dropped.
 """
 
 from __future__ import annotations
@@ -25,345 +24,348 @@ from roamcheck.spec.pubsub import BrokerNode, Party, SubscriberNode
 from roamcheck.spec.readings import Readings
 from roamcheck.spec.state import Owed
 
-from .parameters import World
+from .parameters import RadioParameters
 
-EVERYBODY = "*"
+BROADCAST = "*"
 
 
-class Round(NamedTuple):
-    """A heartbeat in the air, and whom its sender follows."""
+class Beacon(NamedTuple):
+    """A broadcast heartbeat, with its sender's next hop and neighbours."""
 
     beat: Heartbeat
     hop: str | None
-    near: tuple[str, ...]  # whom it takes for neighbours
+    neighbours: tuple[str, ...]
 
 
 class Data(NamedTuple):
-    """A message of the protocol."""
+    """A protocol message with its link-layer header."""
 
     message: Any
-    number: int  # of its sender, for this receiver
-    since: float  # when their link was opened, so that nothing is taken that came over another
-    hops: int  # that an event has come
+    sequence: int  # increases with each message of the sender
+    link_epoch: float  # when the link was opened
+    hops: int  # travelled so far by the event in the message
 
 
-class Got(NamedTuple):
-    """It has arrived."""
+class Ack(NamedTuple):
+    """The acknowledgement of a `Data` frame."""
 
-    number: int
+    sequence: int
 
 
-class Field(Protocol):
-    """Where a mote is."""
+class Environment(Protocol):
+    """The clock, radio and statistics that a mote uses."""
 
-    world: World
+    world: RadioParameters
     now: float
-    draw: Random
+    rng: Random
 
-    def later(self, seconds: float, what: Any, *arguments: Any) -> None:
-        """Something happens after so long."""
+    def schedule(self, seconds: float, callback: Any, *arguments: Any) -> None:
+        """Call `callback` after a delay in simulated time."""
 
-    def send(self, me: str, to: str | None, word: Any) -> None:
-        """By radio."""
+    def send(self, name: str, to: str | None, payload: Any) -> None:
+        """Transmit a frame. If `to` is None, broadcast it."""
 
-    def is_near(self, one: str, other: str) -> bool:
-        """They hear each other well."""
+    def is_in_range(self, first: str, second: str) -> bool:
+        """Return whether the signal is strong enough for a link, in both directions."""
 
-    def owed(self, subscriber: str, event: str) -> None:
-        """A broker that knows the subscriber has got an event for it."""
+    def expect_delivery(self, subscriber: str, event: str) -> None:
+        """Record that the subscriber should receive the event."""
 
-    def received(self, subscriber: str, event: str, hops: int) -> None:
-        """It has it."""
+    def record_delivery(self, subscriber: str, event: str, hops: int) -> None:
+        """Record that the subscriber received the event."""
 
-    def joined(self, who: str, to: str | None) -> None:
-        """A node has found another next hop, or leads."""
+    def record_attachment(self, node: str, to: str | None) -> None:
+        """Record a node's new next hop, or None if it became a leader."""
 
-    def carried(self, event: str, hops: int) -> None:
-        """It has come so far."""
+    def record_hops(self, event: str, hops: int) -> None:
+        """Record how far an event has travelled, to detect routing loops."""
 
 
 class Mote:
-    """A node of a protocol, on a radio."""
+    """A protocol node together with its link layer."""
 
-    def __init__(self, me: str, node: Party[Any], field: Field) -> None:
-        self.me, self.node, self.field = me, node, field
-        self.waiting: dict[str, deque[Data]] = {}  # for an acknowledgement, by receiver
-        self.tries: dict[str, int] = {}
-        self.numbers, self.newest = count(1), dict[str, int]()
+    def __init__(self, name: str, node: Party[Any], env: Environment) -> None:
+        self.name, self.node, self.env = name, node, env
+        self.unacknowledged: dict[str, deque[Data]] = {}  # by receiver
+        self.attempts: dict[str, int] = {}
+        self.sequence, self.last_received = count(1), dict[str, int]()
         self.hops: dict[Any, int] = {}  # by event
-        self.since: dict[str, float] = {}  # when its links were opened
+        self.link_epochs: dict[str, float] = {}  # when its links were opened
         self.migrations = 0
-        # for this long it waits for one that it does not hear
-        self.patience = field.world.misses * field.world.period
+        self.silence_timeout = env.world.misses * env.world.period
 
-    # ---- messages --------------------------------------------------------------------------------
+    # ---- Messages --------------------------------------------------------------------------------
 
-    def do(self, event: str, *arguments: Any) -> None:
-        """Something happens to the node."""
-        answer = getattr(self.node, event)(*arguments)
-        ((self.node, sends),) = answers(answer, self.node, event)
+    def handle(self, event: str, *arguments: Any) -> None:
+        """Call the node's handler for `event`, and send what it returns."""
+        result = getattr(self.node, event)(*arguments)
+        ((self.node, sends),) = answers(result, self.node, event)
         for send in sends:
-            self.says(send)
+            self.dispatch(send)
 
-    def says(self, send: Any) -> None:
-        """Something that the node sends."""
+    def dispatch(self, send: Any) -> None:
+        """Route one output of a handler. A message without a link returns to the node."""
         if isinstance(send, Note):
             if isinstance(send.word, Owed):
-                self.field.owed(send.to, send.word.event)
+                self.env.expect_delivery(send.to, send.word.event)
         elif self.node.linked(send[0]):
-            self.post(*send)
+            self.enqueue(*send)
         else:
-            self.do("returned", *send)
+            self.handle("returned", *send)
 
-    def post(self, to: str, message: Any) -> None:
-        """Send it after what went there before, and again until it is acknowledged.
+    def enqueue(self, to: str, message: Any) -> None:
+        """Queue a message for in-order delivery, with retransmission until it is acknowledged.
 
-        An event that was kept is sent but once, and so is what publishers say.
+        Replayed events and publishers' messages are transmitted only once.
         """
         hops = self.hops.get(event_of(message), 0) + 1
-        data = Data(message, next(self.numbers), self.since.get(to, 0.0), hops)
-        queue = self.waiting.setdefault(to, deque())
+        data = Data(message, next(self.sequence), self.link_epochs.get(to, 0.0), hops)
+        queue = self.unacknowledged.setdefault(to, deque())
         queue.append(data)
         if len(queue) == 1:
             self.send_first(to)
 
-    asks_back = True
+    wants_acks = True
 
     def send_first(self, to: str) -> None:
-        """Once more."""
-        self.tries[to] = self.tries.get(to, 0) + 1
-        self.field.send(self.me, to, self.waiting[to][0])
+        """Transmit or retransmit the first queued message."""
+        self.attempts[to] = self.attempts.get(to, 0) + 1
+        self.env.send(self.name, to, self.unacknowledged[to][0])
 
-    def has_sent(self, to: str, word: Any) -> None:
-        """It has left the radio."""
-        if isinstance(word, Data) and self.waiting.get(to) and self.waiting[to][0] is word:
-            if isinstance(word.message, Rep) or not self.asks_back:
-                self.has_arrived(to)
+    def on_transmitted(self, to: str, payload: Any) -> None:
+        """Start the acknowledgement timer, or go on to the next message if none is expected."""
+        if (
+            isinstance(payload, Data)
+            and self.unacknowledged.get(to)
+            and self.unacknowledged[to][0] is payload
+        ):
+            if isinstance(payload.message, Rep) or not self.wants_acks:
+                self.send_next(to)
             else:
-                wait = self.field.draw.uniform(0.5, 1.5) * self.field.world.patience
-                self.field.later(wait, self.too_late, to, word, self.tries[to])
+                timeout = self.env.rng.uniform(0.5, 1.5) * self.env.world.patience
+                self.env.schedule(timeout, self.on_ack_timeout, to, payload, self.attempts[to])
 
-    def has_arrived(self, to: str) -> None:
-        """The next one, then."""
-        self.waiting[to].popleft()
-        self.tries[to] = 0
-        if self.waiting[to]:
+    def send_next(self, to: str) -> None:
+        """Drop the first queued message, and transmit the next."""
+        self.unacknowledged[to].popleft()
+        self.attempts[to] = 0
+        if self.unacknowledged[to]:
             self.send_first(to)
 
-    def too_late(self, to: str, word: Data, tries: int) -> None:
-        """There was no answer, unless there was."""
-        queue = self.waiting.get(to)
-        if queue and queue[0] is word and self.tries[to] == tries:
-            if tries < self.field.world.tries:
+    def on_ack_timeout(self, to: str, payload: Data, attempts: int) -> None:
+        """Retransmit or disconnect, unless the frame has been acknowledged meanwhile."""
+        queue = self.unacknowledged.get(to)
+        if queue and queue[0] is payload and self.attempts[to] == attempts:
+            if attempts < self.env.world.tries:
                 self.send_first(to)
             else:
-                self.lose(to)
+                self.disconnect(to)
 
-    def lose(self, to: str) -> None:
-        """The other is out of reach: what it did not get comes back."""
-        back, self.tries[to] = self.waiting.pop(to, deque()), 0
+    def disconnect(self, to: str) -> None:
+        """Take the link down, and return its unacknowledged messages to the node."""
+        undelivered, self.attempts[to] = self.unacknowledged.pop(to, deque()), 0
         if self.node.linked(to):
-            self.do("link_down", to)
-        for data in back:
-            self.do("returned", to, data.message)
+            self.handle("link_down", to)
+        for data in undelivered:
+            self.handle("returned", to, data.message)
 
-    def hear(self, sender: str, word: Any) -> None:
-        """A frame has arrived."""
-        if isinstance(word, Round):
-            if self.node.linked(sender) or self.field.is_near(self.me, sender):
-                self.beats(sender, word)
-        elif isinstance(word, Got):
-            queue = self.waiting.get(sender)
-            if queue and queue[0].number == word.number:
-                self.has_arrived(sender)
+    def on_frame(self, sender: str, payload: Any) -> None:
+        if isinstance(payload, Beacon):
+            if self.node.linked(sender) or self.env.is_in_range(self.name, sender):
+                self.on_beacon(sender, payload)
+        elif isinstance(payload, Ack):
+            queue = self.unacknowledged.get(sender)
+            if queue and queue[0].sequence == payload.sequence:
+                self.send_next(sender)
         else:
-            self.takes(sender, word)
+            self.on_data(sender, payload)
 
-    def takes(self, sender: str, data: Data) -> None:
-        """A message, perhaps again."""
-        if not self.shares(sender, data.since):
+    def on_data(self, sender: str, data: Data) -> None:
+        """Acknowledge a data frame and deliver its message, unless it is stale or a duplicate."""
+        if not self.accept_link(sender, data.link_epoch):
             return
         if not isinstance(data.message, Rep):
-            self.field.send(self.me, sender, Got(data.number))
-        if data.number <= self.newest.get(sender, 0):
+            self.env.send(self.name, sender, Ack(data.sequence))
+        if data.sequence <= self.last_received.get(sender, 0):
             return
-        self.newest[sender] = data.number
+        self.last_received[sender] = data.sequence
         event, to = event_of(data.message)
         if event is not None:
             self.hops[event, to] = data.hops
-            self.field.carried(event, data.hops)
-            if to == self.me or isinstance(self.node, SubscriberNode):
-                self.field.received(self.me, event, data.hops)
-        self.do("receive", sender, data.message)
+            self.env.record_hops(event, data.hops)
+            if to == self.name or isinstance(self.node, SubscriberNode):
+                self.env.record_delivery(self.name, event, data.hops)
+        self.handle("receive", sender, data.message)
 
-    def forgotten(self, other: str, word: Round) -> bool:
-        """The other takes it for a neighbour no longer."""
-        told = self.me in word.near or self.waiting.get(other)
-        return not told and self.node.linked(other) and self.field.now > self.joined + 0.5
+    def is_dropped_by(self, other: str, payload: Beacon) -> bool:
+        """Return whether a linked neighbour's beacon no longer lists this node."""
+        is_known = self.name in payload.neighbours or self.unacknowledged.get(other)
+        return not is_known and self.node.linked(other) and self.env.now > self.joined_at + 0.5
 
-    joined = near = 0.0  # when it joined its next hop, or its broker, and when it heard it last
+    joined_at = last_heard = 0.0  # both refer to the next hop, or a client's broker
 
-    def stays(self, hop: str | None, sender: str) -> bool:
-        """It hears another than its next hop, which it may yet hear again."""
+    def keeps_next_hop(self, hop: str | None, sender: str) -> bool:
+        """Return whether to ignore another broker's beacon, as the next hop was heard recently.
+
+        A beacon from the next hop itself updates `last_heard`.
+        """
         if sender == hop:
-            self.near = self.field.now
+            self.last_heard = self.env.now
             return False
-        known = hop is not None and self.node.linked(hop)
-        return known and self.field.now - self.near < self.patience
+        is_linked = hop is not None and self.node.linked(hop)
+        return is_linked and self.env.now - self.last_heard < self.silence_timeout
 
-    def shares(self, sender: str, since: float) -> bool:
-        """Both mean the same link.  One that the sender has opened replaces another."""
-        if since > self.since.get(sender, 0.0):
+    def accept_link(self, sender: str, epoch: float) -> bool:
+        """Return whether `epoch` identifies the current link. A later epoch replaces the link."""
+        if epoch > self.link_epochs.get(sender, 0.0):
             if self.node.linked(sender):
-                self.lose(sender)
-            self.since[sender] = since
-            self.do("link_up", sender)
-        return since == self.since.get(sender) and self.node.linked(sender)
+                self.disconnect(sender)
+            self.link_epochs[sender] = epoch
+            self.handle("link_up", sender)
+        return epoch == self.link_epochs.get(sender) and self.node.linked(sender)
 
-    def beats(self, sender: str, word: Round) -> None:
-        """It hears a heartbeat."""
+    def on_beacon(self, sender: str, payload: Beacon) -> None:
+        """Handle a heartbeat. By default it is ignored."""
 
 
 class BrokerMote(Mote):
-    """A broker, with its part in the overlay below it."""
+    """A broker that runs the heartbeat overlay protocol."""
 
     node: BrokerNode
 
-    def __init__(self, me: str, node: BrokerNode, field: Field, readings: Readings) -> None:
-        super().__init__(me, node, field)
-        member = Member(me, me, None, 0)  # type: ignore[arg-type]
-        self.station = Station(member, field.world.misses, readings, hears=(EVERYBODY,))
+    def __init__(self, name: str, node: BrokerNode, env: Environment, readings: Readings) -> None:
+        super().__init__(name, node, env)
+        member = Member(name, name, None, 0)  # type: ignore[arg-type]
+        self.station = Station(member, env.world.misses, readings, hears=(BROADCAST,))
         self.timer = ""
 
-    def wait(self) -> None:
-        """Its one timer may be another now."""
+    def update_timer(self) -> None:
+        """Start the overlay's single timer if it has changed."""
         ((name, periods),) = self.station.timers().items()
         if name != self.timer:
             self.timer = name
-            self.field.later(periods * self.field.world.period, self.rings, name)
+            self.env.schedule(periods * self.env.world.period, self.on_timer, name)
 
-    def rings(self, name: str) -> None:
-        """The wait is over."""
+    def on_timer(self, name: str) -> None:
         if name == self.timer:
-            self.overlay(self.station.timeout(name))
+            self.apply_overlay(self.station.timeout(name))
 
-    def overlay(self, answer: Any) -> None:
-        """What the overlay does is told to the broker, and to all who hear it."""
+    def apply_overlay(self, result: Any) -> None:
+        """Apply an overlay handler's result: change the broker's links and broadcast heartbeats."""
         before = self.station.member
-        ((station, sends),) = answers(answer, self.station, "overlay")
+        ((station, sends),) = answers(result, self.station, "overlay")
         hop = station.member.hop
         if hop is None and before.hop is not None:
-            self.field.joined(self.me, None)
-        self.station = replace(station, hears=(EVERYBODY,) if hop is None else (EVERYBODY, hop))
+            self.env.record_attachment(self.name, None)
+        self.station = replace(station, hears=(BROADCAST,) if hop is None else (BROADCAST, hop))
         for send in sends:
             if isinstance(send, Close) and self.node.linked(send.other):
-                self.lose(send.other)
+                self.disconnect(send.other)
             elif isinstance(send, Open):
                 self.migrations += 1
-                self.joined = self.near = self.since[send.other] = self.field.now
-                self.field.joined(self.me, send.other)
-                self.do("opened", send.other, before.hop or before.last)
-            elif isinstance(send, tuple) and send[0] == EVERYBODY:
-                passed = send[1].leader != self.me
-                wait = self.field.draw.uniform(0, self.field.world.spreads) if passed else 0.0
-                self.field.later(wait, self.beat, send[1], hop)
-        self.wait()
+                self.joined_at = self.last_heard = self.link_epochs[send.other] = self.env.now
+                self.env.record_attachment(self.name, send.other)
+                self.handle("opened", send.other, before.hop or before.last)
+            elif isinstance(send, tuple) and send[0] == BROADCAST:
+                is_relayed = send[1].leader != self.name
+                delay = self.env.rng.uniform(0, self.env.world.spreads) if is_relayed else 0.0
+                self.env.schedule(delay, self.broadcast_beacon, send[1], hop)
+        self.update_timer()
 
-    def beat(self, beat: Heartbeat, hop: str | None) -> None:
-        """All who hear it are told."""
-        own = self.node.own
-        near = (*own.neighbours, *own.subscribers, *own.publishers)
-        self.field.send(self.me, None, Round(beat, hop, near))
+    def broadcast_beacon(self, beat: Heartbeat, hop: str | None) -> None:
+        state = self.node.own
+        neighbours = (*state.neighbours, *state.subscribers, *state.publishers)
+        self.env.send(self.name, None, Beacon(beat, hop, neighbours))
 
-    def beats(self, sender: str, word: Round) -> None:
-        mine = self.station.member.hop
-        if sender == mine and self.forgotten(sender, word):
-            self.lose(sender)
-        if word.hop != self.me and sender != mine and self.node.linked(sender):
-            self.lose(sender)  # it follows another
-        same = word.beat.leader == self.station.member.leader
-        if self.stays(mine, sender) and same:
+    def on_beacon(self, sender: str, payload: Beacon) -> None:
+        next_hop = self.station.member.hop
+        if sender == next_hop and self.is_dropped_by(sender, payload):
+            self.disconnect(sender)
+        if payload.hop != self.name and sender != next_hop and self.node.linked(sender):
+            self.disconnect(sender)  # it has chosen another next hop
+        has_same_leader = payload.beat.leader == self.station.member.leader
+        if self.keeps_next_hop(next_hop, sender) and has_same_leader:
             return
-        answer = self.station.receive(sender, word.beat)
-        if answer is LATER:
-            self.field.later(self.field.world.period / 2, self.late, sender, word)
-        elif answer is not None:
-            self.overlay(answer)
+        result = self.station.receive(sender, payload.beat)
+        if result is LATER:
+            self.env.schedule(self.env.world.period / 2, self.on_deferred_beacon, sender, payload)
+        elif result is not None:
+            self.apply_overlay(result)
 
-    def late(self, sender: str, word: Round) -> None:
-        """Half a period later the next hop was not heard."""
-        if self.station.member.newest < word.beat.round:
+    def on_deferred_beacon(self, sender: str, payload: Beacon) -> None:
+        """Accept a deferred beacon if the next hop has not relayed its round by now."""
+        if self.station.member.newest < payload.beat.round:
             self.station = replace(self.station, member=replace(self.station.member, missed=1))
-            self.beats(sender, word)
+            self.on_beacon(sender, payload)
 
-    def lose(self, to: str) -> None:
+    def disconnect(self, to: str) -> None:
         if to == self.station.member.hop:
             self.station = replace(self.station, joined=False)
-        super().lose(to)
+        super().disconnect(to)
 
 
 class ClientMote(Mote):
-    """A subscriber or publisher: it goes to the broker that it hears first."""
+    """A subscriber or publisher that attaches to the first broker that it hears."""
 
-    def __init__(self, me: str, node: Party[Any], field: Field) -> None:
-        super().__init__(me, node, field)
-        self.member = Member(me, me, None, 0)  # type: ignore[arg-type]
-        self.asks_back = isinstance(node, SubscriberNode)
-        self.followed = 0.0  # when it last took a heartbeat
-        self.kept: list[str] = []  # events, while there is no broker
+    def __init__(self, name: str, node: Party[Any], env: Environment) -> None:
+        super().__init__(name, node, env)
+        self.member = Member(name, name, None, 0)  # type: ignore[arg-type]
+        self.wants_acks = isinstance(node, SubscriberNode)
+        self.last_beacon = 0.0  # when it last accepted a heartbeat
+        self.buffered: list[str] = []  # events published while detached
 
-    def beats(self, sender: str, word: Round) -> None:
-        i, beat = self.member, word.beat
-        if self.stays(i.hop, sender):
+    def on_beacon(self, sender: str, payload: Beacon) -> None:
+        member, beat = self.member, payload.beat
+        if self.keeps_next_hop(member.hop, sender):
             return
-        better = i.hop is None or i.prefers(beat)
-        silent = self.field.now - self.followed > self.patience
-        if not (better or silent or (beat.leader == i.leader and beat.round > i.newest)):
+        better = member.hop is None or member.prefers(beat)
+        silent = self.env.now - self.last_beacon > self.silence_timeout
+        if not (better or silent or (beat.leader == member.leader and beat.round > member.newest)):
             return
-        self.member = i.follows(beat, sender)  # type: ignore[arg-type]
-        self.followed = self.field.now
-        if self.asks_back and self.forgotten(sender, word):
-            self.lose(sender)
+        self.member = member.follows(beat, sender)  # type: ignore[arg-type]
+        self.last_beacon = self.env.now
+        if self.wants_acks and self.is_dropped_by(sender, payload):
+            self.disconnect(sender)
         if not self.node.linked(sender):
-            before = i.hop
-            if before is not None and self.node.linked(before):
-                self.lose(before)
-            self.migrations += sender != before
-            self.joined = self.near = self.since[sender] = self.field.now
-            self.field.joined(self.me, sender)
-            self.do("opened", sender, before)
-            kept, self.kept = self.kept, []
-            for event in kept:
+            previous = member.hop
+            if previous is not None and self.node.linked(previous):
+                self.disconnect(previous)
+            self.migrations += sender != previous
+            self.joined_at = self.last_heard = self.link_epochs[sender] = self.env.now
+            self.env.record_attachment(self.name, sender)
+            self.handle("opened", sender, previous)
+            buffered, self.buffered = self.buffered, []
+            for event in buffered:
                 self.publish(event)
 
     def publish(self, event: str) -> None:
         """Hand an event to the broker, or keep it until there is one."""
         if self.node.own.attached:
-            self.do("receive", None, event)
+            self.handle("receive", None, event)
         else:
-            self.kept.append(event)
+            self.buffered.append(event)
 
 
 def event_of(message: Any) -> tuple[str | None, str | None]:
-    """The event that a message carries, and to whom alone."""
+    """Return the message's event and its single recipient, each None if absent."""
     return getattr(message, "event", None), getattr(message, "to", None)
 
 
-def size(word: Any, world: World) -> int:
-    """Bytes."""
-    if isinstance(word, Data):
-        if isinstance(word.message, Pub | Rep | Packet):
+def frame_size(payload: Any, world: RadioParameters) -> int:
+    """Return the size in bytes of the frame that carries `payload`."""
+    if isinstance(payload, Data):
+        if isinstance(payload.message, Pub | Rep | Packet):
             return world.payload + world.overhead
-        return (fields_of(word.message) + 2) * world.field + world.overhead
-    return fields_of(word) * world.field + world.overhead
+        return (count_fields(payload.message) + 2) * world.field + world.overhead
+    return count_fields(payload) * world.field + world.overhead
 
 
 @lru_cache(10_000)
-def fields_of(word: Any) -> int:
-    """How many values it carries."""
-    if isinstance(word, tuple | frozenset):
-        return sum(map(fields_of, word))
-    if hasattr(word, "__slots__") and not isinstance(word, str):
-        names = [name for name in word.__slots__ if not left_out(word, name)]
-        return sum(fields_of(getattr(word, name)) for name in names)
+def count_fields(payload: Any) -> int:
+    """Return the number of scalar values in `payload`, recursively."""
+    if isinstance(payload, tuple | frozenset):
+        return sum(map(count_fields, payload))
+    if hasattr(payload, "__slots__") and not isinstance(payload, str):
+        names = [name for name in payload.__slots__ if not left_out(payload, name)]
+        return sum(count_fields(getattr(payload, name)) for name in names)
     return 1

@@ -1,7 +1,9 @@
-"""The papers' radio world: every parameter, and what it rests on.
+"""The parameters of the radio simulation, each with its source.
 
-stated: in a paper.  default: of Castalia, the simulator that they used.  inferred: read off the
-published raw data.  guessed, fitted: neither is known.
+* stated: given in a paper.
+* default: the default of Castalia, the simulator that the papers used.
+* inferred: derived from the published raw data.
+* guessed, fitted: the original value is unknown.
 """
 
 from __future__ import annotations
@@ -11,7 +13,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Configuration:
-    """Who is there, and how large the square is: TR19 Table 5; stated."""
+    """The numbers of nodes and the side of the square area (TR19 Table 5)."""
 
     publishers: int
     subscribers: int
@@ -29,31 +31,31 @@ CONFIGURATIONS = {
 
 
 @dataclass(frozen=True, slots=True)
-class World:
-    """What does not depend on the configuration."""
+class RadioParameters:
+    """The parameters shared by all configurations. The field names are `--set` keys."""
 
-    speed: float = 2.0  # m/s, to a random point, and on to the next; stated
-    publishes: float = 500.0  # s, one event a second; inferred
-    lasts: float = 700.0  # s; stated
+    speed: float = 2.0  # m/s; stated
+    publishes: float = 500.0  # s of publishing, at one event per second; inferred
+    lasts: float = 700.0  # s, the duration of a run; stated
     payload: int = 100  # bytes of an event; stated
     field: int = 2  # bytes of each field of other messages; guessed
     overhead: int = 30  # bytes: application 5, network 10, MAC 9, physical 6; default
     cell: float = 5.0  # m, within which there is no path loss; default
-    near: float = 55.0  # dB lost on the first metre; default
+    near: float = 55.0  # dB, the path loss at one metre; default
     exponent: float = 2.4  # of the path loss; default
-    shadow: float = 4.0  # dB, of each pair of cells, drawn once; default
-    skew: float = 1.0  # dB, between the two directions; default
+    shadow: float = 4.0  # dB, the standard deviation of shadowing per pair of cells; default
+    skew: float = 1.0  # dB, the standard deviation between the two directions; default
     noise: float = -100.0  # dBm; default
-    hears: float = -95.0  # dBm: weaker signals are neither heard nor sensed; default
-    bits: float = 250_000.0  # a second; default
-    width: float = 194_000.0  # Hz, of noise; default
-    senses: float = 128e-6  # s, before a node decides that the air is free; default
-    turns: float = 10e-6  # s, from receiving to sending; default
-    backs_off: float = 0.016  # s at most, times the attempts so far; stated, "CSMA of Castalia"
+    hears: float = -95.0  # dBm, the receiver sensitivity and carrier-sense threshold; default
+    bits: float = 250_000.0  # bit/s; default
+    width: float = 194_000.0  # Hz, the noise bandwidth; default
+    senses: float = 128e-6  # s, the duration of carrier sensing; default
+    turns: float = 10e-6  # s, the turnaround from receiving to transmitting; default
+    backs_off: float = 0.016  # s, the maximum backoff per attempt; stated ("CSMA of Castalia")
     buffer: int = 32  # frames; default
     period: float = 1.0  # s from one heartbeat to the next; inferred
-    spreads: float = 0.0  # s at most, before a broker passes a heartbeat on; inferred
-    joins: float = -93.0  # dBm: who is weaker becomes no next hop; fitted
-    misses: int = 15  # heartbeats, before a node takes another next hop; fitted
-    tries: int = 10  # of a message that is acknowledged; fitted
-    patience: float = 0.4  # s, for an acknowledgement; fitted
+    spreads: float = 0.0  # s, the maximum jitter before relaying a heartbeat; inferred
+    joins: float = -93.0  # dBm, the weakest signal of a new next hop; fitted
+    misses: int = 15  # missed heartbeats before a node changes its next hop; fitted
+    tries: int = 10  # transmissions of a message before the link counts as down; fitted
+    patience: float = 0.4  # s, the acknowledgement timeout; fitted

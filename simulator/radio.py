@@ -1,7 +1,8 @@
-"""Radios: who hears whom, what disturbs whom, and who waits for whom.
+"""A shared radio channel with CSMA and additive interference.
 
-A frame arrives if none of its bits is wrong.  Whoever wants to send listens before, and if the air
-is free sends all that waits.
+A frame is received if it has no bit error; the error rate depends on the
+signal-to-interference-plus-noise ratio (SINR). A node that senses an idle channel transmits its
+whole queue.
 """
 
 from __future__ import annotations
@@ -13,126 +14,143 @@ from math import erfc, exp, log1p, sqrt
 from random import Random
 from typing import Any, NamedTuple
 
-from .parameters import World
+from .parameters import RadioParameters
 
-HOPELESS = -20.0  # logarithm of a chance that is none
+MIN_LOG_PROBABILITY = -20.0  # below this, a reception is abandoned
 
 
 class Frame(NamedTuple):
-    """What is sent in one go."""
-
     sender: int
-    to: int | None  # None: whoever hears it
+    to: int | None  # None for a broadcast
     size: int  # bytes
-    word: Any
+    payload: Any
 
 
 @dataclass(slots=True)
-class Sending:
-    """A frame in the air."""
+class Transmission:
+    """A frame that is being transmitted."""
 
     frame: Frame
-    chance: dict[int, float] = field(default_factory=dict)  # by hearer: the logarithm
+    log_probability: dict[int, float] = field(default_factory=dict)  # of reception, by receiver
 
 
-def error_rate(ratio: float, world: World) -> float:
-    """How likely a bit is wrong, where the signal is so many times as strong as all else."""
-    return 0.5 * erfc(sqrt(ratio * world.width / world.bits))
+def bit_error_rate(sinr: float, world: RadioParameters) -> float:
+    """Return the probability of a bit error at a linear SINR."""
+    return 0.5 * erfc(sqrt(sinr * world.width / world.bits))
 
 
-class Air:
-    """What the radios of a field share."""
+class RadioChannel:
+    """The medium, and the MAC state of every node. Nodes are identified by index."""
 
     def __init__(
         self,
         nodes: int,
-        world: World,
-        draw: Random,
-        later: Callable[..., None],
-        arrived: Callable[[int, Frame], None],
-        left: Callable[[Frame], None],
+        world: RadioParameters,
+        rng: Random,
+        schedule: Callable[..., None],
+        on_received: Callable[[int, Frame], None],
+        on_transmitted: Callable[[Frame], None],
     ) -> None:
-        self.world, self.draw, self.later = world, draw, later
-        self.arrived, self.left = arrived, left
-        self.power: Sequence[Sequence[float]] = [[0.0] * nodes] * nodes  # mW, from and to
-        self.noise, self.least = 10 ** (world.noise / 10), 10 ** (world.hears / 10)
-        self.waiting: list[deque[Frame]] = [deque() for _ in range(nodes)]
+        self.world, self.rng, self.schedule = world, rng, schedule
+        self.on_received, self.on_transmitted = on_received, on_transmitted
+        self.power: Sequence[Sequence[float]] = [[0.0] * nodes] * nodes  # mW, [sender][receiver]
+        self.noise, self.sensitivity = 10 ** (world.noise / 10), 10 ** (world.hears / 10)
+        self.queues: list[deque[Frame]] = [deque() for _ in range(nodes)]
         self.attempts = [0] * nodes
-        self.busy = [False] * nodes  # wants to send, or does
-        self.talks = [False] * nodes
-        self.there: list[Sending] = []
-        self.settled = 0.0  # up to then the chances are worked out
+        self.busy = [False] * nodes  # contending or transmitting
+        self.is_transmitting = [False] * nodes
+        self.transmissions: list[Transmission] = []
+        self.updated_at = 0.0  # the time up to which bit errors are accounted for
         self.sent = [0] * nodes
         self.dropped = 0
         self.now = 0.0
 
     def send(self, frame: Frame) -> None:
-        """Have a node send a frame when it can."""
-        u = frame.sender
-        if len(self.waiting[u]) >= self.world.buffer:
+        """Queue a frame for transmission, or drop it if the sender's buffer is full."""
+        sender = frame.sender
+        if len(self.queues[sender]) >= self.world.buffer:
             self.dropped += 1
             return
-        self.waiting[u].append(frame)
-        if not self.busy[u]:
-            self.busy[u] = True
-            self.later(self.world.senses, self.sense, u)
+        self.queues[sender].append(frame)
+        if not self.busy[sender]:
+            self.busy[sender] = True
+            self.schedule(self.world.senses, self.sense, sender)
 
-    def sense(self, u: int) -> None:
-        """The node has listened."""
-        if sum([self.power[one.frame.sender][u] for one in self.there]) < self.least:
-            self.attempts[u] = 0
-            self.later(self.world.turns, self.begin, u)
+    def sense(self, sender: int) -> None:
+        """Transmit if the channel is idle; otherwise back off and sense again."""
+        if (
+            sum(
+                [
+                    self.power[transmission.frame.sender][sender]
+                    for transmission in self.transmissions
+                ]
+            )
+            < self.sensitivity
+        ):
+            self.attempts[sender] = 0
+            self.schedule(self.world.turns, self.start_transmission, sender)
         else:
-            self.attempts[u] += 1
-            wait = self.draw.uniform(0, self.world.backs_off * self.attempts[u])
-            self.later(wait + self.world.senses, self.sense, u)
+            self.attempts[sender] += 1
+            backoff = self.rng.uniform(0, self.world.backs_off * self.attempts[sender])
+            self.schedule(backoff + self.world.senses, self.sense, sender)
 
-    def begin(self, u: int) -> None:
-        """The next frame of a node goes into the air."""
-        self.settle()
-        frame, power = self.waiting[u].popleft(), self.power[u]
-        hearers = range(len(power)) if frame.to is None else (frame.to,)
-        sending = Sending(frame)
-        for v in hearers:
-            if v != u and not self.talks[v] and power[v] >= self.least:
-                sending.chance[v] = 0.0
-        for other in self.there:
-            other.chance.pop(u, None)  # who sends hears nothing
-        self.there.append(sending)
-        self.talks[u] = True
-        self.sent[u] += 1
-        self.later(frame.size * 8 / self.world.bits, self.end, sending)
+    def start_transmission(self, sender: int) -> None:
+        self.accumulate_errors()
+        frame, power = self.queues[sender].popleft(), self.power[sender]
+        receivers = range(len(power)) if frame.to is None else (frame.to,)
+        transmission = Transmission(frame)
+        for receiver in receivers:
+            if (
+                receiver != sender
+                and not self.is_transmitting[receiver]
+                and power[receiver] >= self.sensitivity
+            ):
+                transmission.log_probability[receiver] = 0.0
+        for other in self.transmissions:
+            other.log_probability.pop(sender, None)  # the radio is half duplex
+        self.transmissions.append(transmission)
+        self.is_transmitting[sender] = True
+        self.sent[sender] += 1
+        self.schedule(frame.size * 8 / self.world.bits, self.end_transmission, transmission)
 
-    def end(self, sending: Sending) -> None:
-        """It has been sent, and arrives where no bit is wrong."""
-        self.settle()
-        self.there.remove(sending)
-        u = sending.frame.sender
-        self.talks[u] = False
-        if self.waiting[u]:
-            self.begin(u)
+    def end_transmission(self, transmission: Transmission) -> None:
+        """Start the sender's next frame, and deliver this one wherever it had no bit error."""
+        self.accumulate_errors()
+        self.transmissions.remove(transmission)
+        sender = transmission.frame.sender
+        self.is_transmitting[sender] = False
+        if self.queues[sender]:
+            self.start_transmission(sender)
         else:
-            self.busy[u] = False
-        self.left(sending.frame)
-        for v, chance in sending.chance.items():
-            if chance == 0.0 or self.draw.random() < exp(chance):
-                self.arrived(v, sending.frame)
+            self.busy[sender] = False
+        self.on_transmitted(transmission.frame)
+        for receiver, log_probability in transmission.log_probability.items():
+            if log_probability == 0.0 or self.rng.random() < exp(log_probability):
+                self.on_received(receiver, transmission.frame)
 
-    def settle(self) -> None:
-        """Work out the chances up to now: from here on others disturb, or no longer."""
-        bits, self.settled = (self.now - self.settled) * self.world.bits, self.now
+    def accumulate_errors(self) -> None:
+        """Update the reception probabilities. Call it before the set of transmissions changes."""
+        bits, self.updated_at = (self.now - self.updated_at) * self.world.bits, self.now
         if not bits:
             return
-        for one in self.there:
-            strength = self.power[one.frame.sender]
-            others = [self.power[other.frame.sender] for other in self.there if other is not one]
-            for v, chance in [*one.chance.items()]:
-                against = self.noise + sum([power[v] for power in others]) if others else self.noise
-                ratio = strength[v] / against
-                if ratio > 25:  # not one bit in 10^10 is wrong
+        for transmission in self.transmissions:
+            strength = self.power[transmission.frame.sender]
+            others = [
+                self.power[other.frame.sender]
+                for other in self.transmissions
+                if other is not transmission
+            ]
+            for receiver, log_probability in [*transmission.log_probability.items()]:
+                interference = (
+                    self.noise + sum([power[receiver] for power in others])
+                    if others
+                    else self.noise
+                )
+                sinr = strength[receiver] / interference
+                if sinr > 25:  # the bit error rate is negligible
                     continue
-                chance += bits * log1p(-error_rate(ratio, self.world))
-                if chance > HOPELESS:
-                    one.chance[v] = chance
+                log_probability += bits * log1p(-bit_error_rate(sinr, self.world))
+                if log_probability > MIN_LOG_PROBABILITY:
+                    transmission.log_probability[receiver] = log_probability
                 else:
-                    del one.chance[v]
+                    del transmission.log_probability[receiver]

@@ -1,4 +1,4 @@
-"""What a node of AODV needs on a radio: timers, and somebody who tells all that hear it."""
+"""The link layer below an AODV router: timers and broadcasts."""
 
 from __future__ import annotations
 
@@ -6,50 +6,54 @@ from typing import Any
 
 from roamcheck.spec.aodv import Careful, Packet, Rerr, Router, Rreq
 
-from .motes import EVERYBODY, Field, Mote
+from .motes import BROADCAST, Environment, Mote
 
 
 class RouterMote(Mote):
-    """A node of AODV; a publisher knows who wants its events."""
+    """An AODV router. A publisher is given its recipients in advance."""
 
     node: Router  # type: ignore[assignment]
 
-    def __init__(self, me: str, field: Field, careful: Careful, to: tuple[str, ...]) -> None:
-        super().__init__(me, Router(me, (EVERYBODY,), careful), field)  # type: ignore[arg-type]
-        self.to, self.timers = to, dict[str, int]()
+    def __init__(
+        self, name: str, env: Environment, careful: Careful, recipients: tuple[str, ...]
+    ) -> None:
+        super().__init__(name, Router(name, (BROADCAST,), careful), env)  # type: ignore[arg-type]
+        self.recipients, self.timers = recipients, dict[str, int]()
 
-    def do(self, event: str, *arguments: Any) -> None:
-        super().do(event, *arguments)
+    def handle(self, event: str, *arguments: Any) -> None:
+        super().handle(event, *arguments)
         wanted = self.node.timers()
-        self.timers = {name: which for name, which in self.timers.items() if name in wanted}
+        self.timers = {
+            name: generation for name, generation in self.timers.items() if name in wanted
+        }
         for name, seconds in wanted.items():  # in order, so that the same seed gives the same run
             if name not in self.timers:
-                self.timers[name] = which = next(self.numbers)
-                self.field.later(seconds, self.rings, name, which)
+                self.timers[name] = generation = next(self.sequence)
+                self.env.schedule(seconds, self.on_timer, name, generation)
 
-    def rings(self, name: str, which: int) -> None:
-        """A wait is over, unless it has ended before."""
-        if self.timers.get(name) == which:
+    def on_timer(self, name: str, generation: int) -> None:
+        """Fire a timer, unless it has been cancelled or restarted."""
+        if self.timers.get(name) == generation:
             del self.timers[name]
-            self.do("timeout", name)
+            self.handle("timeout", name)
 
-    def says(self, send: Any) -> None:
-        if send[0] == EVERYBODY:
-            self.field.send(self.me, None, send[1])
+    def dispatch(self, send: Any) -> None:
+        if send[0] == BROADCAST:
+            self.env.send(self.name, None, send[1])
         else:
-            self.post(*send)
+            self.enqueue(*send)
 
-    def hear(self, sender: str, word: Any) -> None:
-        if isinstance(word, Rreq | Rerr):
-            self.do("receive", sender, word)
+    def on_frame(self, sender: str, payload: Any) -> None:
+        if isinstance(payload, Rreq | Rerr):
+            self.handle("receive", sender, payload)
         else:
-            super().hear(sender, word)
+            super().on_frame(sender, payload)
 
-    def shares(self, sender: str, since: float) -> bool:
+    def accept_link(self, sender: str, epoch: float) -> bool:
         return True  # there are no links
 
     def publish(self, event: str) -> None:
-        """Send an event to everybody who wants it."""
-        for subscriber in self.to:
-            self.field.owed(subscriber, event)
-            self.do("receive", None, Packet(subscriber, event))
+        """Unicast an event to every recipient."""
+        for subscriber in self.recipients:
+            self.env.expect_delivery(subscriber, event)
+            self.handle("receive", None, Packet(subscriber, event))

@@ -16,7 +16,7 @@ from roamcheck.model.interface import Model, Slot, State, Step, StepKind, seen
 from roamcheck.model.runtime.node import timer_durations
 from roamcheck.spec.errors import HandlerError
 
-from .timing import Timing, between
+from .timing import Timing, sample
 
 T = TypeVar("T")
 TIMEOUTS = ("timeout", "timeout too early")
@@ -29,11 +29,11 @@ class Event(NamedTuple):
     subject: Any  # a timer's name, or a message of an unordered channel
 
 
-class Clocks:
+class Scheduler:
     """The scheduler of one run."""
 
     def __init__(self, model: Model, layout: Places, timing: Timing, seed: str) -> None:
-        self.model, self.layout, self.timing, self.draw = model, layout, timing, Random(seed)
+        self.model, self.layout, self.timing, self.rng = model, layout, timing, Random(seed)
         self.now, self.end, self.simultaneous = 0.0, timing.most, 0
         self.moves_made: set[Event] = set()
         self.deadlines: dict[Event, float] = {}
@@ -78,10 +78,10 @@ class Clocks:
             self.moves_made.add(event)
             self.end = self.now + self.timing.most
         loss = self.losses.get(position(step)) if step.action == "deliver" else None
-        return loss if loss in enabled and self.draw.random() < self.timing.loss else index
+        return loss if loss in enabled and self.rng.random() < self.timing.loss else index
 
     def pick(self, options: Sequence[T]) -> T:
-        return self.draw.choice(options) if len(options) > 1 else options[0]
+        return self.rng.choice(options) if len(options) > 1 else options[0]
 
     def track_messages(self, state: State) -> None:
         """Schedule the new messages, and forget those that vanished with their link."""
@@ -90,7 +90,7 @@ class Clocks:
             while len(arrivals) > count:
                 arrivals.pop()
             while len(arrivals) < count:
-                time = self.now + between(self.timing.latency, self.draw)
+                time = self.now + sample(self.timing.latency, self.rng)
                 arrivals.append(max(time, arrivals[-1]) if arrivals else time)
 
     def track_timers(self, state: State) -> None:
@@ -128,7 +128,7 @@ class Clocks:
         timing = self.timing
         match step.action:
             case "notice":
-                return between(timing.notice, self.draw)
+                return sample(timing.notice, self.rng)
             case "timeout":
                 return timing.retry
             case "period":
@@ -136,8 +136,8 @@ class Clocks:
             case "half":
                 return timing.period / 2
         if step.kind in (StepKind.ENVIRONMENT, StepKind.MAY):
-            return self.draw.uniform(0, timing.moves)
-        return between(timing.latency, self.draw)
+            return self.rng.uniform(0, timing.moves)
+        return sample(timing.latency, self.rng)
 
 
 def position(step: Step) -> Hashable:

@@ -1,7 +1,7 @@
-"""How long things take, and what gets lost: each a choice, and none a measurement.
+"""The delays and loss rate of a simulation.
 
-Where nothing is said, a message takes as long as in a local network of radios, and an end of a link
-finds out as late as over TCP with keep-alives.
+The defaults are assumptions, not measurements: the latency of a local wireless network, and the
+disconnect detection time of TCP with keep-alives.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from roamcheck.spec.errors import (
     UsageError,
 )
 
-Span = tuple[float, float]  # seconds, from and to
+Span = tuple[float, float]  # (low, high) in seconds
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +39,6 @@ class Timing:
             raise UsageError(f"Timing: {name} must be {expected}, got {value!r}")
 
 
-def between(span: Span, draw: Random) -> float:
-    """A duration."""
-    return draw.uniform(*span)
+def sample(span: Span, rng: Random) -> float:
+    """Return a duration drawn uniformly from `span`."""
+    return rng.uniform(*span)

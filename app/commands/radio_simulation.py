@@ -13,9 +13,9 @@ from roamcheck.app import report
 from roamcheck.checker.interrupts import heed, held_back
 from roamcheck.checker.pubsub.coverage.mutants import apply
 from roamcheck.checker.verdict import ExitCode
-from roamcheck.simulator.experiment import Run
-from roamcheck.simulator.metrics import Measured
-from roamcheck.simulator.parameters import CONFIGURATIONS, World
+from roamcheck.simulator.experiment import Experiment
+from roamcheck.simulator.metrics import Metrics
+from roamcheck.simulator.parameters import CONFIGURATIONS, RadioParameters
 from roamcheck.simulator.published import AODV, MFT_PUBSUB
 from roamcheck.spec.aodv import Careful
 from roamcheck.spec.errors import (
@@ -39,12 +39,12 @@ SAID = (
 )
 
 
-def world_of(given: Mapping[str, str], protocol: str) -> tuple[World, Careful]:
+def world_of(given: Mapping[str, str], protocol: str) -> tuple[RadioParameters, Careful]:
     """The papers' world, with other values where they are given; and what AODV is careful about.
 
     Raises UsageError.
     """
-    known = {of.name: type(getattr(World(), of.name)) for of in fields(World)}
+    known = {of.name: type(getattr(RadioParameters(), of.name)) for of in fields(RadioParameters)}
     if protocol == "aodv":
         known |= dict.fromkeys(Careful._fields, int)
     changes: dict[str, Any] = {}
@@ -56,7 +56,7 @@ def world_of(given: Mapping[str, str], protocol: str) -> tuple[World, Careful]:
         except ValueError:
             raise UsageError(f"--set {name}={text}: a number is meant") from None
     careful = {name: changes.pop(name) for name in Careful._fields if name in changes}
-    return replace(World(), **changes), Careful(**careful)
+    return replace(RadioParameters(), **changes), Careful(**careful)
 
 
 def readings_of(protocol: str, label: str, given: Mapping[str, str]) -> Readings:
@@ -82,7 +82,7 @@ class Asked:
     configuration: str
     protocol: str
     readings: Readings
-    world: World
+    world: RadioParameters
     careful: Careful
     mutant: str | None = None
 
@@ -109,9 +109,9 @@ def known(
     return Asked(name, protocol, PRINTED, world, careful)
 
 
-def played(asked: Asked, seed: int, show: Callable[[float], None] = lambda _: None) -> Run:
+def played(asked: Asked, seed: int, show: Callable[[float], None] = lambda _: None) -> Experiment:
     """One run, from its beginning to its end."""
-    run = Run(
+    run = Experiment(
         CONFIGURATIONS[asked.configuration],
         asked.protocol,
         asked.readings,
@@ -120,15 +120,15 @@ def played(asked: Asked, seed: int, show: Callable[[float], None] = lambda _: No
         None if asked.mutant is None else apply(asked.mutant),
         asked.careful,
     )
-    while run.goes_on(10.0):
+    while run.advance(10.0):
         show(run.now)
         heed()
     return run
 
 
-def once(asked: Asked, seed: int, run: Run | None = None) -> dict[str, Any]:
+def once(asked: Asked, seed: int, run: Experiment | None = None) -> dict[str, Any]:
     """A run as the object of `--json`."""
-    of = (run or played(asked, seed)).measured()
+    of = (run or played(asked, seed)).metrics()
     return {
         "configuration": asked.configuration,
         "protocol": asked.protocol,
@@ -171,14 +171,14 @@ def simulate_field(
     return ExitCode.HOLDS
 
 
-def told(run: Run, one: Short | None) -> str:
+def told(run: Experiment, one: Short | None) -> str:
     """The first event that went astray, and where to see how."""
-    lost = run.lost()
+    lost = run.delivery_failures()
     if one is None:
         if not lost:
             return "every event arrived, and once"
         return f"{len(lost)} events went astray, and the checker finds no short run like it"
-    what = "came twice to" if one.lost.twice else "never reached"
+    what = "came twice to" if one.lost.is_duplicate else "never reached"
     return (
         f"{one.lost.event} {what} {one.lost.subscriber}; the checker loses one"
         f" by the same moves, in {one.steps} steps: {one.trace}"
@@ -209,7 +209,7 @@ def published_of(name: str, speed: str, protocol: str) -> dict[str, float] | Non
     return None if of is None else measured(of)
 
 
-def measured(of: Measured) -> dict[str, float]:
+def measured(of: Metrics) -> dict[str, float]:
     """What was measured, and the rate."""
     every = {"rate": of.rate, **asdict(of)}
     return {key: round(value, 6) for key, value in every.items() if not isnan(value)}

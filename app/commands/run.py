@@ -35,7 +35,7 @@ from roamcheck.checker.logs.validation import Verdict as Is
 from roamcheck.checker.system import System
 from roamcheck.checker.verdict import ExitCode, Holds, Verdict, Violated
 from roamcheck.model.runtime.log import NodeConfig
-from roamcheck.server.driver import Address, Driver, Pace, Ran
+from roamcheck.server.driver import Address, Driver, RunRecord, RunTiming
 from roamcheck.server.processes import start, start_tasks
 from roamcheck.simulator.timing import Span
 from roamcheck.spec.errors import (
@@ -48,7 +48,7 @@ from .serve import read_peers
 
 FAULTS = {"half-open": "200ms", "delay": "5ms", "loss": "0.05"}  # each with an example
 MAX_CHECKED_STATES = 100_000  # for the verdicts that are shown beside the runs
-Runs = list[tuple[Ran, ValidationResult]]
+Runs = list[tuple[RunRecord, ValidationResult]]
 
 
 @click.command(epilog="Example: roamcheck run broker-migration-publish --times 20 --logs runs.d")
@@ -147,7 +147,7 @@ def run(
     if not lines.quiet:
         show(name, system, runs, verdicts, logs)
     codes = {held.exit_code for _, held in runs}
-    codes |= {ExitCode.UNDECIDED for ran, _ in runs if not ran.silent}
+    codes |= {ExitCode.UNDECIDED for ran, _ in runs if not ran.is_quiescent}
     if len(runs) < times:
         sys.exit(ExitCode.INTERRUPTED)
     sys.exit(worst(codes))
@@ -164,7 +164,7 @@ def report_failed_start(
     return ExitCode.VIOLATED
 
 
-def pace_of(system: System, spread: Span, faults: Mapping[str, str], most: float) -> Pace:
+def pace_of(system: System, spread: Span, faults: Mapping[str, str], most: float) -> RunTiming:
     """How the runs are played.  Raises ModelError."""
     found: dict[str, float] = {}
     for fault, value in faults.items():
@@ -187,8 +187,10 @@ def pace_of(system: System, spread: Span, faults: Mapping[str, str], most: float
             "--fault loss: TCP loses nothing; add --reading acknowledged-links=on, which"
             " mft-pubsub-r has, or `losses` to your network"
         )
-    finds_out = found.get("half-open", Pace().finds_out)
-    return Pace(upper_bound("--spread", spread), finds_out, loss, found.get("delay", 0.0), most)
+    finds_out = found.get("half-open", RunTiming().detection_delay)
+    return RunTiming(
+        upper_bound("--spread", spread), finds_out, loss, found.get("delay", 0.0), most
+    )
 
 
 def upper_bound(flag: str, span: Span) -> float:
@@ -202,11 +204,11 @@ def play(
     system: System,
     settings: Mapping[str, NodeConfig],
     at: Mapping[str, Address],  # of each node; empty: they run as tasks of this process
-    pace: Pace,
+    pace: RunTiming,
     times: int,
     seed: int,
     to: Path,
-) -> Iterator[tuple[Ran, ValidationResult]]:
+) -> Iterator[tuple[RunRecord, ValidationResult]]:
     """One run after the other, and what its logs are."""
 
     async def tasks() -> dict[str, Address]:
@@ -238,12 +240,12 @@ def play(
 # ---- told ----------------------------------------------------------------------------------------
 
 
-def outcome(system: System, ran: Ran, held: ValidationResult) -> tuple[str, str, str]:
+def outcome(system: System, ran: RunRecord, held: ValidationResult) -> tuple[str, str, str]:
     """What a run came to: who received what, what was breached, and whether the model knows it."""
     got = "; ".join(f"{s}: {', '.join(received(ran.logs[s])) or '–'}" for s in system.subscribers)
     unknown = "?" if held.verdict is Is.NONE else "–"
     breached = ", ".join(held.violations) or unknown
-    if not ran.silent and held.exception is None:
+    if not ran.is_quiescent and held.exception is None:
         return got, breached, "still going"
     if held.verdict is Is.NONE:
         return got, breached, f"no, but with {held.alternative}" if held.alternative else "no"
@@ -305,7 +307,7 @@ def record_of(name: str, runs: Runs, verdicts: Mapping[str, Verdict]) -> dict[st
         "name": name,
         "runs": [
             {
-                "silent": ran.silent,
+                "silent": ran.is_quiescent,
                 "steps": ran.steps,
                 "seconds": round(ran.seconds, 3),
                 "moves": ran.moves,

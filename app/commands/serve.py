@@ -26,7 +26,7 @@ from roamcheck.checker.logs.marker import add_marker, reject_newer_log
 from roamcheck.server.driver import Address
 from roamcheck.server.node import Node
 from roamcheck.server.processes import serve as listen
-from roamcheck.server.wire import as_line
+from roamcheck.server.wire import json_line
 from roamcheck.spec.errors import (
     ModelError,
     RoamcheckError,
@@ -93,7 +93,7 @@ def serve(
         asyncio.run(live(one, listens, at, path))
     if path is not None:
         keep(one, path)
-        append_log(path, as_line({"do": "end"}))
+        append_log(path, json_line({"do": "end"}))
 
 
 def read_peers(path: str, nodes: Mapping[str, object]) -> dict[str, Address]:
@@ -125,7 +125,7 @@ async def live(
     """Listen, and look for those with whom the node is linked from the beginning."""
     others = [*at]
     mine = [
-        v for v in others if node.node.place.linked(v) and others.index(v) < others.index(node.me)
+        v for v in others if node.node.place.linked(v) and others.index(v) < others.index(node.name)
     ]
     tasks = [asyncio.ensure_future(find(node, other, at[other])) for other in mine]
     tasks.append(asyncio.ensure_future(listen(node, listens)))

@@ -19,7 +19,7 @@ from roamcheck import ALL, Crash, LinkUp, Network, Restart, Tell, check, load, v
 from roamcheck.app.commands.run import play
 from roamcheck.checker.logs import validation
 from roamcheck.checker.logs.validation import Verdict
-from roamcheck.server.driver import Pace
+from roamcheck.server.driver import RunTiming
 from roamcheck.spec.identity import is_same
 from support.commands import roamcheck
 from support.networks import Reader, Sender
@@ -28,7 +28,7 @@ from support.random_networks import random_network
 
 def run(network, folder, times=1, **pace):
     system = load(network).on_sockets()
-    return [*play(system, system.node_configs(), {}, Pace(**pace), times, 0, folder)]
+    return [*play(system, system.node_configs(), {}, RunTiming(**pace), times, 0, folder)]
 
 
 def write_logs(folder, **logs):

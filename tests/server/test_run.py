@@ -19,7 +19,7 @@ from roamcheck.app.commands.run import play
 from roamcheck.checker.files import bundled, load_scenario
 from roamcheck.checker.logs.validation import ValidationResult, Verdict
 from roamcheck.model.scenario import Free
-from roamcheck.server.driver import Pace, Ran
+from roamcheck.server.driver import RunRecord, RunTiming
 from roamcheck.server.processes import start
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
@@ -27,15 +27,15 @@ FIXED = [name for name in bundled() if load_scenario(name).free == Free()]
 
 
 def ran(
-    name: str, folder: Path, times: int = 1, mutant: str | None = None, pace: Pace | None = None,
+    name: str, folder: Path, times: int = 1, mutant: str | None = None, pace: RunTiming | None = None,
     processes: bool = False, **asked: Any,
-) -> list[tuple[Ran, ValidationResult]]:  # fmt: skip
+) -> list[tuple[RunRecord, ValidationResult]]:  # fmt: skip
     """Runs of a scenario or file, and what their logs are."""
     system = load(name, **asked).on_sockets()
     settings = system.node_configs(mutant)
     with system.imports():
         at = start(settings) if processes else {}
-        return [*play(system, settings, at, pace or Pace(), times, 0, folder)]
+        return [*play(system, settings, at, pace or RunTiming(), times, 0, folder)]
 
 
 def roamcheck(*words: object, **options: Any) -> subprocess.Popen[str]:
@@ -51,7 +51,7 @@ def test_every_scenario_runs_as_the_model_does(protocol: str, tmp_path: Path) ->
     for name in FIXED[::4]:
         if "peers" not in name:
             for done, held in ran(name, tmp_path / name, protocol=protocol):
-                assert (name, done.silent, held.verdict, held.explanation.why) == (
+                assert (name, done.is_quiescent, held.verdict, held.explanation.why) == (
                     name, True, Verdict.RUN, (),
                 )  # fmt: skip
 
@@ -80,14 +80,14 @@ def test_a_planted_fault_is_found_where_it_is(tmp_path: Path) -> None:
 def test_what_gets_lost_on_acknowledged_links_is_sent_again(tmp_path: Path) -> None:
     readings = {"acknowledged-links": "on"}
     asked = {"protocol": "mft-pubsub-r", "reading": readings}
-    runs = ran("client-migration-publish", tmp_path, 3, pace=Pace(loss=0.2), **asked)
+    runs = ran("client-migration-publish", tmp_path, 3, pace=RunTiming(loss=0.2), **asked)
     assert sum(done.lost for done, _ in runs)
     assert {held.verdict for _, held in runs} == {Verdict.RUN}
 
 
 def test_a_run_that_never_rests_is_ended(tmp_path: Path) -> None:
-    ((done, held),) = ran("child-above-parent", tmp_path, pace=Pace(most=0.001))
-    assert not done.silent
+    ((done, held),) = ran("child-above-parent", tmp_path, pace=RunTiming(time_limit=0.001))
+    assert not done.is_quiescent
     assert held.verdict is not Verdict.NONE
 
 

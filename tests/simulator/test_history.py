@@ -10,23 +10,23 @@ from pathlib import Path
 import pytest
 
 from roamcheck.checker.files import load_scenario
-from roamcheck.simulator.history import Joined, Lost, scenario_of
+from roamcheck.simulator.history import Attachment, DeliveryFailure, failure_scenario
 
 BROKERS = ["b1", "b2", "b3"]
 HISTORY = [
-    Joined(1.0, "b2", "b1"),
-    Joined(2.0, "b3", "b1"),
-    Joined(3.0, "p1", "b1"),
-    Joined(4.0, "s1", "b3"),
-    Joined(9.0, "b3", "b2"),
-    Joined(11.0, "s1", "b2"),
-    Joined(12.0, "b2", None),
+    Attachment(1.0, "b2", "b1"),
+    Attachment(2.0, "b3", "b1"),
+    Attachment(3.0, "p1", "b1"),
+    Attachment(4.0, "s1", "b3"),
+    Attachment(9.0, "b3", "b2"),
+    Attachment(11.0, "s1", "b2"),
+    Attachment(12.0, "b2", None),
 ]
-LOST = Lost("p1-10", "p1", "s1", 10.0)
+LOST = DeliveryFailure("p1-10", "p1", "s1", 10.0)
 
 
 def test_the_moves_around_an_event_are_a_scenario() -> None:
-    scenario = scenario_of(LOST, BROKERS, HISTORY, 1, 2)
+    scenario = failure_scenario(LOST, BROKERS, HISTORY, 1, 2)
     assert scenario is not None
     assert scenario.links == (("b2", "b1"), ("b3", "b1"))
     assert [(m.do, m.broker or m.subscriber, m.to, m.link) for m in scenario.moves] == [
@@ -40,14 +40,14 @@ def test_the_moves_around_an_event_are_a_scenario() -> None:
 
 
 def test_a_leader_that_joins_another_merges() -> None:
-    scenario = scenario_of(Lost("p1-3", "p1", "s1", 3.5), BROKERS, HISTORY, 9, 0)
+    scenario = failure_scenario(DeliveryFailure("p1-3", "p1", "s1", 3.5), BROKERS, HISTORY, 9, 0)
     assert scenario is not None
     assert [m.do for m in scenario.moves] == ["merge", "merge", "publish"]
 
 
 def test_where_next_hops_lead_round_there_is_none() -> None:
-    ring = [Joined(1.0, "b1", "b2"), Joined(1.5, "b2", "b1"), *HISTORY[2:4]]
-    assert scenario_of(LOST, BROKERS, ring, 0, 0) is None
+    ring = [Attachment(1.0, "b1", "b2"), Attachment(1.5, "b2", "b1"), *HISTORY[2:4]]
+    assert failure_scenario(LOST, BROKERS, ring, 0, 0) is None
 
 
 @pytest.mark.integration

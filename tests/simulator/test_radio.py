@@ -10,14 +10,14 @@ from typing import Any
 
 import pytest
 
-from roamcheck.simulator.experiment import Run
-from roamcheck.simulator.metrics import Measured
-from roamcheck.simulator.mobility import Walkers
-from roamcheck.simulator.parameters import CONFIGURATIONS, World
-from roamcheck.simulator.radio import Air, Frame, error_rate
+from roamcheck.simulator.experiment import Experiment
+from roamcheck.simulator.metrics import Metrics
+from roamcheck.simulator.mobility import RandomWaypoint
+from roamcheck.simulator.parameters import CONFIGURATIONS, RadioParameters
+from roamcheck.simulator.radio import Frame, RadioChannel, bit_error_rate
 from roamcheck.spec.readings import PRINTED
 
-WORLD = World(shadow=0.0)
+WORLD = RadioParameters(shadow=0.0)
 SIZE = 130  # bytes of an event with all overhead
 
 
@@ -28,7 +28,9 @@ class Clock:
         self.heap: list[Any] = []
         self.order, self.heard = count(), list[tuple[int, Frame]]()
         arrived = lambda at, frame: self.heard.append((at, frame))  # noqa: E731
-        self.air = Air(len(power), WORLD, Random(1), self.later, arrived, lambda frame: None)
+        self.air = RadioChannel(
+            len(power), WORLD, Random(1), self.later, arrived, lambda frame: None
+        )
         self.air.power = power
 
     def later(self, seconds: float, what: Any, *arguments: Any) -> None:
@@ -52,7 +54,7 @@ def test_a_link_loses_as_many_frames_as_its_distance_says(metres: float) -> None
     for k in range(frames):
         clock.later(k * 0.01, clock.air.send, Frame(0, 1, SIZE, k))
     clock.run()
-    wrong = error_rate(strength / 10 ** (WORLD.noise / 10), WORLD)
+    wrong = bit_error_rate(strength / 10 ** (WORLD.noise / 10), WORLD)
     assert len(clock.heard) / frames == pytest.approx((1 - wrong) ** (SIZE * 8), abs=0.02)
 
 
@@ -72,27 +74,27 @@ def test_who_hears_another_waits() -> None:
     clock.later(0.0, clock.air.send, Frame(0, 2, SIZE, "a"))
     clock.later(0.001, clock.air.send, Frame(1, 2, SIZE, "b"))
     clock.run()
-    assert [frame.word for _, frame in clock.heard] == ["a", "b"]
+    assert [frame.payload for _, frame in clock.heard] == ["a", "b"]
 
 
 def test_nodes_walk_as_fast_as_they_should_and_stay_in_their_square() -> None:
-    walkers = Walkers(5, 30.0, World(speed=3.0), Random(2))
+    walkers = RandomWaypoint(5, 30.0, RadioParameters(speed=3.0), Random(2))
     for _ in range(100):
-        before = walkers.at[:]
-        walkers.walk(1.0)
-        for (x, y), (u, v) in zip(before, walkers.at, strict=True):
+        before = walkers.positions[:]
+        walkers.advance(1.0)
+        for (x, y), (u, v) in zip(before, walkers.positions, strict=True):
             assert (x - u) ** 2 + (y - v) ** 2 <= 9.000001
             assert 0 <= u <= 30
             assert 0 <= v <= 30
 
 
-def ran(name: str, protocol: str, seed: int = 0, **changes: float) -> Measured:
+def ran(name: str, protocol: str, seed: int = 0, **changes: float) -> Metrics:
     """A run of a minute, and what came of it."""
-    world = World(shadow=0.0, publishes=60.0, lasts=100.0, **changes)  # type: ignore[arg-type]
-    run = Run(CONFIGURATIONS[name], protocol, PRINTED, world, seed)
-    while run.goes_on(30.0):
+    world = RadioParameters(shadow=0.0, publishes=60.0, lasts=100.0, **changes)  # type: ignore[arg-type]
+    run = Experiment(CONFIGURATIONS[name], protocol, PRINTED, world, seed)
+    while run.advance(30.0):
         pass
-    return run.measured()
+    return run.metrics()
 
 
 def test_in_the_smallest_field_everything_arrives_by_one_broker() -> None:

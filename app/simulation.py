@@ -213,7 +213,7 @@ def simulate_system(
 
     def simulate_model(model: Model, layout: Places) -> SimulationResult:
         properties = {
-            p.name: Occurrences(p.scope is PropertyKind.SOMETIMES) for p in model.properties
+            p.name: Occurrences(p.kind is PropertyKind.REACHABILITY) for p in model.properties
         }
         result, graph = SimulationResult(system, model, seed, timing, properties), Graph(model)
         starts = [i for i, s in enumerate(model.initial_states) if graph.is_within(graph.of(s))]

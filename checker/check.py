@@ -92,7 +92,7 @@ def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
 def shortest_traces(model: Model, exploration: Exploration) -> Iterator[str]:
     """Yield the properties whose trace the engine guarantees to be a shortest one."""
     for prop in model.properties:
-        is_settled = exploration.complete or prop.scope not in EVERY_RUN
+        is_settled = exploration.complete or prop.kind not in EVERY_RUN
         if is_settled and prop.name not in exploration.longer:
             yield prop.name
 
@@ -110,7 +110,7 @@ def make_result(
     properties, disagreements, failure = {}, [], None
     seed = None if stats.sampling is None else stats.sampling.seed
     declared = () if model is None else model.properties
-    unmatched = {p.name: p.otherwise for p in declared if not p.predicates and not p.premise}
+    unmatched = {p.name: p.vacuity_note for p in declared if not p.predicates and not p.premise}
     for name, verdict in (system.all_verdicts(verdicts) | dict(verdicts)).items():
         if isinstance(verdict, Holds) and unmatched.get(name):
             verdict = Holds(unmatched[name])

@@ -134,8 +134,8 @@ class NetworkSystem(System):
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
         for prop in () if model is None else model.properties:
-            if prop.otherwise and not prop.predicates:
-                yield f"{prop.name} was never evaluated: {prop.otherwise}"
+            if prop.vacuity_note and not prop.predicates:
+                yield f"{prop.name} was never evaluated: {prop.vacuity_note}"
         verdicts = {} if exploration is None else exploration.verdicts
         holding = {name for name, verdict in verdicts.items() if isinstance(verdict, Holds)}
         if model is not None and exploration is not None and exploration.complete:
@@ -245,7 +245,7 @@ def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
         verdict = exploration.verdicts[prop.name]
         if isinstance(verdict, Holds) and verdict.but is not None:
             yield f"{prop.name} holds vacuously: {verdict.but}"
-        if isinstance(verdict, Holds) and exploration.bounded and prop.scope in LIVENESS:
+        if isinstance(verdict, Holds) and exploration.bounded and prop.kind in LIVENESS:
             constraint = f"within={model.constraint_name}"
             yield f"{prop.name}: executions that leave {constraint} were not checked"
 
@@ -261,7 +261,7 @@ def compile_model(compiler: NetworkCompiler, name: str) -> Model:
         return replace(
             compiler.model(name),
             properties=properties,
-            within=constraint,
+            constraints=constraint,
             constraint_name=title(compiler.net.within) if constraint else "",
         )
     except HandlerError as error:

@@ -21,8 +21,13 @@ from .sampling.lazy_graph import Graph, Node, Raised
 from .sampling.monitor import final_cycle
 
 MOST = 3_000  # states that are looked at for one answer
-ASKED = (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN, PropertyKind.LAST)
-LIVENESS = (PropertyKind.RUN, PropertyKind.LAST)
+ASKED = (
+    PropertyKind.EVERY_STATE,
+    PropertyKind.QUIESCENT,
+    PropertyKind.RUN,
+    PropertyKind.EVENTUALLY_ALWAYS,
+)
+LIVENESS = (PropertyKind.RUN, PropertyKind.EVENTUALLY_ALWAYS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,12 +58,12 @@ class Endings:
 
     def rests(self, node: Node) -> bool:
         """Nothing is left to do but moves; where the end is asked about, not even these."""
-        is_final = self.property.scope in LIVENESS
+        is_final = self.property.kind in LIVENESS
         return self.graph.is_terminal(node) if is_final else self.graph.is_quiescent(node)
 
     def breach(self, node: Node) -> Violation | None:
         """What is wrong in a state, if the property is asked there."""
-        if self.property.scope is not PropertyKind.EVERY_STATE and not self.rests(node):
+        if self.property.kind is not PropertyKind.EVERY_STATE and not self.rests(node):
             return None
         return self.graph.breach(self.property.predicates, node.row)
 
@@ -67,7 +72,7 @@ class Endings:
         fate = self.look(state, set())
         if fate is None or fate.nearest is not None:
             return fate
-        if not fate.has_cycle or self.property.scope not in LIVENESS:
+        if not fate.has_cycle or self.property.kind not in LIVENESS:
             return fate
         # Whether a cycle is a counterexample depends on fairness, which the checker decides.
         model = replace(self.model, initial_states=(state,), properties=(self.property,))
@@ -86,9 +91,9 @@ class Endings:
     def explore(self, state: State, lost: set[Node]) -> Fate | None:
         """The same, but for what lies behind `lost`: no run that passes there ends well."""
         start = self.graph.of(state)
-        if self.property.scope not in ASKED:
+        if self.property.kind not in ASKED:
             return None
-        everywhere = self.property.scope is PropertyKind.EVERY_STATE
+        everywhere = self.property.kind is PropertyKind.EVERY_STATE
         distance, queue, nearest, well = {start: 0}, [start], None, False
         ways: dict[Node, list[Node]] = {}
         is_bounded = False
@@ -111,7 +116,7 @@ class Endings:
             if len(queue) > self.most:
                 return None
         has_cycle = goes_round(ways)
-        if has_cycle and not well and self.property.scope is not PropertyKind.RUN:
+        if has_cycle and not well and self.property.kind is not PropertyKind.RUN:
             well = self.can_cycle_well(ways)
         if not well:
             lost |= distance.keys()
@@ -124,7 +129,7 @@ class Endings:
             {
                 node: targets if final_cycle(graph, node) else [t for t in targets if t is not node]
                 for node, targets in successors.items()
-                if prop.scope is not PropertyKind.LAST or not graph.failing(prop, node)
+                if prop.kind is not PropertyKind.EVENTUALLY_ALWAYS or not graph.failing(prop, node)
             }
         )
 

@@ -20,7 +20,7 @@ OVER = Property(
     "(the moves are over)",
     PropertyKind.RUN,
     (Predicate((), lambda _: Violation("so it is")),),
-    decisive=False,
+    required=False,
 )
 WHY = {
     PropertyKind.QUIESCENT: "it was asked in no state: no run comes to rest",
@@ -31,7 +31,7 @@ WHY = {
 def premises_of(model: Model) -> dict[str, Property]:
     """By property, what fails wherever that is put to the test."""
     return {
-        of.name: replace(of, name=f"({of.name} is tested)", predicates=of.premise, decisive=False)
+        of.name: replace(of, name=f"({of.name} is tested)", predicates=of.premise, required=False)
         for of in model.properties
         if of.premise
     }
@@ -56,18 +56,18 @@ def explored(explore: Callable[..., Exploration], model: Model, **options: Any) 
         PropertyKind.EVERY_STATE: True,
         PropertyKind.QUIESCENT: found.counts.quiescent > 0,
         PropertyKind.RUN: OVER.name in met or found.counts.unfair_cycles > 0,
-        PropertyKind.AGAIN: True,
-        PropertyKind.SAME: True,
+        PropertyKind.RECURRENT: True,
+        PropertyKind.STABILIZATION: True,
     }
 
     def verdict(of: Property) -> Verdict:
         said = found.verdicts[of.name]
         if not isinstance(said, held):
             return said
-        if not asked[of.scope]:
-            return Unknown(WHY[of.scope])
+        if not asked[of.kind]:
+            return Unknown(WHY[of.kind])
         return (
-            Holds(of.otherwise)
+            Holds(of.vacuity_note)
             if isinstance(said, Holds) and of.name in premises and premises[of.name].name not in met
             else said
         )

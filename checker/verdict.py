@@ -127,8 +127,14 @@ class Counts:
     waiting_cycles: int = 0
 
 
-AGAIN = (PropertyKind.AGAIN, PropertyKind.SAME)
-EVERY_RUN = (PropertyKind.RUN, PropertyKind.LAST, PropertyKind.RESTS, PropertyKind.LEADS_TO, *AGAIN)
+AGAIN = (PropertyKind.RECURRENT, PropertyKind.STABILIZATION)
+EVERY_RUN = (
+    PropertyKind.RUN,
+    PropertyKind.EVENTUALLY_ALWAYS,
+    PropertyKind.TERMINATION,
+    PropertyKind.LEADS_TO,
+    *AGAIN,
+)
 # The property kinds that every engine evaluates, and those of the enabled-steps semantics.
 BASIC_KINDS = frozenset((PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN))
 NETWORK_KINDS = frozenset(PropertyKind).difference(AGAIN)
@@ -151,28 +157,28 @@ def judge(
     """
 
     def verdict(of: Property) -> Verdict:
-        if of.scope not in supports:
+        if of.kind not in supports:
             return Unknown("this engine does not evaluate properties of this kind")
         if of.name in found:
-            return (Reachable if of.scope is PropertyKind.SOMETIMES else Violated)(found[of.name])
+            return (Reachable if of.kind is PropertyKind.REACHABILITY else Violated)(found[of.name])
         if complete and not model.declares_quiescence:
             if not counts.states:
                 return Unknown("no initial state satisfies the `within` constraint")
-            if of.scope in EVERY_RUN and not has_fair_execution:
+            if of.kind in EVERY_RUN and not has_fair_execution:
                 return Unknown("every fair execution leaves the `within` constraint")
-            if of.scope is PropertyKind.QUIESCENT and not counts.quiescent:
+            if of.kind is PropertyKind.QUIESCENT and not counts.quiescent:
                 return Unknown("not checked: no state is quiescent")
             if of.name in vacuous:
                 return Holds("its premise never holds")
-        if complete and of.scope is PropertyKind.SOMETIMES:
+        if complete and of.kind is PropertyKind.REACHABILITY:
             return Unreachable()
-        if complete and of.scope in AGAIN and model.bound is not None:
+        if complete and of.kind in AGAIN and model.bound is not None:
             return Unknown(f"nothing comes again within {model.bound}")
         if complete:
             return Holds() if model.bound is None else HoldsWithin(model.bound)
         if failed is not None:
             return Unknown(str(failed))
-        if of.scope in EVERY_RUN:
+        if of.kind in EVERY_RUN:
             return Unknown("the search did not come to its end")
         return HoldsWithin(
             f"the first {counts.states:,} states{' with reductions' if reduced else ''}, depth"

@@ -1,6 +1,7 @@
-"""Closing the spec into a finite transition system: scenarios, the initial state, channels and
-failing links, radio loss, environment moves, overlays, and the steps with their footprints.
+"""Turn networks and scenarios into finite transition systems.
 
-`interface.py` is the narrow waist, all that an engine ever sees. This room knows nothing of
-engines, Spark, Z3 or the terminal, and does not import `roamcheck.checker`.
+`interface` defines the transition system, which is all that an engine sees. `network` is the user's
+vocabulary, and `compiler` translates it into steps. `scenario` and `pubsub` do the same for the
+published protocols. `runtime` holds what the server and the simulator share with the checker. This
+package does not depend on engines, Spark, Z3 or the terminal.
 """

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from functools import wraps
+from operator import attrgetter
 from typing import Any, TypeVar
 
 Class = TypeVar("Class", bound=type)
@@ -30,21 +31,28 @@ class SelectedFootprint:
 
 
 def former_keywords(*hints: str, **renamed: str) -> Callable[[Class], Class]:
-    """Let a class accept former keywords: `renamed` ones, and `hints` that affect only speed."""
+    """Let a class accept former names: `renamed` fields, and `hints` that affect only speed."""
 
     def decorate(cls: Class) -> Class:
-        init = vars(cls)["__init__"]
+        init, former = vars(cls)["__init__"], {"selector", *hints, *renamed}
 
         @wraps(init)
         def translate(self: object, *args: Any, **keywords: Any) -> None:
+            if former.isdisjoint(keywords):
+                init(self, *args, **keywords)
+                return
             if "selector" in keywords and "select" in keywords:
                 keywords["fixed"] = SelectedFootprint(
                     keywords.pop("selector"), keywords.pop("select")
                 )
-            current = {renamed.get(k, k): v for k, v in keywords.items() if k not in hints}
+            current = {k: v for k, v in keywords.items() if k not in hints and k not in renamed}
+            # `dataclasses.replace` passes both names; the former one holds the caller's value.
+            current |= {renamed[k]: v for k, v in keywords.items() if k in renamed}
             init(self, *args, **current)
 
         cls.__init__ = translate  # type: ignore[misc]
+        for old, new in renamed.items():
+            setattr(cls, old, property(attrgetter(new)))
         return cls
 
     return decorate

@@ -1,12 +1,12 @@
-"""The narrow waist: all that an engine ever sees of a model.
+"""The transition system that every engine explores.
 
-A *state* is a tuple of slot values.  A *step* is a pure local function with a declared footprint:
-it takes the head of at most one channel, reads (and may replace) some slots, and adds words at the
-end of others without looking at them.  `fire` lifts it to a whole state and is the definition; an
-engine may ask a step once for each distinct combination of what it sees, and look the rest up.
+A *state* is a tuple of values, one per *slot* (state variable). A *step* is a pure guarded action
+with a declared *footprint*: it dequeues from at most one channel, reads and may overwrite some
+slots, and appends messages to others without reading them. `fire` applies a step to a state and
+defines the semantics. An engine may evaluate a step once per distinct input and memoize the result.
 
-Nothing here knows of publish/subscribe, nor of nodes; the tests explore two-phase commit through
-it.  What short cuts rely on besides is in `promises.py`.
+This module is independent of nodes and of publish/subscribe. The optional facts that optimizations
+use are in `compiler/hints.py`.
 """
 
 from __future__ import annotations
@@ -17,18 +17,16 @@ from enum import Enum
 from typing import TYPE_CHECKING, Any
 from warnings import warn
 
-from roamcheck.spec.errors import (
-    ModelError,
-)
+from roamcheck.spec.errors import ModelError
 from roamcheck.spec.identity import ExactTuple
 from roamcheck.spec.violation import Violation
 
 from . import deprecated
-from .compiler.hints import NONE, ReductionHints
+from .compiler.hints import NO_HINTS, ReductionHints
 
 Slot = int  # an index into the state vector
 Value = Hashable  # the immutable content of a slot
-Word = Hashable  # what is appended to a slot: a message, a ghost record's entry
+SlotItem = Hashable  # appended to a slot: a message, or an update of auxiliary state
 State = tuple[Value, ...]
 
 
@@ -57,30 +55,30 @@ class PropertyKind(Enum):
     EVERY_STATE = "every state"
     QUIESCENT = "every quiescent state"
     RUN = "every run"
-    LAST = "from some point on in every run"
-    RESTS = "every run comes to rest"
+    EVENTUALLY_ALWAYS = "from some point on in every run"
+    TERMINATION = "every run comes to rest"
     LEADS_TO = "after each state of one kind"
-    SOMETIMES = "some state"
-    AGAIN = "every quiescent state that comes again and again"
-    SAME = "from some point on nothing changes"
+    REACHABILITY = "some state"
+    RECURRENT = "every quiescent state that comes again and again"
+    STABILIZATION = "from some point on nothing changes"
 
 
 class FootprintError(ModelError):
-    """A step wrote what it had not declared; the model is wrong, not its input."""
+    """A step accessed a slot outside its declared footprint."""
 
 
-def extend(value: Value, messages: tuple[Word, ...]) -> Value:
-    """Append to a slot that holds a sequence: a FIFO channel."""
+def extend(value: Value, messages: tuple[SlotItem, ...]) -> Value:
+    """Return a FIFO channel with `messages` appended."""
     assert isinstance(value, tuple)
     return (*value, *messages)
 
 
 @dataclass(frozen=True, slots=True)
 class SlotSpec:
-    """One component of the state: its name and how words are added to it."""
+    """A state variable: its name, and the function that appends messages to its value."""
 
     name: str
-    append: Callable[[Value, tuple[Word, ...]], Value] = field(
+    append: Callable[[Value, tuple[SlotItem, ...]], Value] = field(
         default=extend, compare=False, repr=False
     )
 
@@ -92,7 +90,7 @@ class Layout:
     slots: tuple[SlotSpec, ...]
 
     def index(self, name: str) -> Slot:
-        """The slot called `name`; raises KeyError."""
+        """Return the index of the slot called `name`. Raises KeyError."""
         for slot, spec in enumerate(self.slots):
             if spec.name == name:
                 return slot
@@ -101,144 +99,150 @@ class Layout:
 
 @dataclass(frozen=True, slots=True)
 class Footprint:
-    """What a step touches.
+    """The slots that a step may access.
 
-    `takes` is a slot holding a tuple; the step is disabled while that is empty.  `word` is what the
-    step is given where a value has narrowed it to that (`promises.py`).
+    `takes` is the channel from which it dequeues; the step is disabled while that is empty. Slots
+    in `reads` may also be overwritten. `message` replaces the dequeued message in a footprint that
+    was narrowed to one message of an unordered channel (see `ReductionHints`).
     """
 
     takes: Slot | None = None
     reads: tuple[Slot, ...] = ()
     appends: tuple[Slot, ...] = ()
-    word: Word | None = None
+    message: SlotItem | None = None
 
 
 class StepContext(dict[Slot, Any]):
-    """What a step sees, and leaves: at[slot], the word that it takes, the words that it sends, and
-    what happened to nodes on the way.
+    """The input and output of one step, as a mutable mapping of the slots that it reads.
 
-    A slot that it has not declared cannot be touched.
+    `head` is the dequeued message, `sent` the messages to append by slot, and `events` the handler
+    calls that the step made. Reading an undeclared slot raises FootprintError.
     """
 
-    __slots__ = ("head", "heard", "sent")
+    __slots__ = ("events", "head", "sent")
 
-    def __init__(self, values: Iterable[tuple[Slot, Value]], head: Word | None = None) -> None:
+    def __init__(self, values: Iterable[tuple[Slot, Value]], head: SlotItem | None = None) -> None:
         super().__init__(values)
         self.head: Any = head
         self.sent: dict[Slot, tuple[Any, ...]] = {}
-        self.heard: Sequence[Any] = ()
+        self.events: Sequence[Any] = ()
 
     def __missing__(self, slot: Slot) -> Value:
         raise FootprintError(f"slot {slot} is not declared")
 
-    def send(self, slot: Slot, *words: Word) -> None:
-        """Add words to a slot."""
-        self.sent[slot] = (*self.sent.get(slot, ()), *words)
+    def send(self, slot: Slot, *messages: SlotItem) -> None:
+        """Append messages to a slot when the step completes."""
+        self.sent[slot] = (*self.sent.get(slot, ()), *messages)
 
 
+@deprecated.former_keywords(for_good="permanent")
 @dataclass(frozen=True, slots=True)
 class Disabled:
-    """Why a step cannot fire here.
+    """The result of a step that is not enabled. `guard` states the condition that is not met.
 
-    `for_good` promises that the step cannot fire in any later state either; a reduction builds on
-    that.
+    `permanent` asserts that the step is also disabled in every later state. Partial-order reduction
+    relies on it.
     """
 
     guard: str
-    for_good: bool = field(default=False, compare=False, repr=False)
+    permanent: bool = field(default=False, compare=False, repr=False)
     slot: InitVar[Slot | None] = None  # deprecated reduction hint, no longer used
 
 
-@deprecated.former_keywords("within", "guard", "narrows", react="act", fixed="touches")
+@deprecated.former_keywords(
+    "within", "guard", "narrows", react="act", fixed="footprint", claims="cost"
+)
 @dataclass(frozen=True, slots=True)
 class Step:
-    """A transition of the model.
+    """A guarded action of the model.
 
-    `act(at)` is pure: what it sees decides what it leaves there, or why the step is disabled.
-    `claims` is what the step costs: a slot, which `act` does not see, and a function that says what
-    is left there, or that it is not enough.  It is asked first.
+    `act(context)` is deterministic: it updates the context and returns None, or returns Disabled.
+    `cost` is evaluated first. It pairs a budget slot, which `act` does not see, with a function
+    that returns the remaining budget or Disabled.
     """
 
     action: str  # "deliver", "migrate", …
     arguments: tuple[tuple[str, str], ...]  # (("from", "b3"), ("to", "b2"))
     kind: StepKind
     act: Callable[[StepContext], Disabled | None] = field(compare=False, repr=False)
-    touches: Footprint = Footprint()
-    claims: tuple[Slot, Callable[[Any], Value | Disabled]] | None = field(
+    footprint: Footprint = Footprint()
+    cost: tuple[Slot, Callable[[Any], Value | Disabled]] | None = field(
         default=None, compare=False, repr=False
     )
-    serves: Slot | None = None  # fairness class: the slot that this step empties in the end
-    only_when_quiescent: bool = False  # but for the slot that it serves
-    # What was owed and has happened, where several steps stand for one thing, or one for several;
-    # None: the step itself.
-    due: Callable[[StepContext], Hashable] | None = field(default=None, compare=False, repr=False)
-    is_fair_loss: bool = False  # if it recurs forever, so does the delivery that `due` names
+    serves: Slot | None = None  # the slot whose pending work this step processes
+    only_when_quiescent: bool = False  # ignoring the slot that it serves
+    # The fairness obligation that the step discharges, if several steps share one obligation or one
+    # step has several. None: the step is its own class.
+    fairness_class: Callable[[StepContext], Hashable] | None = field(
+        default=None, compare=False, repr=False
+    )
+    is_fair_loss: bool = False  # if it recurs forever, so does a delivery of the same class
     needs_effect: bool = False  # it counts as enabled only where it changes the state
 
     def __str__(self) -> str:
         return f"{self.action}({', '.join(value for _, value in self.arguments)})"
 
 
+@deprecated.former_keywords(wordwise="per_message", blind="ignores_appends")
 @dataclass(frozen=True, slots=True)
 class Predicate:
-    """A condition on some slots: `check` sees the values of `reads`
-    alone and says what is breached, or None.
-    """
+    """A state predicate: `check` takes the values of `reads` and returns a Violation or None."""
 
     reads: tuple[Slot, ...]
     check: Callable[[tuple[Value, ...]], Violation | None] = field(compare=False, repr=False)
-    # of one slot that holds a sequence: breached if, and only if, one of its words is
-    wordwise: bool = False
-    # `check` takes no more of the values than it needs, each by its place
-    by_place: bool = False
-    blind: tuple[Slot, ...] = ()  # of `reads`: words appended there never change the answer
+    # It reads one channel, and fails exactly if it fails for one of the messages there.
+    per_message: bool = False
+    # `check` accesses only the values that it needs, by index.
+    reads_lazily: bool = False
+    ignores_appends: tuple[Slot, ...] = ()  # appending to these slots never changes the result
 
 
-@deprecated.former_keywords("mendable")
+@deprecated.former_keywords("mendable", scope="kind", decisive="required")
 @dataclass(frozen=True, slots=True)
 class Property:
-    """What must hold, as predicates that an engine asks by `scope`.
+    """A temporal property: state predicates, and a `kind` that says where they must hold.
 
-    EVERY_STATE: in every state.  QUIESCENT: in every state whose slots are all idle.  RUN: in
-    every quiescent state with the environment's budget spent, and besides no weakly fair run of
-    protocol steps goes on for ever once it is spent.
+    * EVERY_STATE: in every reachable state (an invariant).
+    * QUIESCENT: in every quiescent state.
+    * RUN: in every quiescent state in which the environment's budget is spent. In addition, every
+      weakly fair execution terminates once the budget is spent.
+    * EVENTUALLY_ALWAYS: from some point on in every fair execution.
+    * TERMINATION: no predicates; every fair execution ends once the moves are over.
+    * LEADS_TO: the predicates are pairs (P, Q), and every P state is followed by a Q state.
+    * REACHABILITY: some state is a goal; a predicate marks a goal by returning a Violation.
 
-    LAST: from some point on, for good, in every fair run.  RESTS: once moves are over, every fair
-    run ends.  LEADS_TO: where the first of two predicates holds, the second does later.  SOMETIMES:
-    the predicate says where it holds, and that is wanted.
+    Two more kinds need `Model.idle`. They apply whether or not the budget is spent.
 
-    Of a model that says which slots are idle: AGAIN: in every quiescent state that steps of nodes
-    and steps that may come lead back to.  SAME: what the predicates say is the same wherever they
-    do.  What is left of the budget need not be used for that.
+    * RECURRENT: in every quiescent state on a cycle of node steps and optional steps.
+    * STABILIZATION: the predicates return the same result in all such states of a cycle.
     """
 
     name: str
-    scope: PropertyKind
+    kind: PropertyKind
     predicates: tuple[Predicate, ...]
-    # False: reported, but not part of the exit code unless it was asked for by name
-    decisive: bool = True
-    # a breach stays one; or else a reduction must not skip over it
-    lasting: bool = False
-    # they fail, in states of this scope, where the property is put to the test; none: it always is
+    # False: reported, but affects the exit code only if it is selected by name.
+    required: bool = True
+    # Successors of a violating state also violate it. If not, a reduction must not skip states.
+    violation_persists: bool = False
+    # For vacuity detection: these fail in the states where the property is non-vacuous. Empty: it
+    # is never vacuous.
     premise: tuple[Predicate, ...] = ()
-    otherwise: str | None = None  # what to say where it never was
+    vacuity_note: str | None = None  # reported if the property holds vacuously
 
 
 @dataclass(frozen=True, slots=True)
 class Measure:
-    """How far a state is from a good one: the larger, the more a guided search wants
-    to see of it.  It decides nothing; properties do.
-    """
+    """A heuristic score that a guided search maximizes. It never affects a verdict."""
 
     name: str
     reads: tuple[Slot, ...]
-    # of the values of `reads`
+    # Takes the values of `reads`.
     value: Callable[[tuple[Value, ...]], float] = field(compare=False, repr=False)
 
 
-def not_said(slot: Slot, value: Value) -> bool:
-    """The model promises nothing of this kind: it follows from which steps are enabled."""
-    raise AssertionError("asked of a model that does not say which slots are idle")
+def undeclared_idle(slot: Slot, value: Value) -> bool:
+    """Mark a model whose quiescent states are derived from its enabled steps."""
+    raise AssertionError("Model.idle was called, but the model does not define it")
 
 
 @deprecated.former_keywords("unordered", "symmetries")
@@ -246,8 +250,9 @@ def not_said(slot: Slot, value: Value) -> bool:
 class Model:
     """A finite transition system with properties.
 
-    A run ends where nothing owed is enabled, or goes on for ever, fairly.  `idle`, `budget` and
-    `spent` are promises by which an engine knows that sooner; whoever makes none needs none.
+    An execution either ends in a state where no fair step is enabled, or is infinite and fair. The
+    optional `idle`, `budget` and `spent` let an engine recognize final states without evaluating
+    steps.
     """
 
     name: str
@@ -255,37 +260,40 @@ class Model:
     initial_states: tuple[State, ...]
     steps: tuple[Step, ...]  # in a fixed order, which makes traces the same in every run
     properties: tuple[Property, ...]
-    # quiescent = every slot idle
-    idle: Callable[[Slot, Value], bool] = field(default=not_said, compare=False, repr=False)
-    budget: tuple[Slot, ...] = ()  # the slots that `spent` looks at
-    # no environment step is left
+    # A state is quiescent if every slot is idle.
+    idle: Callable[[Slot, Value], bool] = field(default=undeclared_idle, compare=False, repr=False)
+    budget: tuple[Slot, ...] = ()  # the slots that `spent` reads
+    # Whether no environment step remains.
     spent: Callable[[tuple[Value, ...]], bool] = field(
         default=lambda _: True, compare=False, repr=False
     )
-    promises: ReductionHints = field(default=NONE, compare=False, repr=False)
-    # slots that may stay busy for ever in a fair run: what only these would end is a breach
-    patient: frozenset[Slot] = frozenset()
-    within: tuple[Predicate, ...] = ()  # where one of them fails, nothing more is looked at
-    # how far the model itself goes; what holds of all its states holds up to there
+    hints: ReductionHints = field(default=NO_HINTS, compare=False, repr=False)
+    # Slots that may stay busy forever in a fair execution. A cycle that only their steps would
+    # leave is a violation.
+    unfair_slots: frozenset[Slot] = frozenset()
+    constraints: tuple[Predicate, ...] = ()  # states that violate one are not expanded
+    # Describes a bound that is built into the model; verdicts hold only up to it.
     bound: str | None = None
     constraint_name: str = "within"
 
     @property
     def declares_quiescence(self) -> bool:
         """Whether `idle` defines the quiescent states, as guards that wait for them require."""
-        return self.idle is not not_said
+        return self.idle is not undeclared_idle
 
-    def is_within(self, state: State) -> bool:
+    def satisfies_constraints(self, state: State) -> bool:
         """Return whether the state satisfies the state constraint."""
-        return not any(p.check(tuple(state[slot] for slot in p.reads)) for p in self.within)
+        return not any(p.check(tuple(state[slot] for slot in p.reads)) for p in self.constraints)
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "initial_states", tuple(map(ExactTuple, self.initial_states)))
 
-    def quiescent(self, state: State, but: Slot | None = None) -> bool:
-        """No protocol step is owed in `state`, but perhaps for one slot."""
+    def quiescent(self, state: State, ignored_slot: Slot | None = None) -> bool:
+        """Return whether no node has pending work, except possibly in `ignored_slot`."""
         if self.declares_quiescence:
-            return all(slot == but or self.idle(slot, value) for slot, value in enumerate(state))
+            return all(
+                slot == ignored_slot or self.idle(slot, value) for slot, value in enumerate(state)
+            )
         return all(
             isinstance(fire(self, step, state), Disabled)
             for step in self.steps
@@ -294,73 +302,78 @@ class Model:
 
 
 def fire(model: Model, step: Step, state: State) -> State | Disabled:
-    """Lift a step to the global state: the definition that every engine must agree with.
+    """Return the successor of `state` under `step`, or why the step is disabled.
 
-    Raises FootprintError when it does something else than it declares.
+    This is the reference semantics, with which every engine must agree. Raises FootprintError if
+    the step leaves its footprint.
     """
     if step.only_when_quiescent and not model.quiescent(state, step.serves):
         return Disabled("the network is quiescent")
     after = list(state)
-    if step.claims is not None:
-        slot, claim = step.claims
-        left = claim(state[slot])
-        if isinstance(left, Disabled):
-            return left
-        after[slot] = left
-    head, takes = None, step.touches.takes
+    if step.cost is not None:
+        slot, spend = step.cost
+        remaining = spend(state[slot])
+        if isinstance(remaining, Disabled):
+            return remaining
+        after[slot] = remaining
+    head, takes = None, step.footprint.takes
     if takes is not None:
         channel = state[takes]
         assert isinstance(channel, tuple)
         if not channel:
             return Disabled(f"{model.layout.slots[takes].name} is not empty")
         head, after[takes] = channel[0], channel[1:]
-    at = asked(step, step.touches, head, (state[slot] for slot in step.touches.reads))
-    if isinstance(at, Disabled):
-        return at
-    for slot, value in at.items():
+    context = evaluate_step(
+        step, step.footprint, head, (state[slot] for slot in step.footprint.reads)
+    )
+    if isinstance(context, Disabled):
+        return context
+    for slot, value in context.items():
         after[slot] = value
-    for slot, words in at.sent.items():
-        after[slot] = model.layout.slots[slot].append(after[slot], words)
+    for slot, messages in context.sent.items():
+        after[slot] = model.layout.slots[slot].append(after[slot], messages)
     return ExactTuple(after)
 
 
-def asked(
-    step: Step, footprint: Footprint, head: Word | None, values: Iterable[Value]
+def evaluate_step(
+    step: Step, footprint: Footprint, head: SlotItem | None, values: Iterable[Value]
 ) -> StepContext | Disabled:
-    """What the step leaves of the values that it reads, and what it sends.
+    """Run a step on the values that it reads, and return the updated context or Disabled.
 
-    Raises FootprintError.
+    Raises FootprintError if the step leaves `footprint`.
     """
-    at = StepContext(
-        zip(footprint.reads, values, strict=True), footprint.word if head is None else head
+    context = StepContext(
+        zip(footprint.reads, values, strict=True), footprint.message if head is None else head
     )
-    refused = step.act(at)
-    if refused is not None:
-        return refused
-    if len(at) != len(footprint.reads) or not all(slot in footprint.appends for slot in at.sent):
+    disabled = step.act(context)
+    if disabled is not None:
+        return disabled
+    if len(context) != len(footprint.reads) or not all(
+        slot in footprint.appends for slot in context.sent
+    ):
         raise FootprintError(f"{step} touches a slot that it does not declare")
-    return at
+    return context
 
 
-def narrowed(model: Model, step: Step, state: State) -> Footprint | Disabled:
-    """What the step touches in this very state, as far as that is promised."""
+def footprint_in_state(model: Model, step: Step, state: State) -> Footprint | Disabled:
+    """Return the step's footprint in `state`, narrowed as far as the model's hints allow."""
     key = step.action, step.arguments
-    if key not in model.promises.narrower:
-        return step.touches
-    slot, narrower = model.promises.narrower[key]
-    footprint: Footprint | Disabled = narrower(state[slot])
+    if key not in model.hints.dynamic_footprints:
+        return step.footprint
+    slot, narrow = model.hints.dynamic_footprints[key]
+    footprint: Footprint | Disabled = narrow(state[slot])
     return footprint
 
 
-def seen(step: Step, state: State) -> StepContext:
-    """All that the step sees in a state, before it acts."""
-    takes = step.touches.takes
+def step_input(step: Step, state: State) -> StepContext:
+    """Return the context that the step receives in `state`."""
+    takes = step.footprint.takes
     channel: Any = () if takes is None else state[takes]
-    return StepContext(((slot, state[slot]) for slot in step.touches.reads), *channel[:1])
+    return StepContext(((slot, state[slot]) for slot in step.footprint.reads), *channel[:1])
 
 
 def state_after(model: Model, initial: int, steps: Iterable[int]) -> State:
-    """The state that a run ends in, by definition.  All of its steps are enabled."""
+    """Return the state reached by firing `steps`, which must all be enabled."""
     state = model.initial_states[initial]
     for step in steps:
         after = fire(model, model.steps[step], state)

@@ -12,7 +12,7 @@ from random import Random
 from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.model.compiler.layout import Places
-from roamcheck.model.interface import Model, Slot, State, Step, StepKind, seen
+from roamcheck.model.interface import Model, Slot, State, Step, StepKind, step_input
 from roamcheck.model.runtime.node import timer_durations
 from roamcheck.spec.errors import HandlerError
 
@@ -42,8 +42,8 @@ class Scheduler:
         self.timer_owners: dict[int, str] = {}  # by step
         self.losses: dict[Hashable, int] = {}  # the step that loses a message, by its position
         for index, step in enumerate(model.steps):
-            if step.touches.takes is not None:
-                self.arrivals[step.touches.takes] = deque()
+            if step.footprint.takes is not None:
+                self.arrivals[step.footprint.takes] = deque()
             if step.action == "lose":
                 self.losses.setdefault(position(step), index)
             if step.action in TIMEOUTS and "node" in dict(step.arguments):
@@ -72,8 +72,8 @@ class Scheduler:
         del self.deadlines[event]
         if index in self.timer_owners:
             self.timers[self.timer_owners[index]].pop(event.subject, None)
-        if step.touches.takes is not None:
-            self.arrivals[step.touches.takes].popleft()
+        if step.footprint.takes is not None:
+            self.arrivals[step.footprint.takes].popleft()
         if step.kind is StepKind.ENVIRONMENT and event not in self.moves_made:
             self.moves_made.add(event)
             self.end = self.now + self.timing.most
@@ -107,9 +107,9 @@ class Scheduler:
         """Return the event of an enabled step. It does not depend on how branches are numbered."""
         step, subject = self.model.steps[index], None
         has_subject = step.action == "deliver" or index in self.timer_owners
-        if has_subject and step.due is not None and step.touches.takes is None:
+        if has_subject and step.fairness_class is not None and step.footprint.takes is None:
             try:
-                subject = step.due(seen(step, state))[-1]  # type: ignore[index]
+                subject = step.fairness_class(step_input(step, state))[-1]  # type: ignore[index]
             except HandlerError as error:
                 subject = error.call
         arguments = tuple([pair for pair in step.arguments if pair[0] not in ("way", "which")])
@@ -117,8 +117,8 @@ class Scheduler:
 
     def deadline(self, event: Event, index: int) -> float:
         step = self.model.steps[index]
-        if step.touches.takes is not None:
-            return self.arrivals[step.touches.takes][0]
+        if step.footprint.takes is not None:
+            return self.arrivals[step.footprint.takes][0]
         if index in self.timer_owners:
             return self.timers[self.timer_owners[index]].get(event.subject, self.now)
         return self.deadlines[event] if event in self.deadlines else self.now + self.delay(step)

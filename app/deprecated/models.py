@@ -34,7 +34,7 @@ class ModelSystem(NetworkSystem):
         return [self.name]
 
     def is_required(self, name: str) -> bool:
-        return all(prop.decisive for prop in self.model.properties if prop.name == name)
+        return all(prop.required for prop in self.model.properties if prop.name == name)
 
 
 def system_of(model: Model) -> ModelSystem:
@@ -59,17 +59,17 @@ def adapt_model(model: Model) -> Model:
     return replace(
         model,
         steps=tuple(adapt_step(model, step) for step in model.steps),
-        properties=tuple(replace(prop, lasting=False) for prop in model.properties),
+        properties=tuple(replace(prop, violation_persists=False) for prop in model.properties),
     )
 
 
 def adapt_step(model: Model, step: Step) -> Step:
-    footprint: object = step.touches
-    step = replace(step, claims=None)  # only a hint in release 0.1
+    footprint: object = step.footprint
+    step = replace(step, cost=None)  # only a hint in release 0.1
     if isinstance(footprint, SelectedFootprint):
         every_slot = Footprint(reads=tuple(range(len(model.layout.slots))))
         return replace(
-            step, act=partial(apply_selected, model, step, footprint), touches=every_slot
+            step, act=partial(apply_selected, model, step, footprint), footprint=every_slot
         )
     return replace(step, act=partial(apply_effect, step))
 
@@ -77,7 +77,7 @@ def adapt_step(model: Model, step: Step) -> Step:
 def apply_effect(step: Step, at: StepContext) -> Disabled | None:
     """Call the step's `react` and write its `Effect` to `at`."""
     react: Callable[..., Any] = step.act
-    values = tuple(at[slot] for slot in step.touches.reads)
+    values = tuple(at[slot] for slot in step.footprint.reads)
     effect = react(at.head, values)
     if effect != react(at.head, values):
         raise ModelError(f"{step} is not pure: two calls with {values} returned different results")
@@ -88,7 +88,7 @@ def apply_effect(step: Step, at: StepContext) -> Disabled | None:
             f"{step} must return Disabled or an Effect with {len(values)} values, got {effect!r}"
         )
     see_that_it_is_frozen(effect, str(step))
-    at.update(zip(step.touches.reads, effect.values, strict=True))
+    at.update(zip(step.footprint.reads, effect.values, strict=True))
     for slot, messages in effect.appended:
         at.send(slot, *messages)
     return None
@@ -101,7 +101,7 @@ def apply_selected(
     footprint = choice.select(at[choice.selector])
     if isinstance(footprint, Disabled):
         return Disabled(footprint.guard)
-    after = fire(model, adapt_step(model, replace(step, touches=footprint)), tuple(at.values()))
+    after = fire(model, adapt_step(model, replace(step, footprint=footprint)), tuple(at.values()))
     if isinstance(after, Disabled):
         return after
     at.update(enumerate(after))

@@ -42,7 +42,7 @@ def picture(trace: Trace, ahead: Sequence[TraceStep] | None = None) -> Picture:
     of = next((of for of in model.properties if of.name == property), None)
     loop = trace.loop_start
     decides = None if of is None or loop is not None else Endings(model, of).decisive(states)
-    sentence, detail, end = judged(trace, of.scope if of else PropertyKind.EVERY_STATE)
+    sentence, detail, end = judged(trace, of.kind if of else PropertyKind.EVERY_STATE)
     if decides is not None and decides < len(rows):
         detail += "." * bool(detail) + f" Step {decides} decides it: {rows[decides].say}."
     return Picture(
@@ -74,7 +74,7 @@ def judged(trace: Trace, scope: PropertyKind) -> tuple[str, str, str]:
     if said.startswith("the run "):  # it ends here, or goes on for ever
         said, values = name, f"In the end {said}"
     said = said or name
-    if scope is PropertyKind.SOMETIMES:
+    if scope is PropertyKind.REACHABILITY:
         return f"It can come about: {name}.", values, "✓ It has come about."
     if trace.loop_start is not None:
         return f"Violated: {said}.", values, f"↻ and again from step {trace.loop_start + 1} on"

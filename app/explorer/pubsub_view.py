@@ -133,9 +133,9 @@ def ending(found: Trace) -> str:
     if found.property == NO_EXCEPTION:
         return "✗ It has gone wrong."
     of = next(of for of in found.model.properties if of.name == found.property)
-    if of.scope in (PropertyKind.AGAIN, PropertyKind.SAME):
+    if of.kind in (PropertyKind.RECURRENT, PropertyKind.STABILIZATION):
         return "↻ and so on, period after period"
-    if of.scope is PropertyKind.EVERY_STATE:
+    if of.kind is PropertyKind.EVERY_STATE:
         return "✗ It has gone wrong."
     return f"✗ Nothing more will happen{' in this period' * (config.scenario.overlay is not None)}."
 

@@ -90,7 +90,7 @@ class Explorer:
         self.asked = {
             of.name: Endings(self.model, of, look, self.graph)
             for of in self.model.properties
-            if of.scope in ASKED and of.predicates
+            if of.kind in ASKED and of.predicates
         }
 
     def respond(self, render: Callable[[Execution, str], T], address: Execution, of: str) -> T:
@@ -130,7 +130,7 @@ class Explorer:
         ahead = [*self.ahead(trace)][:MANY]
         shown = picture_of(trace, ahead)
         # No later step undoes the violation of a safety property.
-        has_failed = of in self.broken(states) and self.asked[of].property.scope not in LIVENESS
+        has_failed = of in self.broken(states) and self.asked[of].property.kind not in LIVENESS
         fates = {
             s.index: "must fail" if s.error or has_failed else self.fate(s.after, of) for s in ahead
         }

@@ -107,7 +107,7 @@ class Claim:
     def _why_not_holds(self, name: str) -> str | None:
         result = self.result
         properties = result.model.properties if result.model else ()
-        is_goal = any(p.name == name and p.scope is PropertyKind.SOMETIMES for p in properties)
+        is_goal = any(p.name == name and p.kind is PropertyKind.REACHABILITY for p in properties)
         if result.stats.sampling is not None and result[name].undecided and not is_goal:
             self._item.user_properties.append((SAMPLED, name))
             return None

@@ -47,7 +47,7 @@ def reference_engine(system: System, model: Model, options: EngineOptions) -> En
 
 def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engine:
     reduce, checkpoint = options.reduce and not options.debug, None
-    if recurrent := [prop.name for prop in model.properties if prop.scope in AGAIN]:
+    if recurrent := [prop.name for prop in model.properties if prop.kind in AGAIN]:
         for name in ("checkpoint", "max_memory", "debug", "workers"):
             if getattr(options, name) != getattr(EngineOptions(), name):
                 problem = f"--{name.replace('_', '-')} has no effect when {recurrent[0]} is checked"

@@ -16,10 +16,10 @@ from roamcheck.model.interface import (
     Footprint,
     Model,
     Slot,
+    SlotItem,
     State,
     Value,
-    Word,
-    asked,
+    evaluate_step,
 )
 from roamcheck.spec.identity import ExactTuple, identity
 
@@ -32,7 +32,7 @@ class Reaction(NamedTuple):
 
     changes: tuple[tuple[Slot, int], ...]  # slots, and their new values
     # slots and words, and what becomes of each value by these words
-    appends: tuple[tuple[Slot, tuple[Word, ...], dict[int, int]], ...]
+    appends: tuple[tuple[Slot, tuple[SlotItem, ...], dict[int, int]], ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,17 +97,17 @@ class Rows:
         # what becomes of each value by words that are appended
         self.longer: dict[tuple[Slot, str], dict[int, int]] = {}
         self.evaluated = [0] * len(model.steps)
-        narrower = model.promises.narrower
+        narrower = model.hints.dynamic_footprints
         chosen = [narrower.get((step.action, step.arguments)) for step in model.steps]
         self.steps = [
             Known(
                 number,
                 frozenset({step.serves} - {None}) if step.only_when_quiescent else None,  # type: ignore[arg-type]
-                None if step.claims is None else step.claims[0],
+                None if step.cost is None else step.cost[0],
                 {},
                 None if of is None else of[0],
                 {},
-                to_move(step.touches) if of is None else None,
+                to_move(step.footprint) if of is None else None,
             )
             for number, (step, of) in enumerate(zip(model.steps, chosen, strict=True))
         ]
@@ -199,7 +199,7 @@ class Rows:
 
     def claim(self, number: int, row: Row, claimed: dict[int, int | None]) -> int | None:
         """What is left of what a step claims; None where that is not enough."""
-        claims = self.model.steps[number].claims
+        claims = self.model.steps[number].cost
         assert claims is not None
         slot, claim = claims
         left = claim(self.values[row[slot]])
@@ -209,7 +209,9 @@ class Rows:
     def select(self, number: int, chosen: dict[int, Move | None], value: int) -> Move | None:
         """The step with the footprint that a value selects."""
         step = self.model.steps[number]
-        footprint = self.model.promises.narrower[step.action, step.arguments][1](self.values[value])
+        footprint = self.model.hints.dynamic_footprints[step.action, step.arguments][1](
+            self.values[value]
+        )
         chosen[value] = None if isinstance(footprint, Disabled) else to_move(footprint)
         return chosen[value]
 
@@ -229,7 +231,7 @@ class Rows:
         self.evaluated[number] += 1
         head = None if footprint.takes is None else self.values[row[footprint.takes]][0]  # type: ignore[index]  # a channel
         values = (self.values[row[slot]] for slot in footprint.reads)
-        at = asked(step, footprint, head, values)
+        at = evaluate_step(step, footprint, head, values)
         if isinstance(at, Disabled):
             move.reactions[key] = None
             return None
@@ -251,7 +253,7 @@ class Rows:
         return move.reactions[key]
 
     def append(
-        self, slot: Slot, words: tuple[Word, ...], longer: dict[int, int], value: int
+        self, slot: Slot, words: tuple[SlotItem, ...], longer: dict[int, int], value: int
     ) -> int:
         """The value that a slot has with some words more."""
         longer[value] = self.number_of(

@@ -40,12 +40,15 @@ class MemoizedSearch(Rows, reference.ReferenceSearch):
         self.most = max_states  # it may go on up to there
         self.few = 0  # beyond so many states others are quicker
         self.asked = self.taken = 0  # reactions and transitions when `goes_on` was asked last
-        predicates = [*model.within, *(p for prop in model.properties for p in prop.predicates)]
+        predicates = [
+            *model.constraints,
+            *(p for prop in model.properties for p in prop.predicates),
+        ]
         self.memoized = {id(p): question(p.reads, p.check) for p in predicates}
         # by slot: what is asked of every state, and looks there
         self.asked_at: list[list[tuple[str, Question]]] = [[] for _ in self.numbers]
         for of in model.properties:
-            for predicate in of.predicates if of.scope in EVERYWHERE else ():
+            for predicate in of.predicates if of.kind in EVERYWHERE else ():
                 one = self.memoized[id(predicate)]
                 for slot in set(one.reads):
                     self.asked_at[slot].append((of.name, one))

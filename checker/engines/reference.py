@@ -49,7 +49,7 @@ from roamcheck.spec.violation import Violation
 
 from .system_memory import LITTLE, OUT_OF_MEMORY, available
 
-EVERYWHERE = {PropertyKind.EVERY_STATE, PropertyKind.SOMETIMES}
+EVERYWHERE = {PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY}
 OFTEN = 0.1  # seconds between two reports of progress
 
 
@@ -96,7 +96,7 @@ class ReferenceSearch:
         self.fired = [0] * len(model.steps)
         self.graph = Adjacency(array("Q", [0]))
         self.declared = model.declares_quiescence
-        self.keeps_edges = self.declared or any(p.scope in EVERY_RUN for p in model.properties)
+        self.keeps_edges = self.declared or any(p.kind in EVERY_RUN for p in model.properties)
         self.is_node_step = [step.kind.is_node_step for step in model.steps]
         self.is_owed = [step.kind.is_fair for step in model.steps]
         self.needs_effect = [step.needs_effect for step in model.steps]
@@ -152,7 +152,9 @@ class ReferenceSearch:
 
     def admits(self, state: State) -> bool:
         """Return whether a new state satisfies the state constraint."""
-        if state not in self.pruned and not any(self.evaluate(p, state) for p in self.model.within):
+        if state not in self.pruned and not any(
+            self.evaluate(p, state) for p in self.model.constraints
+        ):
             return True
         self.pruned.add(state)
         return False
@@ -174,7 +176,7 @@ class ReferenceSearch:
         for step, state in self.successors(i):
             self.fired[step] += 1
             target = self.number.get(state, PRUNED)
-            if target == PRUNED and (not self.model.within or self.admits(state)):
+            if target == PRUNED and (not self.model.constraints or self.admits(state)):
                 target = len(self.states)
                 self.add(state, i, step)
             if target != i or not self.needs_effect[step]:
@@ -231,12 +233,12 @@ class ReferenceSearch:
         for of in self.model.properties:
             breach = (
                 self.breach(of, self.states[i])
-                if of.scope in asked and of.name not in self.found
+                if of.kind in asked and of.name not in self.found
                 else None
             )
             if breach is not None:
                 self.found[of.name] = Counterexample(*self.path(i), None, breach)
-                if self.first and of.decisive:
+                if self.first and of.required:
                     raise StopSearch
 
     def breach(self, of: Property, state: State) -> Violation | None:
@@ -277,7 +279,7 @@ class ReferenceSearch:
             self.found |= check_recurrence(self)
 
     def check_liveness(self, states: Collection[int]) -> None:
-        if states and any(prop.scope in LIVENESS for prop in self.model.properties):
+        if states and any(prop.kind in LIVENESS for prop in self.model.properties):
             self.liveness = check_liveness(ListGraph(self, states), bool(self.pruned))
 
     def count_cycles(self) -> list[int]:
@@ -294,7 +296,9 @@ class ReferenceSearch:
             served = {
                 steps[s].serves for i in scc for s, j in edges(i) if j in scc and is_protocol[s]
             }
-            starves = frozenset.intersection(*map(self.busy, scc)) - served - self.model.patient
+            starves = (
+                frozenset.intersection(*map(self.busy, scc)) - served - self.model.unfair_slots
+            )
             if spent[min(scc)]:
                 result += scc
                 self.unfair_cycles += bool(starves)

@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from roamcheck.checker.engines.compiled import scc as trimming
 from roamcheck.checker.engines.compiled.predicates import alike, failing
-from roamcheck.model.interface import Model, Predicate, seen
+from roamcheck.model.interface import Model, Predicate, step_input
 
 from .fairness import Fairness
 from .lasso import Edge, FairRegion
@@ -78,7 +78,8 @@ class ArrayGraph(ExploredGraph):
             first, which = alike(rows, [*slots])
             vectors = (tuple(self.values[n] for n in row) for row in rows[first].tolist())
             classes = [
-                self.fairness.dynamic_class(step, seen(self.model.steps[step], v)) for v in vectors
+                self.fairness.dynamic_class(step, step_input(self.model.steps[step], v))
+                for v in vectors
             ]
             self.classes[chosen] = np.array(classes, np.int32)[which]
 

@@ -25,7 +25,7 @@ class Fairness:
         self.is_loss = [step.is_fair_loss for step in steps]
         if model.declares_quiescence:  # one class per slot; the environment may stop at any time
             slots = [s.serves if s.kind is StepKind.PROTOCOL else None for s in steps]
-            self.static = [NO_CLASS if s is None or s in model.patient else s for s in slots]
+            self.static = [NO_CLASS if s is None or s in model.unfair_slots else s for s in slots]
             self.is_internal = [step.kind is StepKind.PROTOCOL for step in steps]
         else:
             self.static = [i if step.kind.is_fair else NO_CLASS for i, step in enumerate(steps)]
@@ -35,15 +35,20 @@ class Fairness:
         self.is_fair = [number != NO_CLASS for number in self.static]
         # The steps whose class depends on the state, with the slots that decide it.
         self.dynamic = {
-            i: (*(() if step.touches.takes is None else (step.touches.takes,)), *step.touches.reads)
+            i: (
+                *(() if step.footprint.takes is None else (step.footprint.takes,)),
+                *step.footprint.reads,
+            )
             for i, step in enumerate(steps)
-            if step.due and not model.declares_quiescence and (self.is_fair[i] or self.is_loss[i])
+            if step.fairness_class
+            and not model.declares_quiescence
+            and (self.is_fair[i] or self.is_loss[i])
         }
         self.numbers: dict[Hashable, int] = {}
 
     def dynamic_class(self, index: int, context: StepContext) -> int:
         """Return the class of an enabled step of `dynamic`. A loss has that of the delivery."""
-        due = self.model.steps[index].due
+        due = self.model.steps[index].fairness_class
         assert due is not None
         return self.numbers.setdefault(due(context), len(self.static) + len(self.numbers))
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import Any, Protocol
 
-from roamcheck.model.interface import Model, Predicate, State, seen
+from roamcheck.model.interface import Model, Predicate, State, step_input
 from roamcheck.spec.identity import ExactTuple
 from roamcheck.spec.violation import Violation
 
@@ -126,7 +126,7 @@ class ListGraph(ExploredGraph):
             if step in fairness.dynamic:
                 key = ExactTuple((step, *(row[slot] for slot in fairness.dynamic[step])))
                 if key not in self.classes:
-                    context = seen(self.model.steps[step], self.search.state(row))
+                    context = step_input(self.model.steps[step], self.search.state(row))
                     self.classes[key] = fairness.dynamic_class(step, context)
                 number = self.classes[key]
             edges.append(fairness.edge(step, target, number))

@@ -19,7 +19,12 @@ from .lasso import FairRegion, shortest_lasso
 
 States: TypeAlias = Any  # a set or a boolean array; both support &, | and ^
 Path: TypeAlias = tuple[int, tuple[int, ...]]  # an initial state's index, and steps
-LIVENESS = (PropertyKind.RUN, PropertyKind.RESTS, PropertyKind.LAST, PropertyKind.LEADS_TO)
+LIVENESS = (
+    PropertyKind.RUN,
+    PropertyKind.TERMINATION,
+    PropertyKind.EVENTUALLY_ALWAYS,
+    PropertyKind.LEADS_TO,
+)
 VISIT = -2  # a pseudo class, pending until the cycle visits a wanted state
 
 
@@ -74,11 +79,11 @@ def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> Livene
     """Check the model's liveness properties. `is_constrained`: a state constraint pruned a step."""
     result, nontermination = LivenessResult(), cache(lambda: Refutation(graph).never_terminates())
     for prop in graph.model.properties:
-        if prop.scope in (PropertyKind.RUN, PropertyKind.RESTS):
+        if prop.kind in (PropertyKind.RUN, PropertyKind.TERMINATION):
             refutation = nontermination()
-        elif prop.scope is PropertyKind.LAST:
+        elif prop.kind is PropertyKind.EVENTUALLY_ALWAYS:
             refutation = Refutation(graph).fails_forever(prop)
-        elif prop.scope is PropertyKind.LEADS_TO:
+        elif prop.kind is PropertyKind.LEADS_TO:
             refutation = Refutation(graph)
             pairs = zip(prop.predicates[::2], prop.predicates[1::2], strict=True)
             if not sum(refutation.misses_goal(*pair) for pair in pairs):

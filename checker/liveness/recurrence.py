@@ -13,7 +13,7 @@ from .graph import Search, cyclic_sccs
 
 def check_recurrence(search: Search) -> dict[str, Counterexample]:
     """Return the counterexamples to the recurrence properties of a complete search."""
-    properties = [prop for prop in search.model.properties if prop.scope in AGAIN]
+    properties = [prop for prop in search.model.properties if prop.kind in AGAIN]
     if not properties:
         return {}
     repeats = [step.kind in (StepKind.PROTOCOL, StepKind.MAY) for step in search.model.steps]
@@ -31,9 +31,13 @@ def check_recurrence(search: Search) -> dict[str, Counterexample]:
     def counterexamples(prop: Property) -> Iterator[Counterexample]:
         for state in sorted(scc_of):
             before = evaluate(prop, state)
-            if prop.scope is PropertyKind.AGAIN and before is not None and search.quiescent[state]:
+            if (
+                prop.kind is PropertyKind.RECURRENT
+                and before is not None
+                and search.quiescent[state]
+            ):
                 yield Counterexample(*search.path(state), None, before)
-            for step, target in edges(state) if prop.scope is PropertyKind.SAME else ():
+            for step, target in edges(state) if prop.kind is PropertyKind.STABILIZATION else ():
                 if (
                     target in scc_of[state]
                     and (after := evaluate(prop, target))

@@ -11,7 +11,15 @@ from typing import Any, NamedTuple
 from roamcheck.checker.failures import format_error, is_handler_failure, summarize
 from roamcheck.model.compiler.channels import Gone
 from roamcheck.model.compiler.layout import GROUND, Places
-from roamcheck.model.interface import Disabled, Model, State, Step, StepContext, StepKind, asked
+from roamcheck.model.interface import (
+    Disabled,
+    Model,
+    State,
+    Step,
+    StepContext,
+    StepKind,
+    evaluate_step,
+)
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.codec import matches
 from roamcheck.model.runtime.log import RAISED, Terms, actor_of, line_of
@@ -128,7 +136,7 @@ class Matcher:
             ends = tuple(value for _, value in step.arguments[:2])
             if step.action == "deliver" and ends in self.lose:
                 continue  # another message like it may have been lost before
-            if alone or step.action == "notice" or links.isdisjoint(step.touches.reads):
+            if alone or step.action == "notice" or links.isdisjoint(step.footprint.reads):
                 self.plain.add(number)
 
     def key(self, step: Step) -> tuple[str, ...]:
@@ -177,18 +185,18 @@ class Matcher:
         if step.only_when_quiescent and not self.model.quiescent(tuple(state), step.serves):
             return "the network is not silent"
         left = None
-        if step.claims is not None:
-            slot, claim = step.claims
+        if step.cost is not None:
+            slot, claim = step.cost
             left = slot, claim(state[slot])
             if isinstance(left[1], Disabled):
                 return f"this does not hold: {left[1].guard}"
-        takes, head = step.touches.takes, None
+        takes, head = step.footprint.takes, None
         if takes is not None:
             if not state[takes]:
                 return f"nothing is under way there: {self.model.layout.slots[takes].name}"
             head = state[takes][0]
         try:
-            found = self.played(number, head, tuple([state[slot] for slot in step.touches.reads]))
+            found = self.played(number, head, tuple([state[slot] for slot in step.footprint.reads]))
         except Exception as error:
             if not is_handler_failure(self.model, error):
                 raise
@@ -223,13 +231,13 @@ class Matcher:
         key = self.make_key((number, head, *values))
         if key not in self.known:
             step = self.model.steps[number]
-            at = asked(step, step.touches, head, values)
+            at = evaluate_step(step, step.footprint, head, values)
             if len(self.known) > MOST:
                 self.known.clear()
             if isinstance(at, Disabled):
                 self.known[key] = at
             else:
-                before = dict(zip(step.touches.reads, values, strict=True))
+                before = dict(zip(step.footprint.reads, values, strict=True))
                 self.known[key] = at, tuple(self.reactions(step, at, before))
         return self.known[key]  # type: ignore[no-any-return]
 
@@ -239,11 +247,11 @@ class Matcher:
         """The lines that the step leaves in the logs."""
         alone = step.action in BY_LINE or step.action == "notice"
         moves = "" if alone else actor_of(step.action, step.arguments)
-        for me in dict.fromkeys([who for who, *_ in at.heard if who in self.logs]):
+        for me in dict.fromkeys([who for who, *_ in at.events if who in self.logs]):
             slot = self.of.slot[me]
             before, place = (self.of.dressed(me, value) for value in (values[slot], at[slot]))
             act = step.action if me == moves else ""
-            line = line_of(me, at.heard, place, act, self.terms.encode)
+            line = line_of(me, at.events, place, act, self.terms.encode)
             sends = {
                 way[1]: messages
                 for slot, words in at.sent.items()
@@ -279,7 +287,7 @@ class Matcher:
     def take(self, point: Point, taken: Taken) -> None:
         """Go on to where the step leads."""
         state, slots = point.state, self.model.layout.slots
-        takes = self.model.steps[taken.number].touches.takes
+        takes = self.model.steps[taken.number].footprint.takes
         if takes is not None:
             state[takes] = state[takes][1:]
         if taken.left is not None:

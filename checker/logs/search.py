@@ -229,7 +229,7 @@ class Explainer(Matcher):
 
     def changes_something(self, point: Point, taken: Taken) -> bool:
         """The step leads to another state."""
-        takes = self.model.steps[taken.number].touches.takes is not None
+        takes = self.model.steps[taken.number].footprint.takes is not None
         return (
             takes
             or bool(taken.at.sent)

@@ -230,5 +230,5 @@ def judge(model: Model, layout: Places, explanation: Explained) -> dict[str, Fin
     return {
         prop.name: monitor.findings[prop.name]
         for prop in model.properties
-        if prop.name in monitor.findings and prop.scope is not PropertyKind.SOMETIMES
+        if prop.name in monitor.findings and prop.kind is not PropertyKind.REACHABILITY
     }

@@ -116,7 +116,7 @@ class Graph(StateSpace[Node]):
 
     def is_within(self, node: Node) -> bool:
         """Return whether the state satisfies the model's state constraint."""
-        return self.breach(self.model.within, node.row) is None
+        return self.breach(self.model.constraints, node.row) is None
 
     def choices(self, node: Node) -> list[tuple[int, Node]]:
         """Return the transitions that an exhaustive search would follow. Raises Raised."""
@@ -128,12 +128,12 @@ class Graph(StateSpace[Node]):
 
     def is_checked(self, prop: Property, node: Node) -> bool:
         """Return whether the state alone can violate the property."""
-        match prop.scope:
-            case PropertyKind.EVERY_STATE | PropertyKind.SOMETIMES:
+        match prop.kind:
+            case PropertyKind.EVERY_STATE | PropertyKind.REACHABILITY:
                 return True
             case PropertyKind.QUIESCENT:
                 return self.is_quiescent(node)
-            case PropertyKind.RUN | PropertyKind.LAST:
+            case PropertyKind.RUN | PropertyKind.EVENTUALLY_ALWAYS:
                 return self.is_terminal(node)
         return False
 
@@ -156,9 +156,7 @@ class Graph(StateSpace[Node]):
             for i, of in enumerate(self.model.properties):
                 if self.is_checked(of, node):
                     same = (
-                        of.scope is PropertyKind.EVERY_STATE
-                        and known is not None
-                        and i not in known
+                        of.kind is PropertyKind.EVERY_STATE and known is not None and i not in known
                     )
                     breach = self.breach(
                         self._touched(i, changed) if same else of.predicates, node.row

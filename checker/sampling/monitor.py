@@ -13,7 +13,7 @@ from roamcheck.spec.violation import Violation
 
 from .lazy_graph import Graph, Node, Raised
 
-INVARIANTS = (PropertyKind.EVERY_STATE, PropertyKind.SOMETIMES)
+INVARIANTS = (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
 AT_REST = (PropertyKind.QUIESCENT, PropertyKind.RUN)
 
 
@@ -41,7 +41,7 @@ class Monitor:
         self.instances = [
             replace(prop, predicates=prop.predicates[i : i + 2])
             for prop in graph.model.properties
-            if prop.scope is PropertyKind.LEADS_TO
+            if prop.kind is PropertyKind.LEADS_TO
             for i in range(0, len(prop.predicates), 2)
         ]
         self.waiting: dict[int, Node] = {}
@@ -50,7 +50,7 @@ class Monitor:
         """Check the next state. `is_busy`: the caller knows that it is not quiescent."""
         graph, self.length = self.graph, self.length + 1
         for prop in graph.model.properties:
-            applies = prop.scope in INVARIANTS or (prop.scope in AT_REST and not is_busy)
+            applies = prop.kind in INVARIANTS or (prop.kind in AT_REST and not is_busy)
             if applies and prop.name not in self.findings and graph.is_checked(prop, node):
                 self.evaluated.add(prop.name)
                 if graph.breach(prop.predicates, node.row) is not None:
@@ -63,17 +63,17 @@ class Monitor:
     def finish(self, last: Node) -> set[str]:
         """Check liveness in the last observed state; return the properties that stay undecided."""
         graph, properties = self.graph, self.graph.model.properties
-        if all(prop.scope in INVARIANTS for prop in properties):
+        if all(prop.kind in INVARIANTS for prop in properties):
             return set()
         cycle = () if graph.is_terminal(last) else final_cycle(graph, last)
         if cycle is None:
             return {prop.name for prop in properties} - self.evaluated
         for prop in properties:
-            if prop.scope in LIVENESS:
+            if prop.kind in LIVENESS:
                 self.judge(prop, [last], cycle)
         for index, since in self.waiting.items():
             self.judge(self.instances[index], [since, last], cycle)
-        return {prop.name for prop in properties if prop.scope in AGAIN and graph.enabled(last)}
+        return {prop.name for prop in properties if prop.kind in AGAIN and graph.enabled(last)}
 
     def judge(self, prop: Property, states: list[Node], cycle: tuple[int, ...] = ()) -> None:
         """Record a violation by an execution that visits `states` and stays in the last one."""

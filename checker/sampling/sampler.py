@@ -49,7 +49,7 @@ class Run:
         self.failing_step: int | None = None  # a step whose handler raises in the last state
         self._since: dict[Node, int] = {}  # when each state that may start a cycle was first seen
         properties = enumerate(graph.model.properties)
-        self._liveness = [(i, p) for i, p in properties if i in wanted and p.scope in LIVENESS]
+        self._liveness = [(i, p) for i, p in properties if i in wanted and p.kind in LIVENESS]
         self._is_admitted = graph.is_within(self.node)
         if self._is_admitted:
             self._arrive()
@@ -102,7 +102,7 @@ class Run:
         first_visit = self._since.setdefault(node, len(self.steps))
         loop = first_visit if first_visit < len(self.steps) else None
         for index, prop in self._liveness:
-            if loop is not None or prop.scope is PropertyKind.LEADS_TO:
+            if loop is not None or prop.kind is PropertyKind.LEADS_TO:
                 for start in dict.fromkeys((loop, self._previous_visit(loop))):
                     violations = find_violations(self.graph, prop, self.steps, self.nodes, start)
                     if not isinstance(violations, str):
@@ -172,7 +172,7 @@ class Sampler:
         self.names = {**dict(enumerate(p.name for p in model.properties)), EXCEPTION: NO_EXCEPTION}
         self.open = set(self.names)  # the properties without a trace so far
         # With reachability goals alone, the whole budget goes into looking for exceptions.
-        self.can_finish = any(p.scope is not PropertyKind.SOMETIMES for p in model.properties)
+        self.can_finish = any(p.kind is not PropertyKind.REACHABILITY for p in model.properties)
         self.found: dict[str, Found] = {}
         # runs, steps of all of them, steps of the longest
         self.done = self.steps = self.reached = 0
@@ -251,9 +251,9 @@ class Sampler:
             f"{self.done:,} {'run' if self.done == 1 else 'runs'} of at most {self.reached} steps,"
             f" {about}"
         )
-        if asked.scope is PropertyKind.SOMETIMES:
+        if asked.kind is PropertyKind.REACHABILITY:
             return Unknown(f"not reached in {bound}")
-        if asked.scope in EVERY_RUN:
+        if asked.kind in EVERY_RUN:
             return Unknown(f"not violated in {bound}; liveness is never claimed from single runs")
         return HoldsWithin(bound)
 

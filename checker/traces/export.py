@@ -72,7 +72,7 @@ def one_step(trace: Trace, number: int) -> str:
         if step.error is not None:
             lines += trace.conclusion()
             values = [
-                (f"{names[slot]} before", step.before[slot]) for slot in step.step.touches.reads
+                (f"{names[slot]} before", step.before[slot]) for slot in step.step.footprint.reads
             ]
         for name, before, after in zip(names, step.before, step.after, strict=True):
             if before != after:

@@ -199,5 +199,5 @@ def is_in_vain(step: Step, before: State) -> bool:
     """A message arrives at a node that has crashed."""
     if step.action not in DELIVERIES:
         return False
-    receiver = before[step.touches.reads[0]]  # the first that is read
+    receiver = before[step.footprint.reads[0]]  # the first that is read
     return isinstance(receiver, Place) and not receiver.up

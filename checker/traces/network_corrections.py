@@ -7,7 +7,7 @@ from typing import Any
 
 from roamcheck.model.compiler.dialling import enqueue
 from roamcheck.model.compiler.steps import MOVE_SUFFIX
-from roamcheck.model.interface import State, Step, seen
+from roamcheck.model.interface import State, Step, step_input
 
 from .recording import RecordedStep
 from .trace import TraceStep
@@ -39,7 +39,7 @@ def former_states(done: TraceStep) -> Iterator[tuple[State, str]]:
     if done.error is not None:
         return
     step, state = done.step, list(done.after)
-    context = seen(step, done.before)
+    context = step_input(step, done.before)
     step.act(context)
     for slot, spec in enumerate(done.model.layout.slots):
         if spec.append is enqueue:
@@ -51,7 +51,7 @@ def former_states(done: TraceStep) -> Iterator[tuple[State, str]]:
         tuple(state),
         "a redial reopens the link; repeated requests and a crashed node's are dropped",
     )
-    if step.claims is not None:
-        budget, _ = step.claims
+    if step.cost is not None:
+        budget, _ = step.cost
         state[budget] = done.before[budget]
         yield tuple(state), "a function move counts against `moves` and `at_most`"

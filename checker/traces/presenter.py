@@ -10,7 +10,7 @@ from roamcheck.checker.failures import INDENT
 from roamcheck.model.compiler.budget import Left
 from roamcheck.model.compiler.channels import shown
 from roamcheck.model.compiler.validation import NUMBERS
-from roamcheck.model.interface import Model, State, Step, Value, extend, seen
+from roamcheck.model.interface import Model, State, Step, Value, extend, step_input
 from roamcheck.spec.identity import identity, index_of, is_same, node_identity
 from roamcheck.spec.node import Place
 
@@ -40,13 +40,15 @@ class NodePresenter(Presenter):
         return {spec.name: value.node for spec, value in slots if isinstance(value, Place)}
 
     def message(self, step: Step, before: State) -> Any:
-        context = seen(step, before)
-        due: Any = step.due and step.due(context)  # (action, arguments, message or timer)
+        context = step_input(step, before)
+        due: Any = step.fairness_class and step.fairness_class(
+            context
+        )  # (action, arguments, message or timer)
         return context.head if due is None or due[2] is None else due[2]
 
     def headline(self, step: TraceStep) -> str:
-        word, given, takes = show(step.message), step.arguments, step.step.touches.takes
-        if step.step.due is None:  # a hand-written transition system
+        word, given, takes = show(step.message), step.arguments, step.step.footprint.takes
+        if step.step.fairness_class is None:  # a hand-written transition system
             source = "" if takes is None else step.model.layout.slots[takes].name
             return f"{step.step}{source and f' takes {word} from {source}'}"
         if fates.is_in_vain(step.step, step.before):
@@ -59,7 +61,7 @@ class NodePresenter(Presenter):
         return SAID[step.action].format(word=word, given={"message": None, **given})
 
     def changes(self, step: TraceStep) -> list[Change]:
-        changes, takes, given = [], step.step.touches.takes, step.arguments
+        changes, takes, given = [], step.step.footprint.takes, step.arguments
         is_unordered = takes is None and step.action == "deliver"
         picked = f"{given.get('from')}→{given.get('to')}" if is_unordered else None
         for slot, spec in enumerate(step.model.layout.slots):

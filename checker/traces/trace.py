@@ -121,7 +121,7 @@ class Trace:
         """Whether the trace reaches a `sometimes` goal, and so is no counterexample."""
         properties = self.model.properties
         return any(
-            p.name == self.property and p.scope is PropertyKind.SOMETIMES for p in properties
+            p.name == self.property and p.kind is PropertyKind.REACHABILITY for p in properties
         )
 
     @builtins.property

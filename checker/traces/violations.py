@@ -22,7 +22,7 @@ from roamcheck.model.interface import (
     State,
     StepKind,
     fire,
-    seen,
+    step_input,
 )
 from roamcheck.spec.errors import HandlerError
 from roamcheck.spec.violation import Violation
@@ -77,7 +77,7 @@ class StateSpace(ABC, Generic[S]):
         if (node, index) not in self.fairness_classes:
             try:
                 number = self.fairness.dynamic_class(
-                    index, seen(self.model.steps[index], self.state(node))
+                    index, step_input(self.model.steps[index], self.state(node))
                 )
             except HandlerError:
                 number = index
@@ -139,26 +139,28 @@ def find_violations(
 def finite_violations(
     space: StateSpace[S], prop: Property, states: Sequence[S]
 ) -> list[Violation] | str:
-    last, scope = states[-1], prop.scope
+    last, scope = states[-1], prop.kind
     if scope in (
         PropertyKind.QUIESCENT,
         PropertyKind.RUN,
-        PropertyKind.AGAIN,
+        PropertyKind.RECURRENT,
     ) and not space.is_quiescent(last):
         return f"the last state is not quiescent, and {prop.name} is checked in {scope.value}"
-    if scope in (PropertyKind.RUN, PropertyKind.LAST, PropertyKind.LEADS_TO) and not space.may_stay(
-        last
-    ):
+    if scope in (
+        PropertyKind.RUN,
+        PropertyKind.EVENTUALLY_ALWAYS,
+        PropertyKind.LEADS_TO,
+    ) and not space.may_stay(last):
         return "the execution cannot end in the last state: a move or a fair step remains"
     if scope is PropertyKind.LEADS_TO:
         unmet = has_unmet_premise(space, prop, states, len(states) - 1)
         return [Violation("the run ends here")] if unmet else []
     violations = space.failing(prop, last)
-    if scope is PropertyKind.SAME and (
+    if scope is PropertyKind.STABILIZATION and (
         len(states) < 2 or space.failing(prop, states[-2]) == violations
     ):
         return f"the last step changes nothing that {prop.name} observes"
-    if scope is PropertyKind.SOMETIMES and not violations:
+    if scope is PropertyKind.REACHABILITY and not violations:
         return f"{prop.name} is not reached at its end"
     return violations
 
@@ -169,12 +171,12 @@ def lasso_violations(
     if states[loop] != states[-1]:
         return f"the cycle from step {loop + 1} on does not lead back to where it began"
     cycle = [space.model.steps[step] for step in steps[loop:]]
-    match prop.scope:
-        case PropertyKind.LAST:
+    match prop.kind:
+        case PropertyKind.EVENTUALLY_ALWAYS:
             is_violated = any(space.failing(prop, state) for state in states[loop:])
         case PropertyKind.LEADS_TO:
             is_violated = has_unmet_premise(space, prop, states, loop)
-        case PropertyKind.RESTS | PropertyKind.RUN:
+        case PropertyKind.TERMINATION | PropertyKind.RUN:
             if not all(space.fairness.is_internal[step] for step in steps[loop:]):
                 return "the cycle has a step that the environment or the radio need not take"
             if not is_budget_spent(space.model, space.state(states[-1])):
@@ -226,9 +228,9 @@ def why_unfair(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) 
 
 def is_recurrent(model: Model, prop: Property, states: Sequence[State]) -> bool:
     """Return whether the violating end of an execution can recur, where `prop` requires that."""
-    if prop.scope not in AGAIN:
+    if prop.kind not in AGAIN:
         return True
-    goal = states[-2 if prop.scope is PropertyKind.SAME else -1]
+    goal = states[-2 if prop.kind is PropertyKind.STABILIZATION else -1]
     steps = [step for step in model.steps if step.kind in (StepKind.PROTOCOL, StepKind.MAY)]
     visited, queue = {states[-1]}, [states[-1]]
     for state in queue:  # breadth first; the queue grows during the loop

@@ -34,9 +34,9 @@ class Takes:
         if isinstance(self.what, str):
             n = getattr(left, self.what)
             spent: Left = replace(left, **{self.what: n - 1})
-            return spent if n else Disabled(f"{self.what} are left", for_good=True)
+            return spent if n else Disabled(f"{self.what} are left", permanent=True)
         if self.what not in left.moves:
-            return Disabled("it has not happened yet", for_good=True)
+            return Disabled("it has not happened yet", permanent=True)
         if self.after in left.moves:
             return Disabled("what comes before it has happened")
         return replace(left, moves=tuple(n for n in left.moves if n != self.what))  # type: ignore[no-any-return]

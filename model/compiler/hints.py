@@ -1,7 +1,6 @@
-"""What only short cuts rely on: tables that are smaller, and reductions that leave out runs.
+"""Optional facts about a model that shrink memo tables and enable partial-order reduction.
 
-A network makes these promises by itself (`closing.py`), so that nobody writes one.  Without them
-every answer is right, too.  Slots are numbers, and a step is known by its action and arguments.
+The compiler derives them, so users never write any. Verdicts are the same without them.
 """
 
 from __future__ import annotations
@@ -10,29 +9,33 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-Key = tuple[str, tuple[tuple[str, str], ...]]  # of a step
+StepKey = tuple[str, tuple[tuple[str, str], ...]]  # a step's action and arguments
 
 
-def never(slot: int, one: Any, other: Any) -> bool:
-    """Nothing is known to commute."""
+def never_commute(slot: int, first: Any, second: Any) -> bool:
     return False
 
 
 @dataclass(frozen=True, slots=True)
 class ReductionHints:
-    """Of the steps of a model.
+    """State-dependent footprints and commutativity of a model's steps.
 
-    `narrower`: while a slot holds a value, the step touches no more than this footprint, and is
-    given its word, if it has one; or it is disabled.  `narrows`: while a slot holds a value, the
-    step sends to these slots at most; it is the same slot for all.  `unordered(slot, one, other)`:
-    what the two steps do to the slot can be done in either order, and neither's doing there
-    enables or disables the other.
+    * `dynamic_footprints`: by step, a slot and a function from its value to a smaller footprint, or
+      to Disabled. The step receives that footprint's `message`, if it has one.
+    * `append_bounds`: by step, a slot and a function from its value to the only slots to which the
+      step can append. All entries name the same slot.
+    * `commute(slot, first, second)`: the two steps' updates of the slot commute, and neither
+      enables or disables the other.
     """
 
-    narrower: Mapping[Key, tuple[int, Callable[[Any], Any]]] = field(default_factory=dict)
-    narrows: Mapping[Key, tuple[int, Callable[[Any], frozenset[int]]]] = field(default_factory=dict)
-    unordered: Callable[[int, Any, Any], bool] = never
+    dynamic_footprints: Mapping[StepKey, tuple[int, Callable[[Any], Any]]] = field(
+        default_factory=dict
+    )
+    append_bounds: Mapping[StepKey, tuple[int, Callable[[Any], frozenset[int]]]] = field(
+        default_factory=dict
+    )
+    commute: Callable[[int, Any, Any], bool] = never_commute
     seems_idle: Callable[[int, Any], bool] = lambda slot, value: value == ()  # guides a reduction
 
 
-NONE = ReductionHints()
+NO_HINTS = ReductionHints()

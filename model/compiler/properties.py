@@ -34,8 +34,8 @@ NO_MATCH = "it matches no nodes; each class parameter needs a different node of 
 KINDS = {
     "always": PropertyKind.EVERY_STATE,
     "at_rest": PropertyKind.QUIESCENT,
-    "at_last": PropertyKind.LAST,
-    "sometimes": PropertyKind.SOMETIMES,
+    "at_last": PropertyKind.EVENTUALLY_ALWAYS,
+    "sometimes": PropertyKind.REACHABILITY,
 }
 
 
@@ -58,13 +58,13 @@ def asked(closing: NetworkCompiler) -> Iterator[Property]:
         name = f"{title(first)} leads to {title(then)}"
         yield make_property(closing, name, PropertyKind.LEADS_TO, first, then)
     if net.rests:
-        yield Property("rests", PropertyKind.RESTS, ())
+        yield Property("rests", PropertyKind.TERMINATION, ())
 
 
 def make_property(closing: NetworkCompiler, name: str, scope: PropertyKind, *asks: Ask) -> Property:
     """Return a property with one predicate per function and choice of nodes."""
     predicates = tuple(instantiate(closing, scope, *asks))
-    return Property(name, scope, predicates, otherwise=None if predicates else NO_MATCH)
+    return Property(name, scope, predicates, vacuity_note=None if predicates else NO_MATCH)
 
 
 def within(closing: NetworkCompiler) -> tuple[Predicate, ...]:
@@ -187,7 +187,7 @@ def predicate(
     looks = {name: chosen.get(name, name) for name in parameters(ask)}
     if "net" in looks:
         every = tuple(range(len(closing.names)))
-        return Predicate(every, partial(of_all, closing, ask, looks, scope), by_place=True)
+        return Predicate(every, partial(of_all, closing, ask, looks, scope), reads_lazily=True)
     reads = tuple(closing.slot[node] for node in looks.values())
     return Predicate(reads, partial(of_some, ask, looks, scope))
 
@@ -231,7 +231,7 @@ def judged(
                 " that describes the violation, or use assert"
             )
         said = True
-    if scope is PropertyKind.SOMETIMES:
+    if scope is PropertyKind.REACHABILITY:
         return Violation(meaning(ask)) if said is True else None
     if said is True:
         return None

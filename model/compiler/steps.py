@@ -161,7 +161,7 @@ class NetworkCompiler(Places):
                 at[slot] = self.bare(one.changed[self.names[slot]])
             for name, words in one.words.items():
                 at.send(self.slot[name], *words)
-            at.heard = one.heard
+            at.events = one.heard
             return None
 
         is_fair_loss = action == "lose" and self.net.losses == ALL
@@ -180,9 +180,9 @@ class NetworkCompiler(Places):
                 kind,
                 partial(choose, choice),
                 self.footprint(touched, takes),
-                claims=None if claim is None else (self.slot[LEFT], claim),
+                cost=None if claim is None else (self.slot[LEFT], claim),
                 serves=None if serves is None else self.slot.get(serves),
-                due=partial(due, choice),
+                fairness_class=partial(due, choice),
                 is_fair_loss=is_fair_loss,
                 needs_effect=action == "deliver" and self.stays,
             )
@@ -284,7 +284,7 @@ class NetworkCompiler(Places):
                 raise TooFew(len(words), WORDS)
             if number >= len(words):
                 return Disabled(f"so many messages are on their way to {way[1]}")
-            return replace(narrow, word=words[number])
+            return replace(narrow, message=words[number])
 
         def picks(number: int, at: Here, head: Any) -> Iterator[Outcome | Disabled]:
             if way not in at:  # as it was narrowed
@@ -292,7 +292,7 @@ class NetworkCompiler(Places):
             elif isinstance(picked := narrower(number, at[way]), Disabled):
                 yield picked
             else:
-                yield from act(at, picked.word)
+                yield from act(at, picked.message)
 
         narrow = self.footprint((reads, [*appends, way]))
         for number in range(few):
@@ -380,7 +380,7 @@ class NetworkCompiler(Places):
         touched = [flag, *reads, way], [*appends, ("back", *way)]
         arguments, kind = self.noticing(way)
         for step in self.make_steps("notice", arguments, kind, act, touched, serves=flag):
-            narrower = partial(noticed, step.touches, not_yet)
+            narrower = partial(noticed, step.footprint, not_yet)
             self.narrower[step.action, step.arguments] = self.slot[flag], narrower
             yield step
 
@@ -522,7 +522,7 @@ class NetworkCompiler(Places):
         def narrower(asked: Any) -> Footprint | Disabled:
             change = happens(asked)
             if isinstance(change, str):
-                return Disabled(change, for_good=isinstance(change, Never))
+                return Disabled(change, permanent=isinstance(change, Never))
             reads, appends = self.touched(change, asked)
             flags = [("fallen", *way) for way in before(change)]
             return self.footprint(([asks, *flags, *reads], appends))
@@ -530,7 +530,7 @@ class NetworkCompiler(Places):
         def act(at: Here, _: Any) -> Iterator[Outcome | Disabled]:
             change = happens(self.seen(asks, self.bare(at[asks])))
             if isinstance(change, str):
-                yield Disabled(change, for_good=isinstance(change, Never))
+                yield Disabled(change, permanent=isinstance(change, Never))
                 return
             for name in change.required_nodes:
                 if not at[name].up:
@@ -551,7 +551,7 @@ class NetworkCompiler(Places):
                 happened = True
                 yield after.outcome()
             if not happened:
-                yield Disabled(later, for_good=isinstance(later, Never))
+                yield Disabled(later, permanent=isinstance(later, Never))
 
         flags = [("fallen", *way) for way in waits or ()]
         touched = self.everything() if ever is None else ([asks, *flags, *ever[0]], ever[1])
@@ -571,14 +571,12 @@ class NetworkCompiler(Places):
         """The transition system, without questions."""
         begins, steps = distinct(self.begin()), tuple(self.steps())
         layout = Layout(self.specs())
-        promises = ReductionHints(
-            self.narrower, unordered=self.unordered, seems_idle=self.seems_idle
-        )
-        return Model(name, layout, begins, steps, (), promises=promises)
+        promises = ReductionHints(self.narrower, commute=self.unordered, seems_idle=self.seems_idle)
+        return Model(name, layout, begins, steps, (), hints=promises)
 
     def unordered(self, slot: Slot, one: Step, other: Step) -> bool:
         """What two steps take of what is left has nothing to do with each other."""
-        claims = [step.claims[1] for step in (one, other) if step.claims is not None]
+        claims = [step.cost[1] for step in (one, other) if step.cost is not None]
         mine = self.names[slot] == LEFT and len(claims) == 2
         return mine and claims[0].apart_from(claims[1])  # type: ignore[attr-defined]
 

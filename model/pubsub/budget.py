@@ -63,18 +63,18 @@ class Claim:
         """What is left then."""
         if self.move:
             if self.move in budget.fired:
-                return Disabled(f"{self.move} has not fired yet", for_good=True)
+                return Disabled(f"{self.move} has not fired yet", permanent=True)
             if missing := [before for before in self.after if before not in budget.fired]:
                 return Disabled(f"{self.move} comes after {', '.join(missing)}")
             budget = replace(budget, fired=tuple(sorted((*budget.fired, self.move))))
         elif self.costs:
             if not budget.remaining(self.costs):
-                return Disabled(f"free {self.costs} remain", for_good=True)
+                return Disabled(f"free {self.costs} remain", permanent=True)
             left = tuple([(name, n - (name == self.costs)) for name, n in budget.left])
             budget = replace(budget, left=left)
         elif self.lands not in budget.roaming:
             last = not budget.remaining("client-moves")
-            return Disabled(f"{self.lands} is on a free client move", for_good=last)
+            return Disabled(f"{self.lands} is on a free client move", permanent=last)
         if self.leaves or self.lands:
             roaming = {*budget.roaming, SubscriberId(self.leaves)} - {self.lands, ""}
             budget = replace(budget, roaming=tuple(sorted(roaming)))

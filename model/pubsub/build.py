@@ -82,7 +82,7 @@ def moved(
 ) -> Iterator[Step]:
     """A move, or what the overlay does by itself."""
     if one.ever is None:
-        why = Disabled(str(one.happens(w.net.ground)), for_good=True)
+        why = Disabled(str(one.happens(w.net.ground)), permanent=True)
         return iter([Step(one.action, one.arguments, kind, lambda at: why)])
     if not w.broker:
         return iter([unnoticed(w, one, claim, quiet, kind)])
@@ -254,8 +254,8 @@ def build(w: World, properties: Collection[str] | None = None) -> Model:
         partial(idle, w),
         (w.budget,),
         partial(spent, w),
-        promises=ReductionHints(w.narrower, narrows(w, all_steps), partial(unordered, w)),
-        patient=frozenset(w.slot["fallen", *way] for way in w.fallen),
+        hints=ReductionHints(w.narrower, narrows(w, all_steps), partial(unordered, w)),
+        unfair_slots=frozenset(w.slot["fallen", *way] for way in w.fallen),
         bound=bound(w.scenario),
     )
 

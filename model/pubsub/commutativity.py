@@ -8,7 +8,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from roamcheck.model.compiler.hints import Key
+from roamcheck.model.compiler.hints import StepKey
 from roamcheck.model.interface import Slot, Step
 from roamcheck.spec.messages import BrokerId, SubscriberId
 
@@ -19,7 +19,7 @@ from .world import World
 def unordered(w: World, slot: Slot, one: Step, other: Step) -> bool:
     """Model.unordered for the steps of a world."""
     if slot == w.budget:
-        claims = [step.claims[1] for step in (one, other) if step.claims is not None]
+        claims = [step.cost[1] for step in (one, other) if step.cost is not None]
         return len(claims) == 2 and claims[0].apart_from(claims[1])  # type: ignore[attr-defined]
     if slot not in w.subscriber.values():
         return False
@@ -29,7 +29,7 @@ def unordered(w: World, slot: Slot, one: Step, other: Step) -> bool:
 
 def only_appends(slot: Slot, step: Step) -> bool:
     """The step touches the slot in no other way than by appending to it."""
-    touches = step.touches
+    touches = step.footprint
     return slot in touches.appends and slot not in (*touches.reads, touches.takes)
 
 
@@ -49,9 +49,9 @@ def owes_only(w: World, slot: Slot, step: Step) -> bool:
     )
 
 
-def narrows(w: World, steps: tuple[Step, ...]) -> dict[Key, tuple[Slot, Callable[[Any], Any]]]:
+def narrows(w: World, steps: tuple[Step, ...]) -> dict[StepKey, tuple[Slot, Callable[[Any], Any]]]:
     """A broker that knows its neighbours sends to nobody else when it reacts."""
-    found: dict[Key, tuple[Slot, Callable[[Any], Any]]] = {}
+    found: dict[StepKey, tuple[Slot, Callable[[Any], Any]]] = {}
     for step in steps if not w.apart else ():
         if step.action in ("deliver", "return") and (b := dict(step.arguments)["to"]) in w.broker:
             found[step.action, step.arguments] = w.overlay, partial(reach, w, BrokerId(b))

@@ -34,8 +34,8 @@ SCOPES = {
     p.EVERY: PropertyKind.EVERY_STATE,
     p.QUIESCENT: PropertyKind.QUIESCENT,
     p.RUN: PropertyKind.RUN,
-    p.AGAIN: PropertyKind.AGAIN,
-    p.SAME: PropertyKind.SAME,
+    p.AGAIN: PropertyKind.RECURRENT,
+    p.SAME: PropertyKind.STABILIZATION,
 }
 OF_THE_OVERLAY: dict[str, Callable[[Heartbeats], Violation | None]] = {
     "no-hop-cycle": lambda o: h.no_hop_cycle(o.members),
@@ -77,7 +77,9 @@ def predicates(w: World, name: str) -> Iterator[Predicate]:
             for slot in w.broker.values():
                 yield Predicate((slot,), partial(_broker_well_formed, w, universe))
             for slot in (*w.channel.values(), *w.returned.values()):
-                yield Predicate((slot,), partial(_channel_well_formed, w, universe), wordwise=True)
+                yield Predicate(
+                    (slot,), partial(_channel_well_formed, w, universe), per_message=True
+                )
         case "one-next-hop":
             for slot in w.broker.values():
                 yield Predicate((slot,), _one_next_hop)
@@ -85,7 +87,9 @@ def predicates(w: World, name: str) -> Iterator[Predicate]:
             for broker in w.broker.values():
                 for subscriber in w.subscriber.values():
                     # ghosts bear no timestamps
-                    yield Predicate((broker, subscriber), _timestamp_bound, blind=(subscriber,))
+                    yield Predicate(
+                        (broker, subscriber), _timestamp_bound, ignores_appends=(subscriber,)
+                    )
         case "arrow":
             for u, v in w.channel:
                 if u in w.broker and v in w.broker and u < v:

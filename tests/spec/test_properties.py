@@ -689,17 +689,17 @@ def test_each_property_is_asked_where_section_6_says_and_two_do_not_decide():
         "hop-count-exact",
     ]
     asked = {one.name: one for one in model(MFT).properties}
-    assert {name for name, one in asked.items() if one.scope is PropertyKind.EVERY_STATE} == set(
+    assert {name for name, one in asked.items() if one.kind is PropertyKind.EVERY_STATE} == set(
         every
     )
-    assert {name for name, one in asked.items() if one.scope is PropertyKind.QUIESCENT} == set(
+    assert {name for name, one in asked.items() if one.kind is PropertyKind.QUIESCENT} == set(
         quiescent
     )
-    assert {name for name, one in asked.items() if one.scope is PropertyKind.RUN} == {
+    assert {name for name, one in asked.items() if one.kind is PropertyKind.RUN} == {
         "eventual-quiescence",
         "eventual-delivery",
     }
-    assert {name for name, one in asked.items() if not one.decisive} == {
+    assert {name for name, one in asked.items() if not one.required} == {
         "publisher-order",
         "hop-count-exact",
     }
@@ -710,6 +710,6 @@ def test_a_breach_that_no_later_state_can_mend_is_marked_so():
     mendable = {
         one.name
         for one in model(MFT).properties
-        if one.scope is PropertyKind.EVERY_STATE and not one.lasting
+        if one.kind is PropertyKind.EVERY_STATE and not one.violation_persists
     }
     assert mendable == {"well-formed", "one-next-hop", "timestamp-bound"}

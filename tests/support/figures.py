@@ -12,7 +12,7 @@ from __future__ import annotations
 from typing import Any
 
 from roamcheck.checker.files import load_scenario
-from roamcheck.model.interface import Disabled, Model, State, fire, seen
+from roamcheck.model.interface import Disabled, Model, State, fire, step_input
 from roamcheck.spec.messages import (
     Bmig,
     BmigModular,
@@ -195,7 +195,7 @@ def follow(figure: str) -> tuple[Model, tuple[int, ...], State]:
         number = step_of(model, item)
         step = model.steps[number]
         if not isinstance(item, str):
-            head = seen(step, state).head
+            head = step_input(step, state).head
             assert head == (item[2] if item[2] is not None else Btab(tables[item[:2]])), item
         after = fire(model, step, state)
         assert not isinstance(after, Disabled), (item, after)

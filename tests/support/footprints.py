@@ -18,10 +18,10 @@ from roamcheck.model.interface import (
     State,
     Step,
     StepContext,
-    asked,
+    evaluate_step,
     fire,
-    narrowed,
-    seen,
+    footprint_in_state,
+    step_input,
 )
 
 
@@ -71,19 +71,19 @@ def walk(model: Model, seed: int, states: int, length: int = 16) -> list[State]:
 
 def answer(step: Step, state: State) -> tuple[object, ...]:
     """What the step does with what it sees."""
-    at = seen(step, state)
+    at = step_input(step, state)
     return step.act(at), tuple(at.items()), tuple(at.sent.items())
 
 
 def check_step(model: Model, step: Step, state: State) -> bool:
     """Raise Cheat where the step is not what it declares; whether it was enabled there."""
-    takes = step.touches.takes
+    takes = step.footprint.takes
     if takes is not None and not state[takes]:
         return False
-    slots = (*step.touches.reads, *step.touches.appends)
+    slots = (*step.footprint.reads, *step.footprint.appends)
     if not all(0 <= slot < len(model.layout.slots) for slot in slots):
         raise Cheat(f"{step}: declares a slot that is not there")
-    if step.claims is not None and step.claims[0] in slots:
+    if step.cost is not None and step.cost[0] in slots:
         raise Cheat(f"{step}: sees what it claims of")
     try:
         after = fire(model, step, state)
@@ -104,21 +104,21 @@ def check_step(model: Model, step: Step, state: State) -> bool:
 
 def keeps_promises(model: Model, step: Step, state: State, after: State) -> None:
     """Raise Cheat where the step touches more than is promised."""
-    footprint = narrowed(model, step, state)
-    if not isinstance(footprint, Footprint) or not lies_within(footprint, step.touches):
+    footprint = footprint_in_state(model, step, state)
+    if not isinstance(footprint, Footprint) or not lies_within(footprint, step.footprint):
         raise Cheat(f"{step}: goes beyond what it promises")
     takes = footprint.takes
     head = None if takes is None else state[takes][0]  # type: ignore[index]
     try:
-        at = asked(step, footprint, head, (state[slot] for slot in footprint.reads))
+        at = evaluate_step(step, footprint, head, (state[slot] for slot in footprint.reads))
     except FootprintError:
         raise Cheat(f"{step}: goes beyond what it promises") from None
     assert isinstance(at, StepContext)
     changed = {slot for slot, (a, b) in enumerate(zip(state, after, strict=True)) if a != b}
-    claimed = set() if step.claims is None else {step.claims[0]}
+    claimed = set() if step.cost is None else {step.cost[0]}
     if not changed <= {*at, *at.sent, takes, *claimed}:
         raise Cheat(f"{step}: goes beyond what it promises")
-    slot, narrows = model.promises.narrows.get(
+    slot, narrows = model.hints.append_bounds.get(
         (step.action, step.arguments), (0, lambda _: frozenset(at.sent))
     )
     if not at.sent.keys() <= narrows(state[slot]):

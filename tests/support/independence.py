@@ -36,10 +36,10 @@ class Pair:
 def touched(model: Model, step: Step) -> Touched:
     """All slots that the step may ever touch.  One that waits for quiescence looks everywhere."""
     found: dict[Slot, set[str]] = {}
-    footprint = step.touches
+    footprint = step.footprint
     for how, slots in (
         ("takes", [] if footprint.takes is None else [footprint.takes]),
-        ("reads", footprint.reads if step.claims is None else (step.claims[0], *footprint.reads)),
+        ("reads", footprint.reads if step.cost is None else (step.cost[0], *footprint.reads)),
         ("appends", footprint.appends),
     ):
         for slot in slots:
@@ -51,7 +51,7 @@ def touched(model: Model, step: Step) -> Touched:
 
 def independent(model: Model, unordered: Unordered | None = None) -> list[Pair]:
     """All pairs of independent steps; `unordered` stands in for what the model says."""
-    unordered = unordered or model.promises.unordered
+    unordered = unordered or model.hints.commute
     reach = [touched(model, step) for step in model.steps]
     found = []
     for one, first in enumerate(model.steps):
@@ -112,7 +112,7 @@ def check_for_good(model: Model, most: int) -> set[str]:
         if state not in after:
             after[state] = [fire(model, step, state) for step in model.steps]
         for number, result in enumerate(after[state]):
-            if isinstance(result, Disabled) and result.for_good:
+            if isinstance(result, Disabled) and result.permanent:
                 guards.add(result.guard)
                 dead[state] |= 1 << number
             elif not isinstance(result, Disabled) and dead[state] >> number & 1:

@@ -46,7 +46,7 @@ def explore(model: Model) -> Naive:
                 PropertyKind.EVERY_STATE: True,
                 PropertyKind.QUIESCENT: quiescent,
                 PropertyKind.RUN: final,
-            }[of.scope]
+            }[of.kind]
             if asked and any(breached(predicate, state) for predicate in of.predicates):
                 seen.nearest.setdefault(of.name, seen.depth[state])
         for number, step in enumerate(model.steps):
@@ -162,7 +162,7 @@ def serves_busy_slots(model: Model, states: frozenset[State], steps: frozenset[i
     for ever, is served by one of the steps.
     """
     served = {model.steps[step].serves for step in steps}
-    impatient = [slot for slot in range(len(model.layout.slots)) if slot not in model.patient]
+    impatient = [slot for slot in range(len(model.layout.slots)) if slot not in model.unfair_slots]
     return all(
         slot in served or any(model.idle(slot, state[slot]) for state in states)
         for slot in impatient

@@ -16,12 +16,12 @@ from roamcheck.model.interface import (
     Property,
     PropertyKind,
     Slot,
+    SlotItem,
     SlotSpec,
     Step,
     StepContext,
     StepKind,
     Value,
-    Word,
 )
 from roamcheck.spec.violation import Violation
 from support.toys import Edge, digraph
@@ -32,13 +32,13 @@ SLOTS = CELLS + CHANNELS
 CAPACITY = 2
 
 # by slot: seeds of new values, and what is appended
-Changes = tuple[tuple[int, ...], tuple[tuple[Slot, tuple[Word, ...]], ...]]
+Changes = tuple[tuple[int, ...], tuple[tuple[Slot, tuple[SlotItem, ...]], ...]]
 
 
 Chosen = Callable[[int], Footprint | Disabled]  # by the first cell
 
 
-def bounded(channel: Value, words: tuple[Word, ...]) -> Value:
+def bounded(channel: Value, words: tuple[SlotItem, ...]) -> Value:
     """Append as long as there is room."""
     assert isinstance(channel, tuple)
     return (*channel, *words)[:CAPACITY]
@@ -165,14 +165,14 @@ def models(draw: st.DrawFn) -> Model:
         tuple(step for step, _ in drawn),
         (
             *properties,
-            Property("every state again", properties[0].scope, again),
+            Property("every state again", properties[0].kind, again),
             Property("no endless run", PropertyKind.RUN, ()),
         ),
         idle,
         draw(st.sampled_from(((CELLS[0],), (CELLS[0], CHANNELS[0])))),
         lambda values: values[0] not in unspent,
         ReductionHints(narrower),
-        patient=draw(
+        unfair_slots=draw(
             st.sampled_from((frozenset[Slot](), frozenset(CELLS[1:]), frozenset(CHANNELS)))
         ),
     )

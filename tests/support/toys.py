@@ -20,12 +20,12 @@ from roamcheck.model.interface import (
     Property,
     PropertyKind,
     Slot,
+    SlotItem,
     SlotSpec,
     Step,
     StepContext,
     StepKind,
     Value,
-    Word,
 )
 from roamcheck.spec.violation import Violation
 
@@ -70,7 +70,7 @@ class Tm(Enum):
     ABORTED = "aborted"
 
 
-def union(messages: Value, words: tuple[Word, ...]) -> Value:
+def union(messages: Value, words: tuple[SlotItem, ...]) -> Value:
     """Add to a set of messages from which nothing is removed."""
     assert isinstance(messages, frozenset)
     return messages | set(words)
@@ -440,7 +440,9 @@ def crane(*properties: Property) -> Model:
         return at.update({place: at[place] + 1}) if at[place] < 2 else Disabled("not at the end")
 
     def narrower(step: Step) -> Callable[[Value], Footprint | Disabled]:
-        return lambda value: step.touches if value == step.touches.takes else Disabled("over it")
+        return lambda value: (
+            step.footprint if value == step.footprint.takes else Disabled("over it")
+        )
 
     lifts = tuple(map(lift, (0, 1)))
     promises = ReductionHints(

@@ -200,7 +200,7 @@ class Asking:
             if hits:
                 new[of] = min(hits)
         decisive = (
-            [hit for of, hit in new.items() if search.model.properties[of].decisive]
+            [hit for of, hit in new.items() if search.model.properties[of].required]
             if search.first
             else []
         )

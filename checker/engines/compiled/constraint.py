@@ -31,6 +31,6 @@ def turn_back(search: Expanding, batch: Chunk) -> None:
 def beyond(search: Expanding, rows: Any) -> Any:
     """Which of these states are beyond a bound; who is beyond one is not asked of the next."""
     left = np.arange(len(rows))
-    for bound in search.model.within:
+    for bound in search.model.constraints:
         left = np.delete(left, failing(search.tables.values, rows[left], bound))
     return np.delete(np.arange(len(rows)), left)

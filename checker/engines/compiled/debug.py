@@ -82,25 +82,25 @@ def breaks_promise(model: Model, step: Step, state: State) -> str | None:
     after = fire_or_none(model, step, state)
     if after is None:
         return None
-    key, promised = (step.action, step.arguments), model.promises
-    if key in promised.narrower:
-        slot, narrower = promised.narrower[key]
+    key, promised = (step.action, step.arguments), model.hints
+    if key in promised.dynamic_footprints:
+        slot, narrower = promised.dynamic_footprints[key]
         footprint = narrower(state[slot])
-        if isinstance(footprint, Disabled) or not lies_within(footprint, step.touches):
+        if isinstance(footprint, Disabled) or not lies_within(footprint, step.footprint):
             return (
                 f"{step} touches more than it declares while {model.layout.slots[slot].name} is so"
             )
-    if key in promised.narrows:
-        slot, narrows = promised.narrows[key]
-        written = {*step.touches.reads, step.touches.takes}
-        more = {*step.touches.appends} - written - narrows(state[slot])
+    if key in promised.append_bounds:
+        slot, narrows = promised.append_bounds[key]
+        written = {*step.footprint.reads, step.footprint.takes}
+        more = {*step.footprint.appends} - written - narrows(state[slot])
         if any(not is_same(state[slot], after[slot]) for slot in more):
             return f"{step} sends to a slot to which it promises not to in this state"
     for other in model.steps:
         refused = refusal(model, other, state)
         if (
             refused is not None
-            and refused.for_good
+            and refused.permanent
             and fire_or_none(model, other, after) is not None
         ):
             return (

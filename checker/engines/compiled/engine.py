@@ -66,7 +66,9 @@ def explore(
         load()
     asked = model if model.declares_quiescence else in_every_state(model)
     # what is left out might be the only way there within a bound
-    reduce = reduce and not model.within and (model.declares_quiescence or not has_liveness(model))
+    reduce = (
+        reduce and not model.constraints and (model.declares_quiescence or not has_liveness(model))
+    )
     new = partial(
         CompiledSearch,
         asked,
@@ -132,17 +134,19 @@ def check_cycles(search: CompiledSearch, model: Model, is_exhausted: bool) -> Cy
 def is_bounded(search: CompiledSearch) -> bool:
     """Return whether the state constraint has pruned a step or an initial state."""
     pruned_step = search.resting is not None and search.resting.bounded
-    return pruned_step or not all(map(search.model.is_within, search.model.initial_states))
+    return pruned_step or not all(
+        map(search.model.satisfies_constraints, search.model.initial_states)
+    )
 
 
 def in_every_state(model: Model) -> Model:
     """The model, asked what is asked of states as they are found; the rest is judged afterwards."""
     asked = tuple(
-        replace(of, scope=PropertyKind.EVERY_STATE, lasting=False)
+        replace(of, kind=PropertyKind.EVERY_STATE, violation_persists=False)
         for of in model.properties
-        if of.scope in (PropertyKind.EVERY_STATE, PropertyKind.SOMETIMES)
+        if of.kind in (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
     )
-    return replace(model, properties=asked, idle=model.promises.seems_idle)
+    return replace(model, properties=asked, idle=model.hints.seems_idle)
 
 
 @contextmanager

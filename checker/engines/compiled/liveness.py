@@ -13,7 +13,7 @@ from .reconstruct import look_up, rebuild
 
 
 def has_liveness(model: Model) -> bool:
-    return any(prop.scope in LIVENESS for prop in model.properties)
+    return any(prop.kind in LIVENESS for prop in model.properties)
 
 
 def check_expanded(

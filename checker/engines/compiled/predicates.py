@@ -31,14 +31,14 @@ def failing(values: list[Value], rows: Any, predicate: Predicate, first: bool = 
 
     Where it takes values by place it may need few of those that it could; that is found out.
     """
-    looks = set[Slot]() if predicate.by_place else set(predicate.reads)
+    looks = set[Slot]() if predicate.reads_lazily else set(predicate.reads)
     while True:
         where, which = alike(rows, sorted(looks))
         wrong, order = np.zeros(len(where), bool), np.argsort(where)
         for k, row in zip(order.tolist(), listed(rows, where[order]), strict=True):
             state = Watched(values, row)
             given: Any = state
-            if not predicate.by_place:
+            if not predicate.reads_lazily:
                 given = tuple([state[slot] for slot in predicate.reads])
             fails = predicate.check(given) is not None
             if not state.seen <= looks:

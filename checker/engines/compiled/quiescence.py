@@ -42,14 +42,14 @@ class Resting:
         self.states += len(at_rest)
         decided = False
         for of in self.model.properties:
-            asked = {PropertyKind.QUIESCENT: at_rest, PropertyKind.RUN: ended}.get(of.scope, ())
+            asked = {PropertyKind.QUIESCENT: at_rest, PropertyKind.RUN: ended}.get(of.kind, ())
             if len(asked) and of.name not in self.found:
                 rows = batch.rows[asked]
                 wrong = [failing(values, rows, predicate) for predicate in of.predicates]
                 first = min((int(some[0]) for some in wrong if len(some)), default=None)
                 if first is not None:
                     self.found[of.name] = batch.first + int(asked[first])
-                    decided |= of.decisive
+                    decided |= of.required
         return decided
 
     def counterexamples(self, path: Callable[[int], Path]) -> Iterator[tuple[str, Counterexample]]:

@@ -127,7 +127,7 @@ class CompiledSearch(Expanding):
         seen = set()
         for i, initial in enumerate(self.model.initial_states):
             row = self.tables.row(initial)
-            if tuple(row) not in seen and self.model.is_within(initial):
+            if tuple(row) not in seen and self.model.satisfies_constraints(initial):
                 seen.add(tuple(row))
                 self.initial.append(i)
                 rows.append(row)
@@ -229,7 +229,7 @@ class CompiledSearch(Expanding):
             self.failed = (batch.first + row, step)
             self.candidates.cut(row, step - 1)
             fired = self.candidates.fired(len(batch), len(self.model.steps))
-        if self.model.within:
+        if self.model.constraints:
             turn_back(self, batch)
         failed, self.failed = self.failed, None  # it counts if the search comes as far
         return Expanded(

@@ -24,13 +24,13 @@ from roamcheck.model.interface import (
     Predicate,
     PropertyKind,
     Slot,
+    SlotItem,
     State,
     Step,
     StepContext,
     StepKind,
     Value,
-    Word,
-    asked,
+    evaluate_step,
 )
 from roamcheck.spec.identity import ExactTuple, identity, is_same
 
@@ -51,7 +51,7 @@ from .lookup import LookUp, View
 
 Numbers = Sequence[int]  # a row: the number of each slot's value
 Touched = frozenset[Slot]
-Words = tuple[Word, ...]  # that are appended
+Words = tuple[SlotItem, ...]  # that are appended
 # a property, a function, the slots of its arguments
 Question = tuple[int, Callable[[tuple[Value, ...]], Any], tuple[Slot, ...]]
 SETTLING = 1  # the view of a thread that settles batches while another one expands the next
@@ -84,7 +84,7 @@ class Tables:
         self.slots: list[Slot] = []  # by value
         self.numbers: list[dict[str, int]] = [{} for _ in slots]  # by identity
         self._fingerprints = Fingerprints()
-        self.words: list[Word] = []
+        self.words: list[SlotItem] = []
         self._word_numbers: dict[tuple[Slot, str], int] = {}
         self.key, self.busy = Column(np.uint64, self.width), Column(np.uint8)
         self.head, self.rest = Column(np.int32), Column(np.int32)
@@ -152,16 +152,16 @@ class Tables:
         for i, of in enumerate(model.properties):
             for predicate in of.predicates:
                 check = self._add_check(i, predicate.reads, predicate.check)
-                if predicate.by_place:
+                if predicate.reads_lazily:
                     self.by_place.append((check, i, predicate))
                 else:
-                    self.asked_of[of.scope].append(check)
+                    self.asked_of[of.kind].append(check)
         # by slot: the checks of every state that look at it
         self._asked_at: dict[Slot, list[int]] = {}
         self._single: list[list[int]] = [[] for _ in slots]  # those that look at it alone
         self._constant: list[int] = []  # those that look at none
         self.spent = self._add_check(-1, model.budget, lambda values: model.spent(values) or None)
-        self._bounded = {slot for bound in model.within for slot in bound.reads}
+        self._bounded = {slot for bound in model.constraints for slot in bound.reads}
         alike: dict[tuple[Slot, ...], list[int]] = {}
         for check in self.asked_of[PropertyKind.EVERY_STATE]:
             slots_of = self.questions[check][2]
@@ -254,7 +254,7 @@ class Tables:
         except Exception:
             return True
 
-    def _word(self, slot: Slot, word: Word) -> int:
+    def _word(self, slot: Slot, word: SlotItem) -> int:
         number = self._word_numbers.get((slot, identity(word)))
         if number is None:
             number = self._word_numbers[slot, identity(word)] = len(self.words)
@@ -264,18 +264,18 @@ class Tables:
     # ---- steps -----------------------------------------------------------------------------------
 
     def _add_step(self, index: int, step: Step) -> None:
-        narrower = self.model.promises.narrower.get((step.action, step.arguments))
+        narrower = self.model.hints.dynamic_footprints.get((step.action, step.arguments))
         self.narrower.append(narrower)
         self.selector.append(-1 if narrower is None else narrower[0])
         self.chosen.append(
-            self._move(index, step.touches) if narrower is None else self.lookup.node()
+            self._move(index, step.footprint) if narrower is None else self.lookup.node()
         )
-        self.guard.append(-1 if step.claims is None else step.claims[0])
+        self.guard.append(-1 if step.cost is None else step.cost[0])
         self.barred.append(self.lookup.node())
-        if step.claims is not None:
-            self._guarded.setdefault(step.claims[0], []).append(index)
-        self._take_from(step.touches.takes)
-        self.mouth.append(-1 if step.touches.takes is None else step.touches.takes)
+        if step.cost is not None:
+            self._guarded.setdefault(step.cost[0], []).append(index)
+        self._take_from(step.footprint.takes)
+        self.mouth.append(-1 if step.footprint.takes is None else step.footprint.takes)
         if self.mouth[index] >= 0:
             self._fed.setdefault(self.mouth[index], []).append(index)
         but = 1 if step.serves is None else step.serves + 2
@@ -289,7 +289,7 @@ class Tables:
 
     def _move(self, index: int, footprint: Footprint) -> int:
         """The number of a step with one of its footprints."""
-        key = index, footprint, identity(footprint.word)
+        key = index, footprint, identity(footprint.message)
         number = self._move_numbers.get(key)
         if number is None:
             number = self._move_numbers[key] = len(self.moves)
@@ -325,7 +325,7 @@ class Tables:
         """Store all that is needed to fire a step in a row."""
         with self._lock:
             step, move = self.model.steps[index], self.chosen.items[index]
-            if step.claims is not None and self._refused(index, row[step.claims[0]]) < 0:
+            if step.cost is not None and self._refused(index, row[step.cost[0]]) < 0:
                 return
             if self.narrower[index] is not None:
                 value, node = row[self.selector.items[index]], move
@@ -341,7 +341,7 @@ class Tables:
                     return
             (_, footprint), reaction = self.moves[move], self.start.items[move]
             path = [row[slot] for slot in footprint.reads]
-            word: Word | None = None
+            word: SlotItem | None = None
             if footprint.takes is not None:
                 head = self.head[row[footprint.takes]]
                 if head < 0:
@@ -370,7 +370,7 @@ class Tables:
 
     def _refuse(self, index: int, value: int) -> int:
         """As `_refused`, for a value that was not asked of yet; what it blocks is to be said."""
-        claims = self.model.steps[index].claims
+        claims = self.model.steps[index].cost
         assert claims is not None, "it is asked of those that claim something"
         try:
             left = claims[1](self.values[value])
@@ -392,7 +392,7 @@ class Tables:
             else self._move(index, footprint)
         )
 
-    def evaluate(self, move: int, word: Word | None, read: Numbers, index: int) -> int:
+    def evaluate(self, move: int, word: SlotItem | None, read: Numbers, index: int) -> int:
         """React, by the pure function; a reaction that raises is stored as such, and
         tells what it raises when it is fired by definition.
         """
@@ -400,7 +400,7 @@ class Tables:
         old = dict(zip(footprint.reads, read, strict=True))
         self.evaluated[index] += 1
         try:
-            at = asked(step, footprint, word, (self.values[number] for number in read))
+            at = evaluate_step(step, footprint, word, (self.values[number] for number in read))
             if not isinstance(at, Disabled):
                 reaction = self._add_reaction(index, footprint, old, at)
                 self.operands[reaction] = (
@@ -447,10 +447,10 @@ class Tables:
             else:
                 appends[slot] = words
         looked_up = [(slot, self._append_node(slot, words)) for slot, words in appends.items()]
-        if step.claims is not None:
+        if step.cost is not None:
             if index not in self._claim_nodes:
                 self._claim_nodes[index] = self.lookup.node()
-            looked_up.append((step.claims[0], self._claim_nodes[index]))
+            looked_up.append((step.cost[0], self._claim_nodes[index]))
         now = {slot: self.number(slot, value) for slot, value in changed.items()}
         changes, appended = self.change.extend([*now.items()]), self.appended.extend(looked_up)
         delta = self._unchanged
@@ -557,7 +557,7 @@ class Tables:
                 self.lookup.put(node, was, self._append(node, was, index))
 
     def _append(self, node: int, number: int, index: int) -> int:
-        value, claims = self.values[number], self.model.steps[index].claims
+        value, claims = self.values[number], self.model.steps[index].cost
         try:
             if claims is not None and node == self._claim_nodes.get(index):
                 return self.number(self.slots[number], claims[1](value))
@@ -688,4 +688,4 @@ class Tables:
 
 
 def _disabled(refused: Disabled) -> int:
-    return GONE if refused.for_good else DISABLED
+    return GONE if refused.permanent else DISABLED

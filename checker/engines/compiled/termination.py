@@ -94,9 +94,9 @@ def sort_out(
 
     `busy` tells of each value whether a slot that has it is busy.
     """
-    if model.patient:
+    if model.unfair_slots:
         busy = busy.copy()
-        busy[rows[:, sorted(model.patient)]] = 0
+        busy[rows[:, sorted(model.unfair_slots)]] = 0
     (label, count), slots = components(edges, spent), rows.shape[1]
     serves = np.array(
         [-1 if step.serves is None or step.serves >= slots else step.serves for step in model.steps]
@@ -108,10 +108,7 @@ def sort_out(
     )
     is_spent = spent[first]
     liveness, on_cycle = LivenessResult(), label >= 0
-    if (
-        any(prop.scope is PropertyKind.RUN for prop in model.properties)
-        and (on_cycle & spent).any()
-    ):
+    if any(prop.kind is PropertyKind.RUN for prop in model.properties) and (on_cycle & spent).any():
         liveness = check_liveness(subgraph(model, edges, on_cycle & spent, rows, depth, path))
     waits = ~is_spent & fair
     state, step = edges.enabled(np.flatnonzero(on_cycle)[waits[label[on_cycle]]])
@@ -137,7 +134,7 @@ def subgraph(
     ]
     order = np.argsort(columns[0], kind="stable")
     termination = replace(
-        model, properties=tuple(p for p in model.properties if p.scope is PropertyKind.RUN)
+        model, properties=tuple(p for p in model.properties if p.kind is PropertyKind.RUN)
     )
     return ArrayGraph(termination, [], rows, [column[order] for column in columns], depth, path)
 

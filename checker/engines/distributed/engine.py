@@ -73,7 +73,7 @@ def explore(
     from roamcheck.checker.spark.gateway import spark_home
     from roamcheck.checker.spark.session import spark_session
 
-    if again := [of.name for of in model.properties if of.scope in AGAIN]:
+    if again := [of.name for of in model.properties if of.kind in AGAIN]:
         raise EngineSetupError(
             f"{', '.join(again)}: what comes again and again is judged on one machine; leave"
             " --engine spark out, or ask for another --property"

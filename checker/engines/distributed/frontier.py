@@ -143,7 +143,7 @@ class Frontier:
 
     def decisive(self) -> list[tuple[int, int, int]]:
         """Where the properties fail that decide."""
-        return [hit for of, hit in self.found.items() if self.model.properties[of].decisive]
+        return [hit for of, hit in self.found.items() if self.model.properties[of].required]
 
     def begin(self) -> None:
         """The initial states."""
@@ -293,7 +293,7 @@ class Frontier:
             ):
                 least[of] = hit
         decisive = (
-            [hit for of, hit in least.items() if self.model.properties[of].decisive]
+            [hit for of, hit in least.items() if self.model.properties[of].required]
             if self.first
             else []
         )

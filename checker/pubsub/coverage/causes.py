@@ -10,7 +10,7 @@ from typing import Any
 
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.verdict import Counterexample
-from roamcheck.model.interface import Disabled, Model, State, Step, fire, seen
+from roamcheck.model.interface import Disabled, Model, State, Step, fire, step_input
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 from .line_tags import Lines, Passed, claimed, describe, executed, in_margin
@@ -75,7 +75,7 @@ class CauseFinder:
     def lines(self, question: ScenarioConfig, step: Step, state: State) -> tuple[Passed, ...]:
         """The lines of the algorithms that a step passes."""
         about = question.protocol, question.readings, question.assume, step.action, step.arguments
-        at = seen(step, state)
+        at = step_input(step, state)
         key = (*about, at.head, *at.values())
         found = self.known.get(key)
         if found is None:

@@ -17,7 +17,7 @@ from string import ascii_lowercase
 from types import CodeType, FrameType
 from typing import Any
 
-from roamcheck.model.interface import State, Step, seen
+from roamcheck.model.interface import State, Step, step_input
 from roamcheck.spec import algorithms
 from roamcheck.spec.protocols import ALGORITHMS
 
@@ -112,8 +112,8 @@ def executed(step: Step, state: State) -> tuple[Passed, ...]:
     """The lines of spec/algorithms that `step` runs in `state`, each once, in
     the order in which they were first reached.
     """
-    at = seen(step, state)
-    if step.touches.takes is not None and not state[step.touches.takes]:
+    at = step_input(step, state)
+    if step.footprint.takes is not None and not state[step.footprint.takes]:
         return ()
     passed: dict[Passed, None] = {}
     before = sys.gettrace()

@@ -14,7 +14,7 @@ from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lin
 from roamcheck.checker.traces.changes import Change, changes, in_full
 from roamcheck.checker.traces.fates import GONE, LOST, TAKEN, Message, Way, follow
 from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep
-from roamcheck.model.interface import Model, State, Step, Value, seen
+from roamcheck.model.interface import Model, State, Step, Value, step_input
 from roamcheck.model.pubsub.heartbeats import Heartbeats
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.spec import properties
@@ -35,7 +35,7 @@ class PubSubPresenter(Presenter):
         return {v.me: v for v in state if isinstance(v, Broker | Subscriber | Publisher)}
 
     def message(self, step: Step, before: State) -> Any:
-        return seen(step, before).head
+        return step_input(step, before).head
 
     def headline(self, step: TraceStep) -> str:
         return headline(step)

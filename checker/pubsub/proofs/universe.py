@@ -291,7 +291,7 @@ class Universe:
         All else that a step reads of the overlay goes into the overlay alone.
         """
         migrates = step.action in ("migrate", "merge", "turn")
-        if self.world.overlay not in step.touches.reads:
+        if self.world.overlay not in step.footprint.reads:
             return (self.overlays[0],)
         _, narrower = self._narrower(step)
         kinds: dict[Any, Overlay] = {}
@@ -313,7 +313,9 @@ class Universe:
         w, step = self.world, local.step
         values: dict[Slot, Any] = {w.overlay: oracle.pick(overlays), w.budget: self._budget()}
         for s in SUBSCRIBERS:
-            anywhere = s == S1 and step.action != "crash" and w.subscriber[s] in step.touches.reads
+            anywhere = (
+                s == S1 and step.action != "crash" and w.subscriber[s] in step.footprint.reads
+            )
             values[w.subscriber[s]] = self.subscriber(s, oracle, anywhere)
         for p, slot in w.publisher.items():
             values[slot] = self.model.initial_states[0][slot]
@@ -379,8 +381,8 @@ class Universe:
 
     def _narrower(self, step: Step) -> tuple[Slot, Callable[[Any], Footprint | Disabled]]:
         """What selects the step's footprint, and how."""
-        known = self.model.promises.narrower
-        return known.get((step.action, step.arguments), (-1, lambda _: step.touches))
+        known = self.model.hints.dynamic_footprints
+        return known.get((step.action, step.arguments), (-1, lambda _: step.footprint))
 
     def subscriber(self, s: SubscriberId, oracle: Oracle, anywhere: bool) -> Subscriber:
         """s wanting anything, at b1 or anywhere."""

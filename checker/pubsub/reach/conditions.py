@@ -21,12 +21,12 @@ from roamcheck.model.interface import (
     Property,
     PropertyKind,
     Slot,
+    SlotItem,
     SlotSpec,
     State,
     Step,
     StepContext,
     Value,
-    Word,
     fire,
 )
 from roamcheck.model.pubsub.overlay import Overlay, link
@@ -113,7 +113,7 @@ class InFlight:
         )
 
     def see(
-        self, w: World, memory: Memory, step: Step, head: Word | None, seen: dict[Slot, Value]
+        self, w: World, memory: Memory, step: Step, head: SlotItem | None, seen: dict[Slot, Value]
     ) -> Memory:
         """What is remembered after the step, or REACHED."""
         fallen = falling(step, cast(Overlay, seen[w.overlay]))
@@ -156,7 +156,7 @@ class Meeting:
         return () if step.action == "deliver" and dict(step.arguments)["to"] in w.broker else None
 
     def see(
-        self, w: World, memory: Memory, step: Step, head: Word | None, seen: dict[Slot, Value]
+        self, w: World, memory: Memory, step: Step, head: SlotItem | None, seen: dict[Slot, Value]
     ) -> Memory:
         """What is remembered after the step, or REACHED."""
         message, broker = cast(Message, head), dict(step.arguments)["to"]
@@ -324,7 +324,7 @@ def arises(w: World, model: Model, wanted: Condition, steps: tuple[int, ...]) ->
 
 def after(w: World, wanted: Condition, memory: Memory, step: Step, state: State) -> Memory:
     """What is remembered after a step that fires in this state."""
-    slots, takes = wanted.watches(w, step), step.touches.takes
+    slots, takes = wanted.watches(w, step), step.footprint.takes
     if slots is None:
         return memory
     channel: Any = () if takes is None else state[takes]
@@ -347,7 +347,7 @@ def watching(w: World, model: Model, wanted: Condition) -> Model:
         "reach",
         PropertyKind.EVERY_STATE,
         (Predicate((memory,), lambda values: breach if values[0] == REACHED else None),),
-        lasting=True,
+        violation_persists=True,
     )
 
     def idle(slot: Slot, value: Value) -> bool:
@@ -358,7 +358,7 @@ def watching(w: World, model: Model, wanted: Condition) -> Model:
 
 def _watched(w: World, wanted: Condition, memory: Slot, step: Step) -> Step:
     """The step, which also looks at some slots, and remembers what came of it."""
-    slots, own = wanted.watches(w, step), step.touches
+    slots, own = wanted.watches(w, step), step.footprint
     if slots is None:
         return step
     besides = tuple(slot for slot in slots if slot not in own.reads and slot != own.takes)
@@ -379,4 +379,4 @@ def _watched(w: World, wanted: Condition, memory: Slot, step: Step) -> Step:
         at.update({slot: here[slot] for slot in rest})
         return None
 
-    return replace(step, act=act, touches=touches)
+    return replace(step, act=act, footprint=touches)

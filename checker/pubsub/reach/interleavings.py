@@ -29,7 +29,7 @@ from roamcheck.model.interface import (
     State,
     StepKind,
     fire,
-    narrowed,
+    footprint_in_state,
 )
 from roamcheck.model.pubsub.world import World
 from roamcheck.spec.messages import kind
@@ -184,7 +184,10 @@ class Interleavings:
         self, run: Run, queues: dict[Slot, list[int]], index: int, state: State, moved: State
     ) -> None:
         """Write down what an event took, sent and ended."""
-        number, footprint = len(run.events), narrowed(self.model, self.model.steps[index], state)
+        number, footprint = (
+            len(run.events),
+            footprint_in_state(self.model, self.model.steps[index], state),
+        )
         assert isinstance(footprint, Footprint)
         taken = None
         if footprint.takes is not None and queues.get(footprint.takes):

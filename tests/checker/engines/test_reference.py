@@ -412,7 +412,7 @@ def rest(exploration: Exploration, *names: str) -> list[Verdict]:
 
 def test_a_bound_on_states_claims_no_more_than_was_seen() -> None:
     model = counter(
-        10, NEAR, FAR, replace(FAR, name="at rest", scope=PropertyKind.QUIESCENT), ENDLESS
+        10, NEAR, FAR, replace(FAR, name="at rest", kind=PropertyKind.QUIESCENT), ENDLESS
     )
     exploration = explore(model, max_states=4)
     within = HoldsWithin("the first 4 states, depth 2")
@@ -458,7 +458,7 @@ def test_no_cycle_is_sought_on_a_truncated_graph() -> None:
 
 
 def test_first_stops_at_the_first_breach_that_decides() -> None:
-    aside = replace(NEAR, name="aside", decisive=False)
+    aside = replace(NEAR, name="aside", required=False)
     model = counter(10, aside, FAR, never("not ten", 0, lambda n: n == 10))
     exploration = explore(model, first=True)
     assert [violation(model, name, exploration).length for name in ("aside", "not seven")] == [1, 4]
@@ -536,7 +536,7 @@ def test_a_step_that_raises_is_named_with_the_shortest_run_to_it() -> None:
 )
 def test_a_step_that_touches_what_it_does_not_declare_is_refused(act: Any) -> None:
     model = ping_pong()
-    broken = replace(model.steps[0], act=act, touches=Footprint(0, (3,), ()))
+    broken = replace(model.steps[0], act=act, footprint=Footprint(0, (3,), ()))
     with pytest.raises(FootprintError) as defined:
         fire(model, broken, model.initial_states[0])
     failed = explore(replace(model, steps=(broken,))).failed
@@ -562,14 +562,14 @@ def test_it_agrees_with_a_naive_search_over_fire(model: Model) -> None:
     )
     for of in model.properties:
         nearest = seen.nearest.get(of.name)
-        if nearest is None and not (fair and of.scope is PropertyKind.RUN):
+        if nearest is None and not (fair and of.kind is PropertyKind.RUN):
             assert exploration.verdicts[of.name] == Holds()
             continue
         found = violation(model, of.name, exploration)
         if found.loop is None:
             assert found.length == nearest
         else:
-            assert of.scope is PropertyKind.RUN
+            assert of.kind is PropertyKind.RUN
             assert fair
             assert nearest is None or found.length < nearest
 

@@ -38,7 +38,7 @@ from roamcheck.model.interface import (
     StepContext,
     StepKind,
     fire,
-    not_said,
+    undeclared_idle,
 )
 from roamcheck.spec.violation import Violation
 from support import random_models
@@ -59,7 +59,7 @@ def by_place(draw: st.DrawFn) -> Predicate:
         wrong = code(values[one]) % 2 and code(values[other]) % 3 == bad
         return Violation(f"{one} is odd, and {other} is bad") if wrong else None
 
-    return Predicate(random_models.SLOTS, check, by_place=True)
+    return Predicate(random_models.SLOTS, check, reads_lazily=True)
 
 
 PREDICATES = st.one_of(random_models.predicates(), by_place())
@@ -73,7 +73,7 @@ def models(draw: st.DrawFn) -> Model:
         Property(
             scope.value,
             scope,
-            (draw(PREDICATES),) if scope is not PropertyKind.RESTS else (),
+            (draw(PREDICATES),) if scope is not PropertyKind.TERMINATION else (),
         )
         for scope in SCOPES
     ]
@@ -81,8 +81,8 @@ def models(draw: st.DrawFn) -> Model:
     asked.append(Property(PropertyKind.LEADS_TO.value, PropertyKind.LEADS_TO, pair))
     steps = tuple(replace(step, only_when_quiescent=False) for step in model.steps)
     bounds = tuple(draw(st.lists(PREDICATES, max_size=2)))
-    promising = replace(model, idle=not_said, steps=steps, patient=frozenset())
-    return replace(promising, properties=tuple(asked), within=bounds)
+    promising = replace(model, idle=undeclared_idle, steps=steps, unfair_slots=frozenset())
+    return replace(promising, properties=tuple(asked), constraints=bounds)
 
 
 def told(found: Exploration) -> tuple[Any, ...]:
@@ -124,10 +124,14 @@ def test_the_compiled_loops_say_it_too(
 def test_nothing_is_known_where_no_run_begins(engine: Any) -> None:
     asked = tuple(
         Property(of.value, of, ())
-        for of in (PropertyKind.EVERY_STATE, PropertyKind.LAST, PropertyKind.RESTS)
+        for of in (
+            PropertyKind.EVERY_STATE,
+            PropertyKind.EVENTUALLY_ALWAYS,
+            PropertyKind.TERMINATION,
+        )
     )
     nowhere = Predicate((), lambda _: Violation("beyond"))
-    model = replace(counter(3, *asked), idle=not_said, within=(nowhere,))
+    model = replace(counter(3, *asked), idle=undeclared_idle, constraints=(nowhere,))
     assert {*map(type, engine(model).verdicts.values())} == {Unknown}
 
 
@@ -135,15 +139,17 @@ def test_nothing_is_known_where_no_run_begins(engine: Any) -> None:
 @given(models(), st.integers(0, 20))
 def test_a_reduction_keeps_what_is_at_rest_and_every_verdict(model: Model, few: int) -> None:
     """Also where some states were explored before it is tried."""
-    of_states = tuple(of for of in model.properties if of.scope not in EVERY_RUN)
-    asked = replace(model, properties=tuple(replace(of, lasting=False) for of in of_states))
+    of_states = tuple(of for of in model.properties if of.kind not in EVERY_RUN)
+    asked = replace(
+        model, properties=tuple(replace(of, violation_persists=False) for of in of_states)
+    )
     whole, reduced = compiled.explore(asked), compiled.explore(asked, reduce=True, whole=few)
     assert whole.counts.quiescent == reduced.counts.quiescent
     assert reduced.counts.states <= whole.counts.states
     for of in asked.properties:
         one, other = whole.verdicts[of.name], reduced.verdicts[of.name]
         assert type(one) is type(other), of.name
-        if of.scope is PropertyKind.QUIESCENT and isinstance(one, Violated):
+        if of.kind is PropertyKind.QUIESCENT and isinstance(one, Violated):
             assert isinstance(other, Violated)
             assert one.counterexample.length == other.counterexample.length
             assert one.counterexample.violation == other.counterexample.violation
@@ -191,10 +197,10 @@ def fair_turns(
 @examples(60)
 @given(models())
 def test_what_holds_at_last_is_what_a_naive_judge_says(model: Model) -> None:
-    model = replace(model, within=())
+    model = replace(model, constraints=())
     edges = graph(model)
     assume(len(edges) <= 6)
-    (of,) = [of for of in model.properties if of.scope is PropertyKind.LAST]
+    (of,) = [of for of in model.properties if of.kind is PropertyKind.EVENTUALLY_ALWAYS]
     (predicate,) = of.predicates
     wrong = {s for s in edges if predicate.check(tuple(s[slot] for slot in predicate.reads))}
     violated = any(turn & wrong for turn in fair_turns(model, edges))
@@ -316,6 +322,6 @@ def test_ways_are_looked_for_once_however_many_ends_there_are(
     star = digraph(
         [(0, end) for end in range(1, 9)], Property("ends", PropertyKind.LEADS_TO, (begun, done))
     )
-    found = auto.explore(replace(star, idle=not_said)).verdicts["ends"]
+    found = auto.explore(replace(star, idle=undeclared_idle)).verdicts["ends"]
     assert isinstance(found, Violated)
     assert (found.counterexample.length, len(looked)) == (1, 1)

@@ -17,7 +17,7 @@ B1, B2, B3, B4 = map(BrokerId, ("b1", "b2", "b3", "b4"))
 
 def reach(run: Run, text: str) -> tuple[set[str], set[str]]:
     """The names of the slots that a step may ever read, and append to."""
-    within = run.step(text).touches
+    within = run.step(text).footprint
     assert within.takes is None
     names = [spec.name for spec in run.model.layout.slots]
     return {names[slot] for slot in within.reads}, {names[slot] for slot in within.appends}

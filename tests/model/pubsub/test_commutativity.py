@@ -135,8 +135,7 @@ def test_the_promise_does_not_depend_on_who_is_named_first(case: str) -> None:
     ):
         for one in model.steps:
             assert all(
-                model.promises.unordered(slot, one, other)
-                == model.promises.unordered(slot, other, one)
+                model.hints.commute(slot, one, other) == model.hints.commute(slot, other, one)
                 for other in model.steps
             )
 
@@ -146,11 +145,11 @@ def test_claims_on_the_budget_and_debts_commute_where_they_have_nothing_to_do_wi
 ):
     model, slot = model_of("two subscribers roam"), model_of("two subscribers roam").layout.index
     publish, other = named(model, "publish", "p1", "e1"), named(model, "detach", "s1")
-    assert model.promises.unordered(slot("(environment)"), publish, other)
-    assert not model.promises.unordered(slot("(environment)"), named(model, "detach", "s2"), other)
-    assert not model.promises.unordered(slot("(environment)"), named(model, "attach", "s1"), other)
-    assert model.promises.unordered(slot("(environment)"), named(model, "attach", "s2"), other)
-    assert not model.promises.unordered(slot("(overlay)"), publish, other)
+    assert model.hints.commute(slot("(environment)"), publish, other)
+    assert not model.hints.commute(slot("(environment)"), named(model, "detach", "s2"), other)
+    assert not model.hints.commute(slot("(environment)"), named(model, "attach", "s1"), other)
+    assert model.hints.commute(slot("(environment)"), named(model, "attach", "s2"), other)
+    assert not model.hints.commute(slot("(overlay)"), publish, other)
 
 
 def named(model: Model, action: str, *arguments: str) -> Step:
@@ -170,14 +169,12 @@ def everything(model: Model) -> Unordered:
 
 
 def the_whole_budget(model: Model) -> Unordered:
-    return lambda slot, one, other: (
-        slot in model.budget or model.promises.unordered(slot, one, other)
-    )
+    return lambda slot, one, other: slot in model.budget or model.hints.commute(slot, one, other)
 
 
 def all_of_a_subscriber(model: Model) -> Unordered:
     return lambda slot, one, other: (
-        model.layout.slots[slot].name == "s1" or model.promises.unordered(slot, one, other)
+        model.layout.slots[slot].name == "s1" or model.hints.commute(slot, one, other)
     )
 
 
@@ -217,11 +214,11 @@ def test_a_step_that_reaches_beyond_its_bound_is_found_out() -> None:
     start = model.initial_states[0]
     tight = {
         key: (slot, lambda _, slot=slot, of=of: of(start[slot]))
-        for key, (slot, of) in model.promises.narrower.items()
+        for key, (slot, of) in model.hints.dynamic_footprints.items()
     }
-    promises = replace(model.promises, narrower=tight)
+    promises = replace(model.hints, dynamic_footprints=tight)
     with pytest.raises(AssertionError, match="goes beyond"):
-        check_walk(replace(model, promises=promises), states_of(case))
+        check_walk(replace(model, hints=promises), states_of(case))
 
 
 # ---- why a step is disabled ----------------------------------------------------------------------
@@ -372,7 +369,7 @@ def test_which_guard_refuses_and_for_how_long(
     run = Run(**options).do(*filter(None, before.split(",")))
     refused = fire(run.model, run.step(step), run.state)
     assert isinstance(refused, Disabled)
-    assert (refused.guard, refused.for_good) == (guard, for_good)
+    assert (refused.guard, refused.permanent) == (guard, for_good)
 
 
 def blaming(model: Model, action: str, **blame: Any) -> Model:
@@ -386,7 +383,7 @@ def blaming(model: Model, action: str, **blame: Any) -> Model:
         return changed
 
     steps = (
-        replace(s, act=blamed(s.act), claims=s.claims and (s.claims[0], blamed(s.claims[1])))
+        replace(s, act=blamed(s.act), cost=s.cost and (s.cost[0], blamed(s.cost[1])))
         if s.action == action
         else s
         for s in model.steps

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from roamcheck.checker.files import load_scenario
-from roamcheck.model.compiler.hints import NONE, ReductionHints
+from roamcheck.model.compiler.hints import NO_HINTS, ReductionHints
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -23,7 +23,7 @@ from roamcheck.model.interface import (
     Step,
     StepContext,
     StepKind,
-    seen,
+    step_input,
 )
 from roamcheck.model.scenario import Move
 from support.footprints import Cheat, check_step, check_walk, enabled, name_of, walk
@@ -277,7 +277,7 @@ def test_every_combination_of_slots_that_a_step_appends_to_is_declared(case: str
     known, sorts = set[tuple[str, tuple[Slot, ...]]](), set[tuple[str, str]]()
     for state in states:
         for step, _ in enabled(model, state):
-            at = seen(step, state)
+            at = step_input(step, state)
             assert step.act(at) is None
             slots = tuple(at.sent)
             if (str(step), slots) not in known:
@@ -306,9 +306,9 @@ def honest(at: StepContext) -> None:
 STEP = Step("deliver", (("from", "x"), ("to", "y")), StepKind.PROTOCOL, honest, HONEST)
 
 
-def toy(step: Step, promises: ReductionHints = NONE) -> Model:
+def toy(step: Step, promises: ReductionHints = NO_HINTS) -> Model:
     layout = Layout(tuple(map(SlotSpec, "abcd")))
-    return Model("toy", layout, (STATES[0],), (step,), (), lambda *_: True, promises=promises)
+    return Model("toy", layout, (STATES[0],), (step,), (), lambda *_: True, hints=promises)
 
 
 def narrow(footprint: Footprint) -> ReductionHints:
@@ -327,15 +327,15 @@ CALLS = itertools.count()
 @pytest.mark.parametrize(
     ("step", "promises", "said"),
     [
-        (replace(STEP, act=lambda at: at.update({0: next(CALLS)})), NONE, "different answers"),
-        (replace(STEP, act=lambda at: at.update({0: [1]})), NONE, "unhashable"),
-        (replace(STEP, act=lambda at: at.send(3, {})), NONE, "unhashable"),
-        (replace(STEP, act=lambda at: at.send(1, 7)), NONE, "does not declare"),
-        (replace(STEP, act=lambda at: at.update({1: 7})), NONE, "does not declare"),
-        (replace(STEP, act=lambda at: at.update({0: at[1]})), NONE, "slot 1 is not declared"),
-        (replace(STEP, act=lambda at: at.update({0: "text"})), NONE, "leaves a str in a"),
-        (replace(STEP, touches=replace(HONEST, appends=(4,))), NONE, "that is not there"),
-        (replace(STEP, claims=(0, lambda left: left)), NONE, "sees what it claims of"),
+        (replace(STEP, act=lambda at: at.update({0: next(CALLS)})), NO_HINTS, "different answers"),
+        (replace(STEP, act=lambda at: at.update({0: [1]})), NO_HINTS, "unhashable"),
+        (replace(STEP, act=lambda at: at.send(3, {})), NO_HINTS, "unhashable"),
+        (replace(STEP, act=lambda at: at.send(1, 7)), NO_HINTS, "does not declare"),
+        (replace(STEP, act=lambda at: at.update({1: 7})), NO_HINTS, "does not declare"),
+        (replace(STEP, act=lambda at: at.update({0: at[1]})), NO_HINTS, "slot 1 is not declared"),
+        (replace(STEP, act=lambda at: at.update({0: "text"})), NO_HINTS, "leaves a str in a"),
+        (replace(STEP, footprint=replace(HONEST, appends=(4,))), NO_HINTS, "that is not there"),
+        (replace(STEP, cost=(0, lambda left: left)), NO_HINTS, "sees what it claims of"),
         (STEP, narrow(replace(HONEST, appends=())), "goes beyond what it promises"),
         (STEP, narrow(replace(HONEST, reads=())), "goes beyond what it promises"),
         (STEP, narrow(replace(HONEST, reads=(0, 1))), "goes beyond what it promises"),

@@ -24,7 +24,7 @@ def shorten(
     sought = {
         number: of.name
         for number, of in enumerate(model.properties)
-        if of.scope is PropertyKind.EVERY_STATE and of.name in found
+        if of.kind is PropertyKind.EVERY_STATE and of.name in found
     }
     endless = {name for name, run in found.items() if run.loop is not None}
     if not sought:

@@ -62,7 +62,7 @@ class Reduction:
         self.model = model
         steps, slots = range(len(model.steps)), range(len(model.layout.slots))
         self.touches = [touch(model, step) for step in model.steps]
-        narrowing = {slot for slot, _ in model.promises.narrows.values()}
+        narrowing = {slot for slot, _ in model.hints.append_bounds.values()}
         self.slot = narrowing.pop() if len(narrowing) == 1 else -1
         changers = (
             mask(len(steps), (j for j in steps if self.slot in self.touches[j].changes))
@@ -70,7 +70,7 @@ class Reduction:
             else mask(len(steps), ())
         )
         self.apart: Apart = cache(  # it is asked for each value of the narrowing slot
-            lambda slot, i, j: model.promises.unordered(slot, model.steps[i], model.steps[j])
+            lambda slot, i, j: model.hints.commute(slot, model.steps[i], model.steps[j])
         )
         conflicts, enablers = relations(model, self.touches, self.apart)
         self.numbers = np.full(64, -1, np.int32)  # by value: the number of its relations
@@ -88,7 +88,7 @@ class Reduction:
             ),
             np.array(
                 [
-                    -1 if step.serves is None or step.serves in model.patient else step.serves
+                    -1 if step.serves is None or step.serves in model.unfair_slots else step.serves
                     for step in model.steps
                 ],
                 np.int32,
@@ -109,7 +109,7 @@ class Reduction:
         self.numbers[number] = known if known < MOST_VARIANTS else 0
         self.arrays = self.arrays._replace(numbers=self.numbers)
         if known < MOST_VARIANTS:
-            narrow, promised = [*self.touches], self.model.promises.narrows
+            narrow, promised = [*self.touches], self.model.hints.append_bounds
             for i, step in enumerate(self.model.steps):
                 if (step.action, step.arguments) in promised:
                     sends = promised[step.action, step.arguments][1](value)
@@ -161,7 +161,7 @@ def relations(model: Model, touches: list[Touch], apart: Apart) -> tuple[Masks, 
     for i in steps:
         step, touched = model.steps[i], touches[i]
         bring_about[i, UNSELECTED] = enablers(i, touched.selects)
-        bring_about[i, REFUSED] = enablers(i, () if step.claims is None else step.claims[:1])
+        bring_about[i, REFUSED] = enablers(i, () if step.cost is None else step.cost[:1])
         fed = mask(len(steps), (j for slot in touched.takes for j in changers.get(slot, ())))
         bring_about[i, OTHER] = enablers(i, touched.writes) | fed
         bring_about[i, EMPTY] = fed
@@ -183,10 +183,10 @@ def mask(steps: int, members: Iterable[int]) -> Masks:
 
 def touch(model: Model, step: Step) -> Touch:
     """What a step may ever touch."""
-    takes = frozenset(() if step.touches.takes is None else (step.touches.takes,))
-    writes = {*step.touches.reads, *(() if step.claims is None else (step.claims[0],))}
-    selects = model.promises.narrower.get((step.action, step.arguments), ())[:1]
-    return Touch(takes, frozenset(writes), frozenset(step.touches.appends), frozenset(selects))
+    takes = frozenset(() if step.footprint.takes is None else (step.footprint.takes,))
+    writes = {*step.footprint.reads, *(() if step.cost is None else (step.cost[0],))}
+    selects = model.hints.dynamic_footprints.get((step.action, step.arguments), ())[:1]
+    return Touch(takes, frozenset(writes), frozenset(step.footprint.appends), frozenset(selects))
 
 
 def order_is_told(
@@ -215,16 +215,16 @@ def visible(model: Model) -> list[Predicate]:
     asked = [
         predicate
         for of in model.properties
-        if of.scope is PropertyKind.EVERY_STATE and not of.lasting
+        if of.kind is PropertyKind.EVERY_STATE and not of.violation_persists
         for predicate in of.predicates
     ]
-    return [predicate for predicate in asked if not predicate.wordwise]
+    return [predicate for predicate in asked if not predicate.per_message]
 
 
 def seen(predicate: Predicate, touched: Touch) -> frozenset[Slot]:
     """The slots through which the step may change the predicate's answer."""
     return (
-        touched.takes | touched.writes | (touched.appends.difference(predicate.blind))
+        touched.takes | touched.writes | (touched.appends.difference(predicate.ignores_appends))
     ).intersection(predicate.reads)
 
 

@@ -31,11 +31,11 @@ from roamcheck.model.interface import (
     Predicate,
     Property,
     PropertyKind,
+    SlotItem,
     SlotSpec,
     Step,
     StepContext,
     StepKind,
-    Word,
 )
 from roamcheck.spec.violation import Violation
 from support import random_models
@@ -241,7 +241,7 @@ def test_a_reduction_keeps_the_quiescent_states_and_every_verdict(model: Model) 
         if (
             isinstance(one, Violated)
             and isinstance(other, Violated)
-            and of.scope is PropertyKind.QUIESCENT
+            and of.kind is PropertyKind.QUIESCENT
         ):
             assert one.counterexample.length == other.counterexample.length
 
@@ -260,7 +260,7 @@ def paid_for(draw: st.DrawFn) -> Model:
     def paid(step: Step, cost: int) -> Step:
         short = Disabled(f"{cost} left")
         claims = (purse, lambda left: short if left < cost else left - cost)
-        return replace(step, claims=claims) if cost else step
+        return replace(step, cost=claims) if cost else step
 
     left = draw(st.integers(1, 6))
     return replace(
@@ -310,7 +310,7 @@ def test_what_is_put_together_is_asked_all_that_it_touches() -> None:
             StepKind.ENVIRONMENT,
             spend,
             Footprint(None, (at,), (said,)),
-            claims=(left, lambda n: n - 1 if n else Disabled("something is left")),
+            cost=(left, lambda n: n - 1 if n else Disabled("something is left")),
         ),
         Step("back", (), StepKind.ENVIRONMENT, walk(2, {10: 1}), Footprint(None, (left, at))),
         Step(
@@ -361,7 +361,7 @@ def test_objects_that_differ_only_by_address_get_distinct_keys() -> None:
 
 
 def test_a_reaction_is_asked_for_once_by_head_and_reads() -> None:
-    model, asked = lossy_channel(3, 1), list[Word | None]()
+    model, asked = lossy_channel(3, 1), list[SlotItem | None]()
     deliver = model.steps[0]
 
     def act(at: StepContext) -> Disabled | None:

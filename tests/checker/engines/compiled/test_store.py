@@ -383,7 +383,7 @@ def test_a_claim_that_raises_ends_the_search_and_is_named() -> None:
         StepKind.ENVIRONMENT,
         lambda at: None,
         Footprint(reads=(1,)),
-        claims=(0, lambda left: left // 0),
+        cost=(0, lambda left: left // 0),
     )
     layout = Layout((SlotSpec("left"), SlotSpec("at")))
     model = Model("toy", layout, ((3, 0),), (spend,), (), lambda slot, value: True)

@@ -175,7 +175,7 @@ def test_overlays_of_one_kind_make_no_difference_to_a_broker(data):
     )
     step = local.step
     overlay = data.draw(st.sampled_from(u.overlays))
-    _, select = u.model.promises.narrower[step.action, step.arguments]
+    _, select = u.model.hints.narrower[step.action, step.arguments]
     footprint = select(overlay)
     if isinstance(footprint, Disabled):
         return

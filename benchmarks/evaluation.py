@@ -14,8 +14,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from roamcheck.app.commands.evaluate import cells, draw
-from roamcheck.app.commands.radio_simulation import middle
+from roamcheck.app.commands.evaluate import group_by_cell, save_figures
+from roamcheck.app.commands.radio_simulation import medians
 from roamcheck.checker.sweeps.grid import done
 from roamcheck.simulator.parameters import CONFIGURATIONS
 
@@ -26,14 +26,14 @@ SHOWN = ("figure-5-delivery-rate", "figure-9-messages")
 
 def main() -> None:
     found = [record for folder in sys.argv[1:] for record in done(Path(folder))]
-    together = cells(found)
+    together = group_by_cell(found)
     rows = [
         {
             "configuration": name,
             "speed": speed,
             "protocol": protocol,
             "runs": len(runs),
-            **{key: round(value, 4) for key, value in middle(runs).items()},
+            **{key: round(value, 4) for key, value in medians(runs).items()},
         }
         for (name, speed, protocol), runs in together.items()
     ]
@@ -45,7 +45,7 @@ def main() -> None:
         if CONFIGURATIONS.keys() <= {name for name, other, _ in together if other == speed}
     }
     with tempfile.TemporaryDirectory() as folder:
-        draw(Path(folder), [record for record in found if record["set"]["speed"] in whole])
+        save_figures(Path(folder), [record for record in found if record["set"]["speed"] in whole])
         for name in SHOWN:
             drawn = (Path(folder) / f"{name}.svg").read_text(encoding="utf-8")
             (ROOT / "docs" / "pictures" / f"{name}.svg").write_text(drawn, encoding="utf-8")

@@ -47,7 +47,7 @@ import roaming
 from repaired_tables import PARTS
 
 from roamcheck.app.cli import commands as program
-from roamcheck.app.commands.radio_simulation import published_of
+from roamcheck.app.commands.radio_simulation import published_metrics
 from roamcheck.checker.files import load_scenario
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import OVERLAY, PROTOCOLS
@@ -327,7 +327,7 @@ def evaluation() -> str:
             continue
         row = []
         for protocol in protocols:
-            theirs = published_of(name, speed, protocol) if protocol in OWN else None
+            theirs = published_metrics(name, speed, protocol) if protocol in OWN else None
             said = "" if theirs is None else f"{theirs['rate']:.0%} → "
             row.append(f"{said}{found[name, speed, protocol]['rate']:.1%}")
         printed = found[name, speed, "mft-pubsub"]

@@ -17,9 +17,9 @@ from tempfile import TemporaryDirectory
 from time import perf_counter
 
 from roamcheck import load
-from roamcheck.app.commands.run import play
+from roamcheck.app.commands.run import execute_runs
 from roamcheck.checker.files import FileError, load_scenario
-from roamcheck.checker.logs.validation import Verdict, validate_logs
+from roamcheck.checker.logs.validation import Conformance, validate_logs
 from roamcheck.checker.pubsub.coverage.mutants import MUTANTS
 from roamcheck.server.driver import RunTiming
 from roamcheck.spec.errors import ModelError
@@ -49,11 +49,19 @@ def runs(times: int = 20) -> dict[str, dict[str, int]]:
             system = load(scenario, protocol=protocol).on_sockets()
             with TemporaryDirectory() as folder:
                 settings = system.node_configs()
-                for ran, held in play(system, settings, {}, RunTiming(), times, 0, Path(folder)):
+                for ran, held in execute_runs(
+                    system, settings, {}, RunTiming(), times, 0, Path(folder)
+                ):
                     what = held.verdict.value if ran.is_quiescent else "still going"
                     found[protocol].update((what, *held.violations))
-                    if held.verdict is not Verdict.RUN:
-                        print(scenario, protocol, what, held.alternative, held.explanation.why[:1])
+                    if held.verdict is not Conformance.RUN:
+                        print(
+                            scenario,
+                            protocol,
+                            what,
+                            held.alternative,
+                            held.explanation.mismatches[:1],
+                        )
         print(scenario, flush=True)
     return {protocol: dict(sorted(some.items())) for protocol, some in found.items()}
 
@@ -75,21 +83,25 @@ def faults() -> dict[str, int]:
                 settings = system.node_configs(f"{mutant.name}@{node}")
                 try:
                     played = [
-                        *play(system, settings, {}, RunTiming(time_limit=5), 1, 0, Path(folder))
+                        *execute_runs(
+                            system, settings, {}, RunTiming(time_limit=5), 1, 0, Path(folder)
+                        )
                     ]
                 except ModelError:
                     found["the node raised something"] += 1
                     continue
             for _, held in played:
-                if held.verdict is not Verdict.NONE:
+                if held.verdict is not Conformance.NONE:
                     found[held.verdict.value] += 1
                     continue
                 where = (
-                    "flagged there" if held.explanation.why[0][0] == node else "flagged elsewhere"
+                    "flagged there"
+                    if held.explanation.mismatches[0][0] == node
+                    else "flagged elsewhere"
                 )
                 found[where] += 1
                 if where != "flagged there":
-                    print(mutant.name, node, held.explanation.why[:2], flush=True)
+                    print(mutant.name, node, held.explanation.mismatches[:2], flush=True)
     return dict(found)
 
 
@@ -99,7 +111,7 @@ def altered(times: int = ALTERED) -> dict[str, int]:
     with TemporaryDirectory() as name:
         folder = Path(name)
         system = load("client-there-and-back").on_sockets()
-        [*play(system, system.node_configs(), {}, RunTiming(), 10, 0, folder)]
+        [*execute_runs(system, system.node_configs(), {}, RunTiming(), 10, 0, folder)]
         for number in range(times):
             run = folder / f"{number % 10:04}"
             log = draw.choice(sorted(run.glob("*.ndjson")))

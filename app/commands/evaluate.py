@@ -1,4 +1,4 @@
-"""`roamcheck evaluate`: the papers' whole evaluation, run again and drawn beside theirs."""
+"""`roamcheck evaluate`: reproduce the papers' evaluation and compare it with their results."""
 
 from __future__ import annotations
 
@@ -24,7 +24,15 @@ from roamcheck.spec.errors import (
     UsageError,
 )
 
-from .radio_simulation import SAID, Asked, known, middle, once, published_of, row
+from .radio_simulation import (
+    COLUMNS,
+    ExperimentConfig,
+    format_row,
+    medians,
+    parse_config,
+    published_metrics,
+    run_record,
+)
 from .sweep import need_parquet
 
 PROTOCOLS = ("mft-pubsub", "mft-pubsub amended", "mft-pubsub-r", "aodv")
@@ -86,40 +94,40 @@ def evaluate(
     need_parquet()
     lines, folder = report.JsonLines(json_to), Path(out)
     try:
-        points = wanted(
+        points = grid_points(
             names or tuple(CONFIGURATIONS), speeds, protocols, range(seed, seed + seeds)
         )
-        also = pairs(given, "--set"), pairs(reading, "--reading")
-        if "speed" in also[0]:
+        overrides = pairs(given, "--set"), pairs(reading, "--reading")
+        if "speed" in overrides[0]:
             raise UsageError("--set speed would override the speed of every row; use --speeds")
         if all(point["protocol"] == "aodv" for point in points):
             warn_unused(["reading"], "on aodv, which has no readings")
         for point in points:
-            asked(point, *also)
-        found = there(folder, points, also, resume)
-        complete = fill(folder, points, also, found, master)
-        keep(folder, found)
-        drawn = draw(Path(figures), found) if figures is not None else []
+            config_at(point, *overrides)
+        records = load_finished(folder, points, overrides, resume)
+        complete = run_missing(folder, points, overrides, records, master)
+        write_parquet(folder, records)
+        figure_paths = save_figures(Path(figures), records) if figures is not None else []
     except RoamcheckError as error:
         lines.add({"error": str(error)})
         sys.exit(refuse(error))
-    for record in found:
+    for record in records:
         lines.add(record)
     lines.close()
     if not lines.quiet:
-        tell(found)
-        report.say(f"{len(found):,} runs in {folder / RUNS}")
-        for path in drawn:
+        print_medians(records)
+        report.say(f"{len(records):,} runs in {folder / RUNS}")
+        for path in figure_paths:
             report.say(str(path))
     if not complete:
         report.warn("interrupted; what is finished is kept, and --resume goes on from there")
         sys.exit(ExitCode.INTERRUPTED)
 
 
-def wanted(
+def grid_points(
     names: Sequence[str], speeds: str, protocols: str, seeds: Sequence[int]
 ) -> list[grid.Point]:
-    """Every run.  Those of one cell are far apart, so that an interrupt leaves some of each."""
+    """Return all runs, ordered by seed so that an interrupt leaves some results in every cell."""
     axes = {
         "seed": ",".join(map(str, seeds)),
         "configuration": ",".join(names),
@@ -129,60 +137,67 @@ def wanted(
     return grid.grid(axes)
 
 
-def asked(point: grid.Point, given: Mapping[str, str], reading: Mapping[str, str]) -> Asked:
-    """What is to be run.  Raises UsageError."""
+def config_at(
+    point: grid.Point, params: Mapping[str, str], reading: Mapping[str, str]
+) -> ExperimentConfig:
+    """Return the configuration of one grid point. Raises UsageError."""
     protocol, _, readings = point["protocol"].partition(" ")
-    own = {} if protocol == "aodv" else reading
-    return known(point["configuration"], point["speed"], protocol, readings, own, given)
+    overrides = {} if protocol == "aodv" else reading
+    return parse_config(
+        point["configuration"], point["speed"], protocol, readings, overrides, params
+    )
 
 
-def run(given: Mapping[str, str], reading: Mapping[str, str], point: grid.Point) -> dict[str, Any]:
-    """One run; on an executor, perhaps."""
-    found = once(asked(point, given, reading), int(point["seed"]))
-    return {"set": point, "also": [given, reading], **found}
+def run_point(
+    params: Mapping[str, str], reading: Mapping[str, str], point: grid.Point
+) -> dict[str, Any]:
+    """Simulate one grid point and return its record. This may run on a Spark executor."""
+    record = run_record(config_at(point, params, reading), int(point["seed"]))
+    return {"set": point, "also": [params, reading], **record}
 
 
-def there(
-    folder: Path, points: list[grid.Point], also: tuple[Any, Any], resume: bool
+def load_finished(
+    folder: Path, points: list[grid.Point], overrides: tuple[Any, Any], resume: bool
 ) -> list[dict[str, Any]]:
-    """What is in the folder already.  Raises FileError."""
-    inputs = {"--set": also[0], "--reading": also[1]}
-    kept = grid.open_folder(folder, formats.EVALUATION, inputs, kind="evaluation", resume=resume)
-    return [record for record in kept if record["set"] in points]
+    """Open the output folder, and return its records for `points`. Raises FileError."""
+    inputs = {"--set": overrides[0], "--reading": overrides[1]}
+    records = grid.open_folder(folder, formats.EVALUATION, inputs, kind="evaluation", resume=resume)
+    return [record for record in records if record["set"] in points]
 
 
-def fill(
+def run_missing(
     folder: Path,
     points: list[grid.Point],
-    also: tuple[Any, Any],
-    found: list[dict[str, Any]],
+    overrides: tuple[Any, Any],
+    records: list[dict[str, Any]],
     master: str | None,
 ) -> bool:
-    """Do the runs that are not there yet; whether all are done."""
-    have = [record["set"] for record in found]
-    left = [point for point in points if point not in have]
+    """Append the missing runs to `records`. Return False if interrupted."""
+    finished = [record["set"] for record in records]
+    missing = [point for point in points if point not in finished]
     try:
-        with report.counting("runs", len(left)) as count:
-            answers = grid.answers(partial(run, *also), left, folder, master, master != "none")
-            for number, record in enumerate(answers if left else (), 1):
-                found.append(record)
+        with report.counting("runs", len(missing)) as count:
+            results = grid.answers(
+                partial(run_point, *overrides), missing, folder, master, master != "none"
+            )
+            for number, record in enumerate(results if missing else (), 1):
+                records.append(record)
                 count(number)
     except KeyboardInterrupt:
         return False
     finally:
-        found.sort(key=lambda record: points.index(record["set"]))
+        records.sort(key=lambda record: points.index(record["set"]))
     return True
 
 
-def keep(folder: Path, found: list[dict[str, Any]]) -> None:
-    """The runs as one table."""
+def write_parquet(folder: Path, records: list[dict[str, Any]]) -> None:
     import pyarrow as pa
     import pyarrow.parquet as pq
 
-    besides = ("set", "also", "world", "seed")
+    omitted = ("set", "also", "world", "seed")
     rows = [
-        {**record["set"], **{key: of for key, of in record.items() if key not in besides}}
-        for record in found
+        {**record["set"], **{key: value for key, value in record.items() if key not in omitted}}
+        for record in records
     ]
     if rows:
         pq.write_table(
@@ -190,35 +205,40 @@ def keep(folder: Path, found: list[dict[str, Any]]) -> None:
         )
 
 
-# ---- told ----------------------------------------------------------------------------------------
+# ---- Output --------------------------------------------------------------------------------------
 
 
-def cells(found: Sequence[Mapping[str, Any]]) -> dict[Cell, list[Mapping[str, Any]]]:
-    """The runs of each configuration, speed and protocol."""
-    together: dict[Cell, list[Mapping[str, Any]]] = {}
-    for record in found:
-        of = record["set"]
-        together.setdefault((of["configuration"], of["speed"], of["protocol"]), []).append(record)
-    return together
+def group_by_cell(records: Sequence[Mapping[str, Any]]) -> dict[Cell, list[Mapping[str, Any]]]:
+    """Group the records by configuration, speed and protocol."""
+    groups: dict[Cell, list[Mapping[str, Any]]] = {}
+    for record in records:
+        point = record["set"]
+        groups.setdefault((point["configuration"], point["speed"], point["protocol"]), []).append(
+            record
+        )
+    return groups
 
 
-def tell(found: Sequence[Mapping[str, Any]]) -> None:
-    """The medians, and what was published."""
-    rows, before = [], None
-    places = list(CONFIGURATIONS)
-    together = sorted(
-        cells(found).items(), key=lambda of: (places.index(of[0][0]), float(of[0][1]))
+def print_medians(records: Sequence[Mapping[str, Any]]) -> None:
+    """Print each cell's medians above the published values."""
+    rows, previous = [], None
+    order = list(CONFIGURATIONS)
+    groups = sorted(
+        group_by_cell(records).items(),
+        key=lambda entry: (order.index(entry[0][0]), float(entry[0][1])),
     )
-    for (name, speed, protocol), runs in together:
-        where = f"{name}, {speed} m/s"
-        rows.append((where if where != before else "", protocol, *row(middle(runs))))
-        before = where
-        if protocol in ("mft-pubsub", "aodv") and (of := published_of(name, speed, protocol)):
-            rows.append(("", "  published", *row(of)))
-    report.table(("", "medians of", *(said for _, said, _ in SAID)), rows)
+    for (name, speed, protocol), runs in groups:
+        label = f"{name}, {speed} m/s"
+        rows.append((label if label != previous else "", protocol, *format_row(medians(runs))))
+        previous = label
+        if protocol in ("mft-pubsub", "aodv") and (
+            entry := published_metrics(name, speed, protocol)
+        ):
+            rows.append(("", "  published", *format_row(entry)))
+    report.table(("", "medians of", *(title for _, title, _ in COLUMNS)), rows)
 
 
-FIGURES = (  # by the papers' number: what is drawn, its name, and whether by its logarithm
+FIGURES = (  # file name, metric, axis label, and whether the axis is logarithmic
     ("figure-5-delivery-rate", "rate", "delivered, of what was to be received", False),
     ("figure-6-delivered", "received", "events that a subscriber got", False),
     ("figure-7-delay", "delay", "seconds from publisher to subscriber", True),
@@ -227,40 +247,45 @@ FIGURES = (  # by the papers' number: what is drawn, its name, and whether by it
 )
 
 
-def draw(folder: Path, found: Sequence[Mapping[str, Any]]) -> list[Path]:
-    """The papers' figures 5 to 9, at each speed.  Raises FileError, EngineSetupError."""
-    made = {
-        name: partial(figure, found, key, label, logarithmic)
+def save_figures(folder: Path, records: Sequence[Mapping[str, Any]]) -> list[Path]:
+    """Draw the papers' figures 5 to 9 and return their paths. Raises FileError,
+    EngineSetupError.
+    """
+    builders = {
+        name: partial(plot_metric, records, key, label, logarithmic)
         for name, key, label, logarithmic in FIGURES
     }
-    return saved(folder, made if found else {})
+    return saved(folder, builders if records else {})
 
 
-def figure(found: Sequence[Mapping[str, Any]], key: str, label: str, logarithmic: bool) -> Any:
-    """A field for each speed: over the configurations, medians with the quartiles, and dashed what
-    was published.
-    """
+def plot_metric(
+    records: Sequence[Mapping[str, Any]], key: str, label: str, logarithmic: bool
+) -> Any:
+    """Plot a metric's medians and quartiles, one panel per speed. Published values are dashed."""
     from matplotlib.figure import Figure
 
-    together = cells(found)
-    names = [name for name in CONFIGURATIONS if any(name == of[0] for of in together)]
-    speeds = sorted({of[1] for of in together}, key=float)
-    protocols = list(dict.fromkeys(of[2] for of in together))
-    whole = Figure(figsize=(2.4 * len(speeds) + 1, 3))
-    fields = whole.subplots(1, len(speeds), sharey=True, squeeze=False)[0]
-    for axes, speed in zip(fields, speeds, strict=True):
+    groups = group_by_cell(records)
+    names = [name for name in CONFIGURATIONS if any(name == entry[0] for entry in groups)]
+    speeds = sorted({entry[1] for entry in groups}, key=float)
+    protocols = list(dict.fromkeys(entry[2] for entry in groups))
+    plot = Figure(figsize=(2.4 * len(speeds) + 1, 3))
+    panels = plot.subplots(1, len(speeds), sharey=True, squeeze=False)[0]
+    for axes, speed in zip(panels, speeds, strict=True):
         for number, protocol in enumerate(protocols):
-            there = [
-                (x, together[name, speed, protocol])
+            series = [
+                (x, groups[name, speed, protocol])
                 for x, name in enumerate(names)
-                if (name, speed, protocol) in together
+                if (name, speed, protocol) in groups
             ]
-            spread = [quartiles([run[key] for run in runs]) for _, runs in there]
-            places = [x + 0.08 * (number - (len(protocols) - 1) / 2) for x, _ in there]
-            errors = [[of[1] - of[0] for of in spread], [of[2] - of[1] for of in spread]]
+            spread = [quartiles([run[key] for run in runs]) for _, runs in series]
+            positions = [x + 0.08 * (number - (len(protocols) - 1) / 2) for x, _ in series]
+            errors = [
+                [entry[1] - entry[0] for entry in spread],
+                [entry[2] - entry[1] for entry in spread],
+            ]
             axes.errorbar(
-                places,
-                [of[1] for of in spread],
+                positions,
+                [entry[1] for entry in spread],
                 yerr=errors,
                 color=f"C{number}",
                 marker="o",
@@ -269,11 +294,13 @@ def figure(found: Sequence[Mapping[str, Any]], key: str, label: str, logarithmic
                 linewidth=1,
                 label=protocol,
             )
-            theirs = [(x, published_of(name, speed, protocol)) for x, name in enumerate(names)]
-            if protocol in ("mft-pubsub", "aodv") and all(of for _, of in theirs):
+            published = [
+                (x, published_metrics(name, speed, protocol)) for x, name in enumerate(names)
+            ]
+            if protocol in ("mft-pubsub", "aodv") and all(entry for _, entry in published):
                 axes.plot(
-                    [x for x, _ in theirs],
-                    [of[key] for _, of in theirs if of],
+                    [x for x, _ in published],
+                    [entry[key] for _, entry in published if entry],
                     color=f"C{number}",
                     linestyle="--",
                     linewidth=1,
@@ -285,13 +312,13 @@ def figure(found: Sequence[Mapping[str, Any]], key: str, label: str, logarithmic
             axes.set_yscale("log")
         elif key == "rate":
             axes.set_ylim(0, 1.05)
-    fields[0].set_ylabel(label)
-    fields[-1].legend(loc="upper left", bbox_to_anchor=(1.02, 1), frameon=False)
-    return whole
+    panels[0].set_ylabel(label)
+    panels[-1].legend(loc="upper left", bbox_to_anchor=(1.02, 1), frameon=False)
+    return plot
 
 
 def quartiles(values: Sequence[float]) -> tuple[float, float, float]:
-    """Lower, median, upper."""
+    """Return the lower quartile, the median and the upper quartile."""
     if len(values) < 2:
         return values[0], values[0], values[0]
     low, mid, high = quantiles(values, n=4, method="inclusive")

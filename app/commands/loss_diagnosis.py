@@ -1,4 +1,4 @@
-"""An event that was lost on a radio, as a short run of the checker."""
+"""Reproduce a delivery failure of the radio simulation as a short counterexample."""
 
 from __future__ import annotations
 
@@ -15,40 +15,41 @@ from roamcheck.simulator.experiment import Experiment
 from roamcheck.simulator.history import DeliveryFailure, failure_scenario
 from roamcheck.spec.readings import Readings
 
-AROUND = ((1, 0), (1, 1), (2, 1), (2, 2), (3, 2), (4, 4))  # moves before and after the event
-STATES = 20_000
-TRIED = 20  # events
+MOVE_WINDOWS = ((1, 0), (1, 1), (2, 1), (2, 2), (3, 2), (4, 4))  # moves before and after the event
+MAX_STATES = 20_000
+MAX_FAILURES = 20
 
 
-class Short(NamedTuple):
-    """The same fault in few steps."""
+class Diagnosis(NamedTuple):
+    """A delivery failure, and the saved scenario and counterexample that reproduce it."""
 
-    lost: DeliveryFailure
+    failure: DeliveryFailure
     steps: int
     scenario: Path
     trace: Path
 
 
-def shorten(
+def diagnose(
     run: Experiment, protocol: str, readings: Readings, folder: Path, stem: str
-) -> Short | None:
-    """The first event that went astray and does so in the checker as well, if only the moves around
-    it are played.  None if the radio alone is to blame.
+) -> Diagnosis | None:
+    """Check the moves around each delivery failure, and save the first counterexample.
+
+    Returns None if no failure can be reproduced without the radio's losses.
     """
     brokers = [name for name in run.names if name.startswith("b")]
-    for lost in run.delivery_failures()[:TRIED]:
-        for before, after in AROUND:
-            scenario = failure_scenario(lost, brokers, run.history, before, after)
+    for failure in run.delivery_failures()[:MAX_FAILURES]:
+        for before, after in MOVE_WINDOWS:
+            scenario = failure_scenario(failure, brokers, run.history, before, after)
             if scenario is None:
                 continue
-            of = "no-duplicate" if lost.is_duplicate else "delivered"
-            asked = make_config(
-                scenario, protocol=protocol, reading=readings.as_dict(protocol), properties=(of,)
+            prop = "no-duplicate" if failure.is_duplicate else "delivered"
+            config = make_config(
+                scenario, protocol=protocol, reading=readings.as_dict(protocol), properties=(prop,)
             )
-            result = api.check(loader.scenario_system(asked), max_states=STATES, reduce=False)
-            if (trace := result[of].trace) is not None:
+            result = api.check(loader.scenario_system(config), max_states=MAX_STATES, reduce=False)
+            if (trace := result[prop].trace) is not None:
                 toml, path = folder / f"{stem}.toml", folder / f"{stem}.jsonl"
-                write_text(toml, to_toml(asked.as_asked()))
+                write_text(toml, to_toml(config.as_asked()))
                 replace(trace, engine="simulator").save(path)
-                return Short(lost, trace.length, toml, path)
+                return Diagnosis(failure, trace.length, toml, path)
     return None

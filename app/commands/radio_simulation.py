@@ -1,4 +1,4 @@
-"""`roamcheck simulate C8`: the papers' evaluation, run again."""
+"""`roamcheck simulate C8`: run one configuration of the papers' evaluation."""
 
 from __future__ import annotations
 
@@ -24,10 +24,10 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS, PRINTED, Readings, named_set
 
-from .loss_diagnosis import Short, shorten
+from .loss_diagnosis import Diagnosis, diagnose
 
-FEW = 3  # runs, unless more are asked for
-SAID = (
+FEW = 3
+COLUMNS = (
     ("rate", "delivered", "{:.1%}"),
     ("to_receive", "events", "{:,.0f}"),
     ("hops", "hops", "{:.2f}"),
@@ -39,187 +39,198 @@ SAID = (
 )
 
 
-def world_of(given: Mapping[str, str], protocol: str) -> tuple[RadioParameters, Careful]:
-    """The papers' world, with other values where they are given; and what AODV is careful about.
-
-    Raises UsageError.
-    """
-    known = {of.name: type(getattr(RadioParameters(), of.name)) for of in fields(RadioParameters)}
+def parse_parameters(
+    overrides: Mapping[str, str], protocol: str
+) -> tuple[RadioParameters, Careful]:
+    """Return the radio parameters and AODV options after `--set`. Raises UsageError."""
+    types = {
+        field.name: type(getattr(RadioParameters(), field.name))
+        for field in fields(RadioParameters)
+    }
     if protocol == "aodv":
-        known |= dict.fromkeys(Careful._fields, int)
+        types |= dict.fromkeys(Careful._fields, int)
     changes: dict[str, Any] = {}
-    for name, text in given.items():
-        if name not in known:
-            raise UsageError(f"--set {name}: no such parameter; there are {', '.join(known)}")
+    for name, text in overrides.items():
+        if name not in types:
+            raise UsageError(f"--set {name}: no such parameter; there are {', '.join(types)}")
         try:
-            changes[name] = known[name](text)
+            changes[name] = types[name](text)
         except ValueError:
             raise UsageError(f"--set {name}={text}: a number is meant") from None
-    careful = {name: changes.pop(name) for name in Careful._fields if name in changes}
-    return replace(RadioParameters(), **changes), Careful(**careful)
+    aodv_options = {name: changes.pop(name) for name in Careful._fields if name in changes}
+    return replace(RadioParameters(), **changes), Careful(**aodv_options)
 
 
-def readings_of(protocol: str, label: str, given: Mapping[str, str]) -> Readings:
-    """Those that are asked for.  Raises UsageError, or another ValueError."""
+def parse_readings(protocol: str, label: str, overrides: Mapping[str, str]) -> Readings:
+    """Return the named set of readings with `overrides` applied. Raises ValueError."""
     if protocol not in PROTOCOLS:
-        every = ", ".join([*PROTOCOLS, "aodv"])
-        raise UsageError(f"no protocol is called {protocol!r}; choose from {every}")
+        choices = ", ".join([*PROTOCOLS, "aodv"])
+        raise UsageError(f"no protocol is called {protocol!r}; choose from {choices}")
     if "attach" not in PROTOCOLS[protocol].moves:
         raise UsageError(f"{protocol} knows no clients that move, and here all do")
     label = label or "printed"
     if label not in NAMED_SETS:
         raise UsageError(f"no set of readings is called {label!r}; choose from printed, amended")
-    readings = named_set(label, True).with_values({**PROTOCOLS[protocol].printed(), **given})
+    readings = named_set(label, True).with_values({**PROTOCOLS[protocol].printed(), **overrides})
     if readings.removed:
         raise UsageError(f"reading {min(readings.removed)} is deprecated; use --mutant here")
     return readings
 
 
 @dataclass(frozen=True)
-class Asked:
-    """What is to be run."""
+class ExperimentConfig:
+    """Everything that determines a radio simulation, except its seed."""
 
     configuration: str
     protocol: str
     readings: Readings
     world: RadioParameters
-    careful: Careful
+    aodv_options: Careful
     mutant: str | None = None
 
 
-def known(
+def parse_config(
     name: str,
     speed: str,
     protocol: str,
     readings: str,
     reading: Mapping[str, str],
-    given: Mapping[str, str],
+    overrides: Mapping[str, str],
     mutant: str | None = None,
-) -> Asked:
-    """Raises UsageError for what there is not, or another ValueError."""
+) -> ExperimentConfig:
+    """Validate the command's options and return their configuration. Raises ValueError."""
     if name not in CONFIGURATIONS:
         raise UsageError(f"no configuration {name!r}; there are {', '.join(CONFIGURATIONS)}")
-    world, careful = world_of({"speed": speed, **given}, protocol)
+    world, aodv_options = parse_parameters({"speed": speed, **overrides}, protocol)
     if protocol != "aodv":
-        return Asked(
-            name, protocol, readings_of(protocol, readings, reading), world, careful, mutant
+        return ExperimentConfig(
+            name, protocol, parse_readings(protocol, readings, reading), world, aodv_options, mutant
         )
     if mutant or reading or readings:
         raise UsageError("aodv has no readings and no mutants: give --set keeps=0 or the like")
-    return Asked(name, protocol, PRINTED, world, careful)
+    return ExperimentConfig(name, protocol, PRINTED, world, aodv_options)
 
 
-def played(asked: Asked, seed: int, show: Callable[[float], None] = lambda _: None) -> Experiment:
-    """One run, from its beginning to its end."""
+def run_experiment(
+    config: ExperimentConfig, seed: int, progress: Callable[[float], None] = lambda _: None
+) -> Experiment:
+    """Simulate one run to its end, passing the simulated time to `progress`."""
     run = Experiment(
-        CONFIGURATIONS[asked.configuration],
-        asked.protocol,
-        asked.readings,
-        asked.world,
+        CONFIGURATIONS[config.configuration],
+        config.protocol,
+        config.readings,
+        config.world,
         seed,
-        None if asked.mutant is None else apply(asked.mutant),
-        asked.careful,
+        None if config.mutant is None else apply(config.mutant),
+        config.aodv_options,
     )
     while run.advance(10.0):
-        show(run.now)
+        progress(run.now)
         heed()
     return run
 
 
-def once(asked: Asked, seed: int, run: Experiment | None = None) -> dict[str, Any]:
-    """A run as the object of `--json`."""
-    of = (run or played(asked, seed)).metrics()
+def run_record(
+    config: ExperimentConfig, seed: int, run: Experiment | None = None
+) -> dict[str, Any]:
+    """Return the JSON record of `run`, simulating it first if it is not given."""
+    metrics = (run or run_experiment(config, seed)).metrics()
     return {
-        "configuration": asked.configuration,
-        "protocol": asked.protocol,
+        "configuration": config.configuration,
+        "protocol": config.protocol,
         "seed": seed,
-        **measured(of),
-        "world": asdict(asked.world),
+        **metrics_json(metrics),
+        "world": asdict(config.world),
     }
 
 
-def simulate_field(
-    asked: Asked, runs: int, seed: int, lines: report.JsonLines, speed: str, log: str | None
+def simulate_radio(
+    config: ExperimentConfig,
+    runs: int,
+    seed: int,
+    lines: report.JsonLines,
+    speed: str,
+    log: str | None,
 ) -> ExitCode:
-    """So many runs of a configuration, beside what was published.
+    """Simulate a configuration `runs` times, and print the results beside the published ones.
 
-    Of each run, the first event that went astray is written to `log`, as a short run.
+    With `log`, each run's first reproducible delivery failure is saved there as a counterexample.
     """
-    found: list[dict[str, Any]] = []
-    short: list[str] = []
+    records: list[dict[str, Any]] = []
+    notes: list[str] = []
     try:
-        with held_back(), report.status(asked.configuration) as show:
+        with held_back(), report.status(config.configuration) as show:
             for k in range(seed, seed + runs):
-                which = f"run {len(found) + 1} of {runs}"
-                run = played(asked, k, lambda now: show(f"{which}, {now:.0f} s"))  # noqa: B023
-                found.append(once(asked, k, run))
+                label = f"run {len(records) + 1} of {runs}"
+                run = run_experiment(config, k, lambda now: show(f"{label}, {now:.0f} s"))  # noqa: B023
+                records.append(run_record(config, k, run))
                 if log is not None:
-                    stem = f"{asked.configuration}.{asked.protocol}.{k}"
-                    one = shorten(run, asked.protocol, asked.readings, Path(log), stem)
-                    found[-1]["trace"] = None if one is None else str(one.trace)
-                    short.append(f"seed {k}: {told(run, one)}")
-                lines.add(found[-1])
+                    stem = f"{config.configuration}.{config.protocol}.{k}"
+                    diagnosis = diagnose(run, config.protocol, config.readings, Path(log), stem)
+                    records[-1]["trace"] = None if diagnosis is None else str(diagnosis.trace)
+                    notes.append(f"seed {k}: {describe_failure(run, diagnosis)}")
+                lines.add(records[-1])
     except KeyboardInterrupt:
         pass
     lines.close()
-    if found and not lines.quiet:
-        tell(asked, speed, found)
-        report.say("\n".join(short)) if short else None
-    if len(found) < runs:
+    if records and not lines.quiet:
+        print_runs(config, speed, records)
+        report.say("\n".join(notes)) if notes else None
+    if len(records) < runs:
         report.warn("interrupted; these runs were finished")
         return ExitCode.INTERRUPTED
     return ExitCode.HOLDS
 
 
-def told(run: Experiment, one: Short | None) -> str:
-    """The first event that went astray, and where to see how."""
-    lost = run.delivery_failures()
-    if one is None:
-        if not lost:
+def describe_failure(run: Experiment, diagnosis: Diagnosis | None) -> str:
+    """Return one line about the run's delivery failures and their counterexample."""
+    failures = run.delivery_failures()
+    if diagnosis is None:
+        if not failures:
             return "every event arrived, and once"
-        return f"{len(lost)} events went astray, and the checker finds no short run like it"
-    what = "came twice to" if one.lost.is_duplicate else "never reached"
+        return f"{len(failures)} events went astray, and the checker finds no short run like it"
+    verb = "came twice to" if diagnosis.failure.is_duplicate else "never reached"
     return (
-        f"{one.lost.event} {what} {one.lost.subscriber}; the checker loses one"
-        f" by the same moves, in {one.steps} steps: {one.trace}"
+        f"{diagnosis.failure.event} {verb} {diagnosis.failure.subscriber}; the checker loses one"
+        f" by the same moves, in {diagnosis.steps} steps: {diagnosis.trace}"
     )
 
 
-def tell(asked: Asked, speed: str, found: list[dict[str, Any]]) -> None:
-    """A row for each run, their median, and what was published."""
-    of = CONFIGURATIONS[asked.configuration]
+def print_runs(config: ExperimentConfig, speed: str, records: list[dict[str, Any]]) -> None:
+    """Print a row for each run, their median, and the published values."""
+    sizes = CONFIGURATIONS[config.configuration]
     report.say(
-        f"{asked.configuration}: {of.brokers} brokers, {of.subscribers} subscribers and"
-        f" {of.publishers} publishers on {of.side:g} x {of.side:g} m, at {speed} m/s;"
-        f" {asked.protocol}"
+        f"{config.configuration}: {sizes.brokers} brokers, {sizes.subscribers} subscribers and"
+        f" {sizes.publishers} publishers on {sizes.side:g} x {sizes.side:g} m, at {speed} m/s;"
+        f" {config.protocol}"
     )
-    rows = [(f"seed {one['seed']}", *row(one)) for one in found]
-    rows.append(("median", *row(middle(found))))
-    if (published := published_of(asked.configuration, speed, asked.protocol)) is not None:
-        own = asked.protocol in ("mft-pubsub", "aodv")
-        rows.append(("published" if own else "(mft-pubsub)", *row(published)))
-    report.table(("", *(said for _, said, _ in SAID)), rows)
+    rows = [(f"seed {record['seed']}", *format_row(record)) for record in records]
+    rows.append(("median", *format_row(medians(records))))
+    if (published := published_metrics(config.configuration, speed, config.protocol)) is not None:
+        is_same_protocol = config.protocol in ("mft-pubsub", "aodv")
+        rows.append(("published" if is_same_protocol else "(mft-pubsub)", *format_row(published)))
+    report.table(("", *(title for _, title, _ in COLUMNS)), rows)
 
 
-def published_of(name: str, speed: str, protocol: str) -> dict[str, float] | None:
-    """What the papers measured; of MFT-PubSub for all others of its family."""
-    of = (AODV if protocol == "aodv" else MFT_PUBSUB).get(
+def published_metrics(name: str, speed: str, protocol: str) -> dict[str, float] | None:
+    """Return the published results, if any. Those of MFT-PubSub stand in for its whole family."""
+    metrics = (AODV if protocol == "aodv" else MFT_PUBSUB).get(
         (name, float(speed))  # type: ignore[arg-type]
     )
-    return None if of is None else measured(of)
+    return None if metrics is None else metrics_json(metrics)
 
 
-def measured(of: Metrics) -> dict[str, float]:
-    """What was measured, and the rate."""
-    every = {"rate": of.rate, **asdict(of)}
-    return {key: round(value, 6) for key, value in every.items() if not isnan(value)}
+def metrics_json(metrics: Metrics) -> dict[str, float]:
+    """Return the known metrics and the delivery rate, rounded."""
+    values = {"rate": metrics.rate, **asdict(metrics)}
+    return {key: round(value, 6) for key, value in values.items() if not isnan(value)}
 
 
-def middle(found: Sequence[Mapping[str, Any]]) -> dict[str, float]:
-    """The medians."""
-    return {key: median(one[key] for one in found) for key, _, _ in SAID}
+def medians(records: Sequence[Mapping[str, Any]]) -> dict[str, float]:
+    return {key: median(record[key] for record in records) for key, _, _ in COLUMNS}
 
 
-def row(of: Mapping[str, Any]) -> tuple[str, ...]:
-    """In words."""
-    return tuple(form.format(of[key]) if key in of else "" for key, _, form in SAID)
+def format_row(record: Mapping[str, Any]) -> tuple[str, ...]:
+    return tuple(
+        template.format(record[key]) if key in record else "" for key, _, template in COLUMNS
+    )

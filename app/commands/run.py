@@ -1,4 +1,4 @@
-"""`roamcheck run`: the nodes that were checked, as processes on this machine."""
+"""`roamcheck run`: run a model's nodes as processes, and validate their logs."""
 
 from __future__ import annotations
 
@@ -30,8 +30,7 @@ from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.filenames import log_file_name
 from roamcheck.checker.files import write_text
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
-from roamcheck.checker.logs.validation import ValidationResult, validate_logs
-from roamcheck.checker.logs.validation import Verdict as Is
+from roamcheck.checker.logs.validation import Conformance, ValidationResult, validate_logs
 from roamcheck.checker.system import System
 from roamcheck.checker.verdict import ExitCode, Holds, Verdict, Violated
 from roamcheck.model.runtime.log import NodeConfig
@@ -111,43 +110,43 @@ def run(
         options = {"protocol": protocol, "readings": readings, "reading": reading}
         system = load_target(name, options, given).on_sockets()
         click.get_current_context().with_resource(system.imports())
-        pace = pace_of(system, spread, pairs(faults, "--fault"), most)
+        timing = parse_timing(system, spread, pairs(faults, "--fault"), most)
         try:
-            settings = system.node_configs(mutant)
+            configs = system.node_configs(mutant)
         except ModelError as error:
             if not isinstance(error.__cause__, HandlerError):
                 raise
             sys.exit(report_failed_start(name, system, error, lines))
-        if noted := getattr(next(iter(settings.values())).of, "noted", None):
+        if noted := getattr(next(iter(configs.values())).of, "noted", None):
             report.warn(f"note: {', '.join(noted)}: a Note is no message, and nobody sends it")
         if tasks:
             reject_options(["peers"], "does not go with --tasks, which runs every node here")
         if peers is not None:
             reject_options(["mutant"], "does not reach the nodes of --peers: pass it to `serve`")
-        at = {} if tasks else start(settings) if peers is None else read_peers(peers, settings)
+        addresses = {} if tasks else start(configs) if peers is None else read_peers(peers, configs)
         with TemporaryDirectory() as scratch:
             folder = Path(logs or scratch)
             try:
-                for done in play(system, settings, at, pace, times, seed, folder):
+                for done in execute_runs(system, configs, addresses, timing, times, seed, folder):
                     runs.append(done)
             except KeyboardInterrupt:
                 report.warn("interrupted; this is what was seen so far")
-        system = system.allowing_losses(max((ran.lost for ran, _ in runs), default=0))
+        system = system.allowing_losses(max((record.lost for record, _ in runs), default=0))
         with report.aside(), report.progress(f"check {system.name}") as progress:
             verdicts = (
                 api.check(system, max_states=MAX_CHECKED_STATES, progress=progress).verdicts
                 if runs
                 else {}
             )
-        lines.add(record_of(name, runs, verdicts))
+        lines.add(to_json(name, runs, verdicts))
         lines.close()
     except RoamcheckError as error:
         lines.add({"name": name, "error": str(error)})
         sys.exit(refuse(error))
     if not lines.quiet:
-        show(name, system, runs, verdicts, logs)
-    codes = {held.exit_code for _, held in runs}
-    codes |= {ExitCode.UNDECIDED for ran, _ in runs if not ran.is_quiescent}
+        print_summary(name, system, runs, verdicts, logs)
+    codes = {validation.exit_code for _, validation in runs}
+    codes |= {ExitCode.UNDECIDED for record, _ in runs if not record.is_quiescent}
     if len(runs) < times:
         sys.exit(ExitCode.INTERRUPTED)
     sys.exit(worst(codes))
@@ -157,29 +156,31 @@ def report_failed_start(
     name: str, system: System, error: ModelError, lines: report.JsonLines
 ) -> ExitCode:
     """Report an exception in a `start` handler, which leaves no state to run from."""
-    lines.add({**record_of(name, [], api.check(system).verdicts), "exception": str(error)})
+    lines.add({**to_json(name, [], api.check(system).verdicts), "exception": str(error)})
     lines.close()
     if not lines.quiet:
         report.say(f"{NO_EXCEPTION} is violated in start(): {error}")
     return ExitCode.VIOLATED
 
 
-def pace_of(system: System, spread: Span, faults: Mapping[str, str], most: float) -> RunTiming:
-    """How the runs are played.  Raises ModelError."""
-    found: dict[str, float] = {}
+def parse_timing(
+    system: System, spread: Span, faults: Mapping[str, str], time_limit: float
+) -> RunTiming:
+    """Return the timing that `--spread`, `--fault` and `--for` specify. Raises ModelError."""
+    values: dict[str, float] = {}
     for fault, value in faults.items():
         if fault not in FAULTS:
             known = ", ".join(f"{name}={example}" for name, example in FAULTS.items())
             raise ModelError(f"--fault {fault}: there are {known}")
         try:
-            found[fault] = (
+            values[fault] = (
                 float(value)
                 if fault == "loss"
                 else upper_bound(f"--fault {fault}", Seconds().convert(value, None, None))
             )
         except (ValueError, click.BadParameter):
             raise ModelError(f"--fault {fault}={value}: write {fault}={FAULTS[fault]}") from None
-    loss = found.get("loss", 0.0)
+    loss = values.get("loss", 0.0)
     if not 0 <= loss <= 1:
         raise ModelError(f"--fault loss must be between 0 and 1, got {faults['loss']}")
     if loss and not system.tolerates_loss:
@@ -187,9 +188,9 @@ def pace_of(system: System, spread: Span, faults: Mapping[str, str], most: float
             "--fault loss: TCP loses nothing; add --reading acknowledged-links=on, which"
             " mft-pubsub-r has, or `losses` to your network"
         )
-    finds_out = found.get("half-open", RunTiming().detection_delay)
+    detection_delay = values.get("half-open", RunTiming().detection_delay)
     return RunTiming(
-        upper_bound("--spread", spread), finds_out, loss, found.get("delay", 0.0), most
+        upper_bound("--spread", spread), detection_delay, loss, values.get("delay", 0.0), time_limit
     )
 
 
@@ -200,27 +201,27 @@ def upper_bound(flag: str, span: Span) -> float:
     return span[1]
 
 
-def play(
+def execute_runs(
     system: System,
-    settings: Mapping[str, NodeConfig],
-    at: Mapping[str, Address],  # of each node; empty: they run as tasks of this process
-    pace: RunTiming,
+    configs: Mapping[str, NodeConfig],
+    addresses: Mapping[str, Address],  # of each node; empty: they run as tasks of this process
+    timing: RunTiming,
     times: int,
     seed: int,
-    to: Path,
+    root: Path,
 ) -> Iterator[tuple[RunRecord, ValidationResult]]:
-    """One run after the other, and what its logs are."""
+    """Execute the runs, write their logs below `root`, and yield each with its validation."""
 
     async def tasks() -> dict[str, Address]:
-        return start_tasks(settings)
+        return start_tasks(configs)
 
     with asyncio.Runner() as runner, report.counting("runs", times) as count:
-        at = at or runner.run(tasks())
-        driver = Driver(next(iter(settings.values())), at, pace)
+        addresses = addresses or runner.run(tasks())
+        driver = Driver(next(iter(configs.values())), addresses, timing)
         runner.run(driver.connect())
         for number in range(times):
-            ran = runner.run(driver.run(f"{seed} {number}"))
-            folder, mine = to / f"{number:04}", system.allowing_losses(ran.lost)
+            record = runner.run(driver.run(f"{seed} {number}"))
+            folder, lossy_system = root / f"{number:04}", system.allowing_losses(record.lost)
             for old in folder.glob("*.ndjson"):
                 reject_newer_log(old)
             for old in (
@@ -229,93 +230,116 @@ def play(
             ):
                 old.unlink(missing_ok=True)
             for file, text in (
-                mine.log_manifest(),
-                *((log_file_name(me), add_marker(log)) for me, log in ran.logs.items()),
+                lossy_system.log_manifest(),
+                *((log_file_name(node), add_marker(log)) for node, log in record.logs.items()),
             ):
                 write_text(folder / file, text)
-            yield ran, validate_logs(mine, folder)
+            yield record, validate_logs(lossy_system, folder)
             count(number + 1)
 
 
-# ---- told ----------------------------------------------------------------------------------------
+# ---- Output --------------------------------------------------------------------------------------
 
 
-def outcome(system: System, ran: RunRecord, held: ValidationResult) -> tuple[str, str, str]:
-    """What a run came to: who received what, what was breached, and whether the model knows it."""
-    got = "; ".join(f"{s}: {', '.join(received(ran.logs[s])) or '–'}" for s in system.subscribers)
-    unknown = "?" if held.verdict is Is.NONE else "–"
-    breached = ", ".join(held.violations) or unknown
-    if not ran.is_quiescent and held.exception is None:
-        return got, breached, "still going"
-    if held.verdict is Is.NONE:
-        return got, breached, f"no, but with {held.alternative}" if held.alternative else "no"
-    return got, breached, "yes" if held.verdict is Is.RUN else held.verdict.value
+def outcome(
+    system: System, record: RunRecord, validation: ValidationResult
+) -> tuple[str, str, str]:
+    """Return a run's table cells: its deliveries, its violations, and whether it conforms."""
+    deliveries = "; ".join(
+        f"{s}: {', '.join(received_events(record.logs[s])) or '–'}" for s in system.subscribers
+    )
+    unknown = "?" if validation.verdict is Conformance.NONE else "–"
+    violated = ", ".join(validation.violations) or unknown
+    if not record.is_quiescent and validation.exception is None:
+        return deliveries, violated, "still going"
+    if validation.verdict is Conformance.NONE:
+        return (
+            deliveries,
+            violated,
+            f"no, but with {validation.alternative}" if validation.alternative else "no",
+        )
+    return (
+        deliveries,
+        violated,
+        "yes" if validation.verdict is Conformance.RUN else validation.verdict.value,
+    )
 
 
-def received(log: str) -> list[str]:
-    """The events that a subscriber says it has got."""
+def received_events(log: str) -> list[str]:
+    """Return the events that a subscriber's log records as received."""
     changes = [json.loads(line).get("changes", {}) for line in log.split("\n") if line]
-    return next((of["received"] for of in reversed(changes) if "received" in of), [])
+    return next((change["received"] for change in reversed(changes) if "received" in change), [])
 
 
-def show(
+def print_summary(
     name: str, system: System, runs: Runs, verdicts: Mapping[str, Verdict], logs: str | None
 ) -> None:
-    """A row for each outcome, the commonest first; and what the checker says."""
+    """Print the outcomes by frequency, then the violations beside the verdicts of `check`."""
     report.paragraphs(system.heading())
-    steps, seconds = sum(ran.steps for ran, _ in runs), sum(ran.seconds for ran, _ in runs)
+    steps, seconds = (
+        sum(record.steps for record, _ in runs),
+        sum(record.seconds for record, _ in runs),
+    )
     nodes = len(runs[0][0].logs) if runs else 0
     report.say(
         f"{nodes} nodes over TCP on this machine, {len(runs):,} runs, {steps:,} steps,"
         f" {seconds:.1f} s"
     )
-    found = Counter(outcome(system, ran, held) for ran, held in runs)
+    outcomes = Counter(outcome(system, record, validation) for record, validation in runs)
     columns = ["runs", "received", "properties breached", "a run of the model?"]
-    rows = [[str(n), *what] for what, n in found.most_common()]
+    rows = [[str(n), *cells] for cells, n in outcomes.most_common()]
     if not system.subscribers:
         for row in (columns, *rows):
             del row[1]
     report.table(columns, rows)
-    breached = Counter(of for _, held in runs for of in held.violations)
-    first = {of: n for n, (_, held) in reversed([*enumerate(runs)]) for of in held.violations}
+    violated = Counter(prop for _, validation in runs for prop in validation.violations)
+    first = {
+        prop: n
+        for n, (_, validation) in reversed([*enumerate(runs)])
+        for prop in validation.violations
+    }
     rows.clear()
-    for of, verdict in verdicts.items():
-        if of in breached or isinstance(verdict, Violated):
-            where = f"{logs}/{first[of]:04}" if logs and of in first else ""
-            judged = sum(of in held.violations or held.verdict is not Is.NONE for _, held in runs)
-            rows.append([of, f"{breached[of]} of {judged}", check_says(verdict), where])
+    for prop, verdict in verdicts.items():
+        if prop in violated or isinstance(verdict, Violated):
+            path = f"{logs}/{first[prop]:04}" if logs and prop in first else ""
+            judged = sum(
+                prop in validation.violations or validation.verdict is not Conformance.NONE
+                for _, validation in runs
+            )
+            rows.append([prop, f"{violated[prop]} of {judged}", format_verdict(verdict), path])
     if rows:
         report.table(("property", "breached in", "check says", "the first"), rows)
     if (index := first.get(NO_EXCEPTION)) is not None:
         report.say(f"{NO_EXCEPTION} is violated in run {index + 1}: {runs[index][1].exception}")
-    if breached and not logs:
-        of = "" if system.required_target is None else f" --of {name}"
-        tell = f"`roamcheck validate DIR/{min(first.values()):04}{of} --tell`"
-        report.say(f"with --logs DIR the logs are kept, and {tell} tells the first of them")
+    if violated and not logs:
+        option = "" if system.required_target is None else f" --of {name}"
+        command = f"`roamcheck validate DIR/{min(first.values()):04}{option} --tell`"
+        report.say(f"with --logs DIR the logs are kept, and {command} tells the first of them")
 
 
-def check_says(verdict: Verdict) -> str:
-    """A verdict in short."""
+def format_verdict(verdict: Verdict) -> str:
     if isinstance(verdict, Violated):
         return f"violated, in {verdict.counterexample.length} steps"
     return "holds" if isinstance(verdict, Holds) else "not known"
 
 
-def record_of(name: str, runs: Runs, verdicts: Mapping[str, Verdict]) -> dict[str, Any]:
-    """The object of `--json`."""
+def to_json(name: str, runs: Runs, verdicts: Mapping[str, Verdict]) -> dict[str, Any]:
+    """Return the object that `--json` prints."""
     return {
         "name": name,
         "runs": [
             {
-                "silent": ran.is_quiescent,
-                "steps": ran.steps,
-                "seconds": round(ran.seconds, 3),
-                "moves": ran.moves,
-                "lost": ran.lost,
-                **held.to_json(),
+                "silent": record.is_quiescent,
+                "steps": record.steps,
+                "seconds": round(record.seconds, 3),
+                "moves": record.moves,
+                "lost": record.lost,
+                **validation.to_json(),
             }
-            for ran, held in runs
+            for record, validation in runs
         ],
-        "exception": next((held.exception for _, held in runs if held.exception), None),
-        "check": {of: check_says(verdict) for of, verdict in verdicts.items()},
+        "exception": next(
+            (validation.exception for _, validation in runs if validation.exception), None
+        ),
+        "check": {prop: format_verdict(verdict) for prop, verdict in verdicts.items()},
     }

@@ -71,80 +71,90 @@ def serve(
         options = {"protocol": protocol, "readings": readings, "reading": reading}
         system = load_target(name, options, given).on_sockets()
         click.get_current_context().with_resource(system.imports())
-        settings = system.node_configs(mutant)
-        at = read_peers(peers, settings)
-        if node not in settings:
-            raise ModelError(f"{name} has no node {node!r}, only {', '.join(settings)}")
+        configs = system.node_configs(mutant)
+        addresses = read_peers(peers, configs)
+        if node not in configs:
+            raise ModelError(f"{name} has no node {node!r}, only {', '.join(configs)}")
         path = None if log is None else Path(log) / log_file_name(node)
         if path is not None:
             reject_newer_log(path)
             writable(path.parent)
             path.parent.mkdir(parents=True, exist_ok=True)
-        listens = listening(at[node])
-        lines.add({"node": node, "at": list(at[node])})
+        listener = open_listener(addresses[node])
+        lines.add({"node": node, "at": list(addresses[node])})
         lines.close()
     except RoamcheckError as error:
         lines.add({"name": name, "error": str(error)})
         sys.exit(refuse(error))
     if not lines.quiet:
-        report.say(f"{node} listens at {at[node][0]}:{at[node][1]}; Ctrl-C ends it", at_once=True)
-    one = Node(node, settings[node])
+        report.say(
+            f"{node} listens at {addresses[node][0]}:{addresses[node][1]}; Ctrl-C ends it",
+            at_once=True,
+        )
+    server = Node(node, configs[node])
     with suppress(KeyboardInterrupt):
-        asyncio.run(live(one, listens, at, path))
+        asyncio.run(serve_forever(server, listener, addresses, path))
     if path is not None:
-        keep(one, path)
+        flush_log(server, path)
         append_log(path, json_line({"do": "end"}))
 
 
 def read_peers(path: str, nodes: Mapping[str, object]) -> dict[str, Address]:
-    """Where each node listens.  Raises FileError."""
+    """Return each node's address from a TOML file. Raises FileError."""
     try:
         table = tomllib.loads(read_text(path))
     except tomllib.TOMLDecodeError as error:
         raise FileError(f'{path}: {error}; write b1 = "127.0.0.1:7001"') from None
-    found = {}
-    for me in nodes:
-        address = re.fullmatch(r"(.+):(\d{1,5})", str(table.get(me, "")))
+    addresses = {}
+    for node in nodes:
+        address = re.fullmatch(r"(.+):(\d{1,5})", str(table.get(node, "")))
         if address is None:
-            raise FileError(f'{path}: where does {me} listen? write {me} = "127.0.0.1:7001"')
-        found[me] = address[1], int(address[2])
-    return found
+            raise FileError(f'{path}: where does {node} listen? write {node} = "127.0.0.1:7001"')
+        addresses[node] = address[1], int(address[2])
+    return addresses
 
 
-def listening(at: Address) -> socket.socket:
-    """Raises FileError where nobody can listen."""
+def open_listener(address: Address) -> socket.socket:
+    """Return a listening socket. Raises FileError."""
     try:
-        return socket.create_server(at)
+        return socket.create_server(address)
     except (OSError, OverflowError) as error:
-        raise FileError(f"{at[0]}:{at[1]}: cannot listen there: {error}") from None
+        raise FileError(f"{address[0]}:{address[1]}: cannot listen there: {error}") from None
 
 
-async def live(
-    node: Node, listens: socket.socket, at: Mapping[str, Address], log: Path | None
+async def serve_forever(
+    node: Node, listener: socket.socket, addresses: Mapping[str, Address], log: Path | None
 ) -> None:
-    """Listen, and look for those with whom the node is linked from the beginning."""
-    others = [*at]
-    mine = [
-        v for v in others if node.node.place.linked(v) and others.index(v) < others.index(node.name)
+    """Accept connections, dial the initial neighbours listed before this node, and write the
+    log.
+    """
+    names = [*addresses]
+    to_dial = [
+        peer
+        for peer in names
+        if node.node.place.linked(peer) and names.index(peer) < names.index(node.name)
     ]
-    tasks = [asyncio.ensure_future(find(node, other, at[other])) for other in mine]
-    tasks.append(asyncio.ensure_future(listen(node, listens)))
+    tasks = [
+        asyncio.ensure_future(dial_until_connected(node, other, addresses[other]))
+        for other in to_dial
+    ]
+    tasks.append(asyncio.ensure_future(listen(node, listener)))
     while True:
         await asyncio.sleep(0.2)
-        keep(node, log)
+        flush_log(node, log)
 
 
-async def find(node: Node, other: str, at: Address) -> None:
-    """Connect, as soon as the other is there, unless somebody else sees to it."""
+async def dial_until_connected(node: Node, other: str, address: Address) -> None:
+    """Keep dialling `other` until it accepts or a driver takes over."""
     while node.driver is None:
         with suppress(OSError):
-            await node.on_dial(other, *at)
+            await node.on_dial(other, *address)
             return
         await asyncio.sleep(0.2)
 
 
-def keep(node: Node, path: Path | None) -> None:
-    """Write what the node has done since; whoever drives it keeps its log."""
+def flush_log(node: Node, path: Path | None) -> None:
+    """Write the node's new log lines, unless a driver collects them."""
     if node.driver is None:
         lines, node.log = node.log, []
         if path is not None:

@@ -33,7 +33,7 @@ from roamcheck.spec.errors import (
     RoamcheckError,
 )
 
-from .radio_simulation import FEW, known, simulate_field
+from .radio_simulation import FEW, parse_config, simulate_radio
 
 USUAL = Timing()
 DEFAULT_RUNS = 200
@@ -167,8 +167,8 @@ def simulate(
             if "speed" in params:
                 warn_unused(["speed"], "with --set speed")
             speed_text = params.get("speed", f"{2.0 if speed is None else speed:g}")
-            config = known(name, speed_text, protocol, label, readings, params, mutant)
-            sys.exit(simulate_field(config, runs or FEW, seed, lines, speed_text, log))
+            config = parse_config(name, speed_text, protocol, label, readings, params, mutant)
+            sys.exit(simulate_radio(config, runs or FEW, seed, lines, speed_text, log))
         reject_options(["speed"], "is for C2 to C32, the papers' evaluation")
         system, runs = load_target(name, {**options, "mutant": mutant}, given), runs or DEFAULT_RUNS
         if system.trace_stem is None:

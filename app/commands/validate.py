@@ -1,4 +1,4 @@
-"""`roamcheck validate`: are these logs a run of the model?"""
+"""`roamcheck validate`: check that logs are an execution of the model."""
 
 from __future__ import annotations
 

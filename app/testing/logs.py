@@ -11,7 +11,7 @@ import pytest
 from roamcheck.app import api
 from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.loader import Target
-from roamcheck.checker.logs.validation import ValidationResult, Verdict
+from roamcheck.checker.logs.validation import Conformance, ValidationResult
 from roamcheck.checker.result import PropertyName, property_name
 
 from .claims import attempt, fail
@@ -31,13 +31,13 @@ class LogClaim:
 
     def is_a_run(self) -> Self:
         """Assert that the logs are a complete execution of the model."""
-        if self.result.verdict is not Verdict.RUN:
+        if self.result.verdict is not Conformance.RUN:
             fail(self._item, f"{self.folder}: {self.result}")
         return self
 
     def holds(self, *names: PropertyName) -> Self:
         """Assert that the run violates none of the properties; by default, no required one."""
-        if self.result.verdict is Verdict.NONE or self.result.explanation.gave_up:
+        if self.result.verdict is Conformance.NONE or self.result.explanation.gave_up:
             self.is_a_run()
         known = [*(prop.name for prop in self.result.model.properties), NO_EXCEPTION]
         for name in [*map(property_name, names)] or filter(self.result.system.is_required, known):

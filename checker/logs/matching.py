@@ -1,4 +1,4 @@
-"""Does a step of the model fit the next lines of the logs?"""
+"""Compare one step of the model with the next lines of the logs."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ from roamcheck.spec.identity import ExactTuple
 
 from .reader import Line, Log
 
-MOST = 100_000  # reactions that are remembered
-BY_LINE = {  # steps that a single node takes: the line that tells them, and whom it names
+MAX_CACHED_STEPS = 100_000
+SINGLE_NODE_ACTIONS = {  # action: its log event, and the arguments that name node and peer
     "deliver": ("take", "to", "from"),
     "deliver again later": ("take", "to", "from"),
     "return": ("returned", "to", "from"),
@@ -44,264 +44,277 @@ class MonitorFailure(Exception):
     """A monitor's handler raised. The arguments are its traceback and the lines matched so far."""
 
 
-class Taken(NamedTuple):
-    """A step that fits."""
+class Match(NamedTuple):
+    """A step that agrees with the logs."""
 
-    number: int  # of the step
-    at: StepContext
-    left: tuple[int, Any] | None  # what it claims
-    lines: tuple[tuple[str, Line], ...]  # that it explains
-
-
-class Differs(NamedTuple):
-    """A node does something else in its log."""
-
-    me: str
-    why: str
-
-
-class Wrong(NamedTuple):
-    """The same has happened to a node as in the model, and something else came of it."""
-
-    done: int  # lines
-    me: str
-    line: Line
-    why: str
     step: int
-    state: State  # of the model, before it
+    context: StepContext
+    budget: tuple[int, Any] | None  # the budget's slot and its value after the step
+    lines: tuple[tuple[str, Line], ...]  # the consumed log lines, with their nodes
 
 
-class Reaction(NamedTuple):
-    """What a node does in a step, as its log should have it."""
+class Mismatch(NamedTuple):
+    """A node's next log line disagrees with the step."""
 
-    me: str
+    node: str
+    reason: str
+
+
+class Divergence(NamedTuple):
+    """A node handled the same event as the model, with different effects."""
+
+    matched: int  # the number of lines matched so far
+    node: str
+    line: Line
+    reason: str
+    step: int
+    state: State  # before the step
+
+
+class ExpectedLine(NamedTuple):
+    """What a node's log must record for a step."""
+
+    node: str
     line: Mapping[str, Any]
     sends: Mapping[str, Any]
     changes: Mapping[str, Any]
-    place: Any  # the node after it
+    node_state: Any  # after the step
 
 
 @dataclass(slots=True)
-class Point:
-    """A place in the logs, and the state of the model there."""
+class Cursor:
+    """A position in every log, and the model's state there."""
 
-    done: int  # lines
-    places: dict[str, tuple[int, int]]  # by node: where its next line begins, and its number
+    matched: int  # the number of lines matched so far
+    positions: dict[str, tuple[int, int]]  # by node: byte offset and line number
     state: list[Any]
 
 
 class Matcher:
-    """Takes a step of the model if the next lines of all who react in it tell of it."""
+    """Matches steps against the next log lines of all nodes that take part in them."""
 
     def __init__(
         self,
         model: Model,
-        of: Places,
+        layout: Places,
         terms: Terms,
         logs: Mapping[str, Log],
     ) -> None:
-        self.model, self.of, self.terms, self.logs = model, of, terms, logs
+        self.model, self.layout, self.terms, self.logs = model, layout, terms, logs
         # The values of a scenario have fixed types, so Python's faster equality is exact.
-        self.matches = eq if isinstance(of, World) else matches
-        self.make_key = tuple if isinstance(of, World) else ExactTuple
-        self.known: dict[Any, Any] = {}  # what steps do, as far as they were tried
+        self.matches = eq if isinstance(layout, World) else matches
+        self.make_key = tuple if isinstance(layout, World) else ExactTuple
+        self.cache: dict[Any, Any] = {}  # of `execute`
         self.exception = next(filter(None, map(logged_exception, logs.values())), None)
-        self.wrong: Wrong | None = None  # after the most lines
+        self.divergence: Divergence | None = None  # the one after the most matched lines
         self.steps: dict[tuple[str, ...], list[int]] = {}
-        self.others: list[int] = []  # moves, and what leaves no line
-        self.listed = [  # moves that are to come
+        self.nonlocal_steps: list[int] = []  # moves and unlogged steps
+        self.required_moves = [
             number
             for number, step in enumerate(model.steps)
             if step.kind is StepKind.ENVIRONMENT
             and (not model.declares_quiescence or "move" in dict(step.arguments))
         ]
-        self.plain = set[int]()  # steps that change no links, so that others may come before
-        self.lose = {
+        self.commuting_steps = set[int]()  # they change no links
+        self.loss_steps = {
             tuple(value for _, value in step.arguments): number
             for number, step in enumerate(model.steps)
-            if step.action == "lose" and len(step.arguments) == 2 and of.in_order
+            if step.action == "lose" and len(step.arguments) == 2 and layout.in_order
         }
-        links = {of.slot[name] for name in (GROUND, *of.channels) if name in of.slot}
+        links = {layout.slot[name] for name in (GROUND, *layout.channels) if name in layout.slot}
         # A crashed node drops messages without logging them.
         crashing = {
             dict(step.arguments).get("who") for step in model.steps if step.action == "crash"
         }
         for number, step in enumerate(model.steps):
             self.steps.setdefault(self.key(step), []).append(number)
-            alone = step.action in BY_LINE
+            is_local = step.action in SINGLE_NODE_ACTIONS
             node = self.key(step)[1]
-            may_drop = node in crashing and not isinstance(of, World)
-            if not alone or node not in logs or may_drop:
-                self.others.append(number)
+            may_drop = node in crashing and not isinstance(layout, World)
+            if not is_local or node not in logs or may_drop:
+                self.nonlocal_steps.append(number)
             ends = tuple(value for _, value in step.arguments[:2])
-            if step.action == "deliver" and ends in self.lose:
-                continue  # another message like it may have been lost before
-            if alone or step.action == "notice" or links.isdisjoint(step.footprint.reads):
-                self.plain.add(number)
+            if step.action == "deliver" and ends in self.loss_steps:
+                continue  # an equal message may have been lost before it
+            if is_local or step.action == "notice" or links.isdisjoint(step.footprint.reads):
+                self.commuting_steps.add(number)
 
     def key(self, step: Step) -> tuple[str, ...]:
-        """Under which a line finds the step."""
-        given = dict(step.arguments)
+        """Return the key under which `candidate_steps` finds this step."""
+        arguments = dict(step.arguments)
         if step.action == "notice":
-            return "left", *[*given.values()][:2]
-        if step.action in BY_LINE:
-            do, me, other = BY_LINE[step.action]
+            return "left", *[*arguments.values()][:2]
+        if step.action in SINGLE_NODE_ACTIONS:
+            event, node, peer = SINGLE_NODE_ACTIONS[step.action]
             first = step.arguments[0][1]
-            return (do, first) if me is None or other is None else (do, given[me], given[other])
-        return "move", actor_of(step.action, step.arguments), given.get("event", "")
+            return (
+                (event, first)
+                if node is None or peer is None
+                else (event, arguments[node], arguments[peer])
+            )
+        return "move", actor_of(step.action, step.arguments), arguments.get("event", "")
 
-    def unseen(self, step: Step) -> bool:
-        """It is of an overlay by messages, whose heartbeats are in no log."""
-        by_messages = isinstance(self.of, World) and self.of.scenario.overlay is not None
-        return by_messages and step.serves == self.of.slot[GROUND]
+    def is_unlogged_overlay_step(self, step: Step) -> bool:
+        """Return whether the step belongs to the heartbeat overlay, which logs nothing."""
+        has_heartbeats = isinstance(self.layout, World) and self.layout.scenario.overlay is not None
+        return has_heartbeats and step.serves == self.layout.slot[GROUND]
 
-    def asked_for(self, me: str, line: Line) -> Iterable[int]:
-        """The steps of which a line may tell."""
+    def candidate_steps(self, node: str, line: Line) -> Iterable[int]:
+        """Return the steps that could have produced a node's log line."""
         data, find = line.data, self.steps.get
         match line.do:
             case "take" if data["from"] is not None:
-                return find(("take", me, data["from"]), ())
+                return find(("take", node, data["from"]), ())
             case "returned":
-                return find(("returned", me, data["from"]), ())
+                return find(("returned", node, data["from"]), ())
             case "timeout":
-                return find(("timeout", me), ())
-            case "left" if ("left", me, data["by"]) in self.steps:
-                return find(("left", me, data["by"]), ())
+                return find(("timeout", node), ())
+            case "left" if ("left", node, data["by"]) in self.steps:
+                return find(("left", node, data["by"]), ())
             case "left" | "joined" if data["by"] in self.logs:
-                return ()  # the other's line tells which step it is
-        who = data.get("by", me)
-        named = find(("move", who, data.get("event", "")), [])
+                return ()  # the peer's log line identifies the step
+        actor = data.get("by", node)
+        named = find(("move", actor, data.get("event", "")), [])
         return [*named, *find(("move", "", ""), [])]
 
-    # ---- a step ----------------------------------------------------------------------------------
+    # ---- Matching one step -----------------------------------------------------------------------
 
-    def line(self, point: Point, me: str) -> Line | None:
-        """The node's next line."""
-        return self.logs[me].line(*point.places[me])
+    def next_line(self, cursor: Cursor, node: str) -> Line | None:
+        return self.logs[node].line(*cursor.positions[node])
 
-    def try_step(self, point: Point, number: int) -> Taken | Differs | str:
-        """Take the step if the next lines of all who react in it tell of it; or why not."""
-        step, state = self.model.steps[number], point.state
+    def try_step(self, cursor: Cursor, number: int) -> Match | Mismatch | str:
+        """Return the step's match with the logs, the mismatch, or why the step is disabled."""
+        step, state = self.model.steps[number], cursor.state
         if step.only_when_quiescent and not self.model.quiescent(tuple(state), step.serves):
             return "the network is not silent"
-        left = None
+        budget = None
         if step.cost is not None:
             slot, claim = step.cost
-            left = slot, claim(state[slot])
-            if isinstance(left[1], Disabled):
-                return f"this does not hold: {left[1].guard}"
+            budget = slot, claim(state[slot])
+            if isinstance(budget[1], Disabled):
+                return f"this does not hold: {budget[1].guard}"
         takes, head = step.footprint.takes, None
         if takes is not None:
             if not state[takes]:
                 return f"nothing is under way there: {self.model.layout.slots[takes].name}"
             head = state[takes][0]
         try:
-            found = self.played(number, head, tuple([state[slot] for slot in step.footprint.reads]))
+            outcome = self.execute(
+                number, head, tuple([state[slot] for slot in step.footprint.reads])
+            )
         except Exception as error:
             if not is_handler_failure(self.model, error):
                 raise
             return f"the model raises {summarize(error)}"
-        if isinstance(found, Disabled):
-            return f"this does not hold: {found.guard}"
-        at, reactions = found
+        if isinstance(outcome, Disabled):
+            return f"this does not hold: {outcome.guard}"
+        context, expected_lines = outcome
         lines = []
-        for reaction in reactions:
-            me = reaction.me
-            line = self.line(point, me)
-            if line is None and not self.logs[me].ended:
-                if step.action in BY_LINE and self.key(step)[1] == me:
-                    return f"the log of {me} stops before this step"
-                continue  # the log is cut off, and what comes later is not in it
+        for expected in expected_lines:
+            node = expected.node
+            line = self.next_line(cursor, node)
+            if line is None and not self.logs[node].ended:
+                if step.action in SINGLE_NODE_ACTIONS and self.key(step)[1] == node:
+                    return f"the log of {node} stops before this step"
+                continue  # a truncated log allows any continuation
             if line is None:
-                return f"{me} has ended, and the model goes on: it {said(reaction.line)}"
-            for key, value in reaction.line.items():
+                return f"{node} has ended, and the model goes on: it {format_event(expected.line)}"
+            for key, value in expected.line.items():
                 if not self.matches(line.data.get(key), value):
-                    return Differs(me, f"the model {said(reaction.line)}")
-            if (why := self.differs(line.data, reaction)) is not None:
-                if self.wrong is None or self.wrong[0] < point.done:
-                    self.wrong = Wrong(point.done, me, line, why, number, tuple(state))
-                return Differs(me, why)
-            lines.append((me, line))
-        return Taken(number, at, left, tuple(lines))
+                    return Mismatch(node, f"the model {format_event(expected.line)}")
+            if (reason := self.describe_difference(line.data, expected)) is not None:
+                if self.divergence is None or self.divergence[0] < cursor.matched:
+                    self.divergence = Divergence(
+                        cursor.matched, node, line, reason, number, tuple(state)
+                    )
+                return Mismatch(node, reason)
+            lines.append((node, line))
+        return Match(number, context, budget, tuple(lines))
 
-    def played(
+    def execute(
         self, number: int, head: Any, values: tuple[Any, ...]
-    ) -> tuple[StepContext, tuple[Reaction, ...]] | Disabled:
-        """What the step leaves of these values, and what those do of whom there are logs."""
+    ) -> tuple[StepContext, tuple[ExpectedLine, ...]] | Disabled:
+        """Return the step's effects on the slot `values` and its expected log lines, memoized."""
         key = self.make_key((number, head, *values))
-        if key not in self.known:
+        if key not in self.cache:
             step = self.model.steps[number]
-            at = evaluate_step(step, step.footprint, head, values)
-            if len(self.known) > MOST:
-                self.known.clear()
-            if isinstance(at, Disabled):
-                self.known[key] = at
+            context = evaluate_step(step, step.footprint, head, values)
+            if len(self.cache) > MAX_CACHED_STEPS:
+                self.cache.clear()
+            if isinstance(context, Disabled):
+                self.cache[key] = context
             else:
                 before = dict(zip(step.footprint.reads, values, strict=True))
-                self.known[key] = at, tuple(self.reactions(step, at, before))
-        return self.known[key]  # type: ignore[no-any-return]
+                self.cache[key] = context, tuple(self.expected_lines(step, context, before))
+        return self.cache[key]  # type: ignore[no-any-return]
 
-    def reactions(
-        self, step: Step, at: StepContext, values: Mapping[int, Any]
-    ) -> Iterator[Reaction]:
-        """The lines that the step leaves in the logs."""
-        alone = step.action in BY_LINE or step.action == "notice"
-        moves = "" if alone else actor_of(step.action, step.arguments)
-        for me in dict.fromkeys([who for who, *_ in at.events if who in self.logs]):
-            slot = self.of.slot[me]
-            before, place = (self.of.dressed(me, value) for value in (values[slot], at[slot]))
-            act = step.action if me == moves else ""
-            line = line_of(me, at.events, place, act, self.terms.encode)
+    def expected_lines(
+        self, step: Step, context: StepContext, values: Mapping[int, Any]
+    ) -> Iterator[ExpectedLine]:
+        """Yield the line that the step adds to each participant's log."""
+        is_local = step.action in SINGLE_NODE_ACTIONS or step.action == "notice"
+        actor = "" if is_local else actor_of(step.action, step.arguments)
+        for node in dict.fromkeys([name for name, *_ in context.events if name in self.logs]):
+            slot = self.layout.slot[node]
+            before, after = (
+                self.layout.dressed(node, value) for value in (values[slot], context[slot])
+            )
+            action = step.action if node == actor else ""
+            line = line_of(node, context.events, after, action, self.terms.encode)
             sends = {
-                way[1]: messages
-                for slot, words in at.sent.items()
-                if isinstance(way := self.of.names[slot], tuple) and len(way) == 2 and way[0] == me
+                channel[1]: messages
+                for slot, words in context.sent.items()
+                if isinstance(channel := self.layout.names[slot], tuple)
+                and len(channel) == 2
+                and channel[0] == node
                 if (messages := [self.terms.encode(w) for w in words if not isinstance(w, Gone)])
             }
             if line is not None:
-                yield Reaction(me, line, sends, self.terms.changes(before, place), place)
+                yield ExpectedLine(node, line, sends, self.terms.changes(before, after), after)
 
-    def differs(self, line: Mapping[str, Any], model: Reaction) -> str | None:
-        """What comes of the same thing at the node and in the model, if it is not the same."""
-        me = model.me
+    def describe_difference(self, line: Mapping[str, Any], model: ExpectedLine) -> str | None:
+        """Return how the logged sends or state differ from the model's, or None if they agree."""
+        node = model.node
         if "sends" in line and not self.matches(line["sends"], model.sends):
-            sends = {to: words for to, words in line["sends"].items() if words}
+            sends = {to: messages for to, messages in line["sends"].items() if messages}
             if not self.matches(sends, model.sends):
-                return f"{me} sends {told(sends)}, and the model {told(model.sends)}"
+                return (
+                    f"{node} sends {format_sends(sends)}, and the model {format_sends(model.sends)}"
+                )
         if "changes" in line and line["changes"] != model.changes:
-            theirs, mine = line["changes"], model.changes
-            for name in dict.fromkeys([*theirs, *mine]):
-                if not self.matches(theirs.get(name), mine.get(name)):
-                    has = short(theirs[name]) if name in theirs else "as it was"
-                    wants = short(mine[name]) if name in mine else "as it was"
-                    return f"{me} has {name} {has}, and the model {wants}"
+            logged, modelled = line["changes"], model.changes
+            for name in dict.fromkeys([*logged, *modelled]):
+                if not self.matches(logged.get(name), modelled.get(name)):
+                    actual = format_json(logged[name]) if name in logged else "as it was"
+                    expected = format_json(modelled[name]) if name in modelled else "as it was"
+                    return f"{node} has {name} {actual}, and the model {expected}"
         for name, value in line.get("state", {}).items():
             try:
-                mine = self.terms.field(model.place, name)
+                modelled = self.terms.field(model.node_state, name)
             except AttributeError:
                 return f"nodes of the model have no {name}"
-            if not self.matches(value, mine):
-                return f"{me} has {name} = {short(value)}, and the model {short(mine)}"
+            if not self.matches(value, modelled):
+                return f"{node} has {name} = {format_json(value)}, and the model {format_json(modelled)}"
         return None
 
-    def take(self, point: Point, taken: Taken) -> None:
-        """Go on to where the step leads."""
-        state, slots = point.state, self.model.layout.slots
-        takes = self.model.steps[taken.number].footprint.takes
+    def advance(self, cursor: Cursor, match: Match) -> None:
+        """Apply a matched step to `cursor`, in place."""
+        state, slots = cursor.state, self.model.layout.slots
+        takes = self.model.steps[match.step].footprint.takes
         if takes is not None:
             state[takes] = state[takes][1:]
-        if taken.left is not None:
-            state[taken.left[0]] = taken.left[1]
-        for slot, value in taken.at.items():
+        if match.budget is not None:
+            state[match.budget[0]] = match.budget[1]
+        for slot, value in match.context.items():
             state[slot] = value
-        for slot, words in taken.at.sent.items():
+        for slot, messages in match.context.sent.items():
             try:
-                state[slot] = slots[slot].append(state[slot], words)
+                state[slot] = slots[slot].append(state[slot], messages)
             except HandlerError as error:
-                raise MonitorFailure(format_error(error), point.done) from error
-        for me, line in taken.lines:
-            point.places[me] = line.onward, line.number
-        point.done += len(taken.lines)
+                raise MonitorFailure(format_error(error), cursor.matched) from error
+        for node, line in match.lines:
+            cursor.positions[node] = line.next_offset, line.number
+        cursor.matched += len(match.lines)
 
 
 def logged_exception(log: Log) -> str | None:
@@ -317,22 +330,20 @@ def logged_exception(log: Log) -> str | None:
         return None
 
 
-def copy_of(point: Point) -> Point:
-    """One that stays as it is."""
-    return Point(point.done, {**point.places}, [*point.state])
+def copy_cursor(cursor: Cursor) -> Cursor:
+    return Cursor(cursor.matched, {**cursor.positions}, [*cursor.state])
 
 
-def short(data: Any) -> str:
-    """As JSON."""
+def format_json(data: Any) -> str:
     return json.dumps(data, ensure_ascii=False)
 
 
-def told(sends: Mapping[str, Any]) -> str:
-    """What is sent to whom."""
-    return ", ".join(f"{short(words)} to {to}" for to, words in sends.items()) or "nothing"
+def format_sends(sends: Mapping[str, Any]) -> str:
+    return (
+        ", ".join(f"{format_json(messages)} to {to}" for to, messages in sends.items()) or "nothing"
+    )
 
 
-def said(line: Mapping[str, Any]) -> str:
-    """A line in words."""
-    rest = ", ".join(f"{key} = {short(value)}" for key, value in line.items() if key != "do")
+def format_event(line: Mapping[str, Any]) -> str:
+    rest = ", ".join(f"{key} = {format_json(value)}" for key, value in line.items() if key != "do")
     return f"has {line['do']}{f', {rest}' if rest else ''}"

@@ -1,6 +1,6 @@
-"""The log of a node, `roamcheck-log/1`: a line of JSON for each thing that it did, in its order.
+"""Read node logs (`roamcheck-log/1`): one JSON line per event, in the node's own order.
 
-Lines are read as they are wanted, so that a log may be larger than the memory.
+Files are memory-mapped and parsed on demand, so a log may be larger than memory.
 """
 
 from __future__ import annotations
@@ -21,99 +21,101 @@ from roamcheck.spec.filters import show
 
 from .marker import reject_newer_log
 
-MOST = 4 << 30  # bytes of all logs
+MAX_TOTAL_BYTES = 4 << 30
 MAX_CONVERTED_BYTES = 256 << 20  # of a log that has to be converted in memory
-RECENT = 10_000  # lines
-MORE = {"do", "sends", "state", "changes"}
-KEYS = {do: frozenset((*names, *MORE)) for do, names in DO.items()}
+MAX_CACHED_LINES = 10_000
+COMMON_KEYS = {"do", "sends", "state", "changes"}
+KEYS = {do: frozenset((*names, *COMMON_KEYS)) for do, names in DO.items()}
 
 
 class Line(NamedTuple):
-    """One."""
+    """One event of a log."""
 
     number: int  # from 1
     do: str
     data: Mapping[str, Any]
-    onward: int  # where the next one begins
+    next_offset: int
 
 
 class Log:
-    """What a node did, line by line."""
+    """One node's log, with access by byte offset."""
 
-    def __init__(self, path: Path, known: Mapping[str, Collection[str]]) -> None:
-        self.path, self.known = path, known  # the names that there are, by key
-        self.cut_short = False
+    def __init__(self, path: Path, valid_names: Mapping[str, Collection[str]]) -> None:
+        self.path, self.valid_names = path, valid_names  # the names are by JSON key
+        self.is_truncated = False
         self.text = read_utf8(path)
         # A log without an `end` event is a prefix of what the node did.
         self.last_offset, last_event = find_last_event(self.text)
         self.ended = last_event.get("do") == "end"
-        self.read: tuple[int, Line | None] = (-1, None)
-        self.recent: dict[bytes, Mapping[str, Any]] = {}  # what lines say
+        self.last_read: tuple[int, Line | None] = (-1, None)
+        self.parsed: dict[bytes, Mapping[str, Any]] = {}
 
-    def line(self, at: int, number: int) -> Line | None:
-        """The line that begins there; None where there is none.  Raises FileError."""
-        if self.read[0] != at:
-            self.read = at, self.next_line(at, number)
-        return self.read[1]
+    def line(self, offset: int, number: int) -> Line | None:
+        """Return the first event from `offset` on, or None at the end. Raises FileError.
 
-    def next_line(self, at: int, number: int) -> Line | None:
-        """The same, but for empty lines and remarks."""
-        while at < len(self.text):
-            end = self.text.find(b"\n", at)
-            onward = len(self.text) if end < 0 else end + 1
+        `number` is the number of the line before that offset.
+        """
+        if self.last_read[0] != offset:
+            self.last_read = offset, self.next_line(offset, number)
+        return self.last_read[1]
+
+    def next_line(self, offset: int, number: int) -> Line | None:
+        """Parse the next event, skipping blank lines and comments."""
+        while offset < len(self.text):
+            end = self.text.find(b"\n", offset)
+            next_offset = len(self.text) if end < 0 else end + 1
             number += 1
-            text = self.text[at:onward]
-            data = self.recent.get(text)
+            text = self.text[offset:next_offset]
+            data = self.parsed.get(text)
             if data is None:
                 try:
                     data = json.loads(text) if not is_blank(text) else {}
                 except (ValueError, RecursionError):
                     if end < 0 and is_cut_off(text):
-                        self.cut_short = True
+                        self.is_truncated = True
                         return None
-                    raise self.wrong(number, "no JSON", 'a line is an object, {"do": …}') from None
-                data = data if self.says_something(data, number) else {}
-                if len(self.recent) > RECENT:
-                    self.recent.clear()
-                self.recent[text] = data
+                    raise self.error(number, "no JSON", 'a line is an object, {"do": …}') from None
+                data = data if self.validate_event(data, number) else {}
+                if len(self.parsed) > MAX_CACHED_LINES:
+                    self.parsed.clear()
+                self.parsed[text] = data
             if data:
                 if data["do"] == "end":
-                    if at < self.last_offset:
-                        raise self.wrong(number, "goes on after its end", "end is the last line")
+                    if offset < self.last_offset:
+                        raise self.error(number, "goes on after its end", "end is the last line")
                     return None
-                return Line(number, data["do"], data, onward)
-            at = onward
+                return Line(number, data["do"], data, next_offset)
+            offset = next_offset
         return None
 
-    def says_something(self, data: Any, number: int) -> bool:
-        """It is no remark.  Raises FileError for what makes no sense."""
+    def validate_event(self, data: Any, number: int) -> bool:
+        """Return True for an event and False for a comment. Raises FileError if it is malformed."""
         if not isinstance(data, dict):
-            raise self.wrong(number, "no object", 'a line is an object, {"do": …}')
+            raise self.error(number, "no object", 'a line is an object, {"do": …}')
         keys = without_comments(data).keys()
         if not keys:
             return False
         do = data.get("do")
         if not isinstance(do, str) or do not in DO:
-            raise self.wrong(number, f"do = {show(do)}", f"there are {', '.join(DO)}")
+            raise self.error(number, f"do = {show(do)}", f"there are {', '.join(DO)}")
         for key in sorted(keys - KEYS[do]):
-            raise self.wrong(number, f"{key} says nothing to {do}", "begin a remark with x-")
+            raise self.error(number, f"{key} says nothing to {do}", "begin a remark with x-")
         for key in DO[do]:
             if key not in keys:
-                raise self.wrong(number, f"{do} has no {key}", f"give {', '.join(DO[do])}")
-            name, there = data[key], self.known.get(key)
-            outside = key == "from" and do == "take" and name is None
-            if key == "message" or outside:
+                raise self.error(number, f"{do} has no {key}", f"give {', '.join(DO[do])}")
+            name, allowed = data[key], self.valid_names.get(key)
+            is_injected = key == "from" and do == "take" and name is None
+            if key == "message" or is_injected:
                 continue
-            if not isinstance(name, str) or (there is not None and name not in there):
-                raise self.wrong(number, f"{key} = {show(name)}", "the scenario has no such")
-        for key in MORE & keys - {"do"}:
+            if not isinstance(name, str) or (allowed is not None and name not in allowed):
+                raise self.error(number, f"{key} = {show(name)}", "the scenario has no such")
+        for key in COMMON_KEYS & keys - {"do"}:
             if not isinstance(data[key], dict):
-                raise self.wrong(number, f"{key} = {show(data[key])}", "an object is meant")
+                raise self.error(number, f"{key} = {show(data[key])}", "an object is meant")
         return True
 
-    def wrong(self, number: int, what: str, hint: str) -> FileError:
-        """Bad input, and where it is."""
-        return FileError(f"{self.path.name}:{number}: {what}; {hint}")
+    def error(self, number: int, problem: str, hint: str) -> FileError:
+        return FileError(f"{self.path.name}:{number}: {problem}; {hint}")
 
 
 def read_utf8(path: Path) -> bytes | mmap.mmap:
@@ -156,8 +158,8 @@ def find_last_event(text: bytes | mmap.mmap) -> tuple[int, Mapping[str, Any]]:
     return 0, {}
 
 
-def read_logs(folder: Path, known: Mapping[str, Collection[str]]) -> dict[str, Log]:
-    """The logs of a folder, by node.  Raises FileError."""
+def read_logs(folder: Path, valid_names: Mapping[str, Collection[str]]) -> dict[str, Log]:
+    """Return the logs in `folder`, by node. Raises FileError."""
     paths = sorted(path for path in folder.glob("*") if path.suffix.lower() == LOG_SUFFIX)
     if not paths:
         raise FileError(f"{folder}: no logs; each node writes its own, NAME.ndjson")
@@ -165,17 +167,17 @@ def read_logs(folder: Path, known: Mapping[str, Collection[str]]) -> dict[str, L
         if not path.is_file():
             raise FileError(f"{path.name}: is no regular file; each log is one")
         reject_newer_log(path)
-    if (size := sum(path.stat().st_size for path in paths)) > MOST:
-        raise FileError(f"{folder}: {size:,} bytes of logs; at most {MOST:,} are read")
-    nodes = {log_file_name(node): node for node in known["by"]}
+    if (size := sum(path.stat().st_size for path in paths)) > MAX_TOTAL_BYTES:
+        raise FileError(f"{folder}: {size:,} bytes of logs; at most {MAX_TOTAL_BYTES:,} are read")
+    nodes = {log_file_name(node): node for node in valid_names["by"]}
     logs: dict[str, Log] = {}
     for path in paths:
         node = nodes.get(path.stem + LOG_SUFFIX, path.stem)  # an unencoded name is accepted too
-        if node not in known["by"]:
+        if node not in valid_names["by"]:
             raise FileError(f"{path.name}: the scenario has no {node}")
         if node in logs:
             raise FileError(
                 f"{path.name}: {logs[node].path.name} is also a log of {node}; keep one"
             )
-        logs[node] = Log(path, known)
+        logs[node] = Log(path, valid_names)
     return logs

@@ -1,9 +1,8 @@
-"""Which steps of the model are in the logs?
+"""Search for an execution of the model that produces the logs.
 
-A place in each log and a state of the model go on together: a step is taken where the next lines of
-all nodes that react in it say so.  Steps of different nodes commute, so that the first order found
-is as good as any.  Moves need not, and what leaves no line, such as a loss, can come at any time:
-there it is tried, depth first, what else may have been.
+The search advances a position in each log together with a state of the model. Local steps of
+different nodes commute, so they are matched greedily. Moves may not commute, and unlogged steps
+such as losses can happen at any time; for those it backtracks, depth first.
 
 In a user-defined network, steps also interact through budgets, timers and unlogged choices. If the
 greedy search fails there, a second one tries every order.
@@ -22,76 +21,87 @@ from roamcheck.model.interface import Disabled, State, fire, state_after
 from roamcheck.model.pubsub.world import World
 from roamcheck.spec.identity import identity
 
-from .matching import Differs, Matcher, MonitorFailure, Point, Taken, copy_of
+from .matching import Cursor, Match, Matcher, Mismatch, MonitorFailure, copy_cursor
 from .reader import Line
 
-TRIES = 100_000  # points at which several things may have come next
-FORKS = 20_000  # of them that are gone back to
-EXHAUSTIVE_TRIES = 3_000  # of the second search
+MAX_CHOICE_POINTS = 100_000
+MAX_BACKTRACK_DEPTH = 20_000
+MAX_EXHAUSTIVE_CHOICE_POINTS = 3_000  # of the second search
 GRACE_SECONDS = 2  # to match one more line
-MORE = 200  # tries, where all lines are explained and something is owed
+MAX_EXTRA_ATTEMPTS = 200  # once all lines match but steps are still pending
 
 
 @dataclass(frozen=True, slots=True)
-class Explained:
-    """How far the logs are a run of the model."""
+class LogMatch:
+    """The longest execution found that agrees with the logs."""
 
     initial: int
     steps: tuple[int, ...]
-    lines: int  # that are explained
-    whole: bool  # all of them
-    gave_up: bool  # more could have been tried
-    last: State  # the state of the model there
-    owed: tuple[str, ...] = ()  # steps of nodes that have yet to come, if all lines are explained
-    # of each node that has a next line: the line, and why the model does not take that step
-    why: tuple[tuple[str, Line, str], ...] = ()
+    lines: int  # matched
+    is_complete: bool  # every line is matched
+    gave_up: bool  # a limit stopped the search
+    last: State
+    pending: tuple[str, ...] = ()  # fair steps that are still enabled after the last line
+    # For each node with an unmatched line: the node, the line and the reason.
+    mismatches: tuple[tuple[str, Line, str], ...] = ()
 
     @property
     def rank(self) -> tuple[bool, int, bool]:
         """Greater for a better match."""
-        return self.whole, self.lines, not self.owed
+        return self.is_complete, self.lines, not self.pending
 
 
-class Explainer(Matcher):
-    """Holds logs against a model."""
+class LogSearch(Matcher):
+    """A backtracking search over the interleavings of the logs."""
 
-    tries, until = TRIES, inf  # monotonic(), when it gives up
+    max_choice_points, deadline = MAX_CHOICE_POINTS, inf  # the deadline is a monotonic() time
     most_lines = 0  # that any path has matched
 
-    def take(self, point: Point, taken: Taken) -> None:
+    def advance(self, cursor: Cursor, match: Match) -> None:
         """Take a step. The search does not give up while it keeps matching further lines."""
-        super().take(point, taken)
-        if point.done > self.most_lines:
-            self.most_lines, self.tries = point.done, self.tries + 1
-            self.until = max(self.until, monotonic() + GRACE_SECONDS)
+        super().advance(cursor, match)
+        if cursor.matched > self.most_lines:
+            self.most_lines, self.max_choice_points = cursor.matched, self.max_choice_points + 1
+            self.deadline = max(self.deadline, monotonic() + GRACE_SECONDS)
 
-    def explain(self) -> Explained:
-        """A run that has all lines, or the one that goes furthest.  Raises FileError."""
+    def best_match(self) -> LogMatch:
+        """Return an execution that matches all lines, or else the most. Raises FileError."""
         best = self.search()
-        if (best.whole and not best.owed) or best.gave_up or isinstance(self.of, World):
+        if (
+            (best.is_complete and not best.pending)
+            or best.gave_up
+            or isinstance(self.layout, World)
+        ):
             return best
-        second = Explainer(self.model, self.of, self.terms, self.logs)
-        second.plain, second.lose, second.others = set(), {}, [*range(len(self.model.steps))]
-        second.tries, second.until = min(self.tries, EXHAUSTIVE_TRIES), self.until
-        second.known = self.known
+        second = LogSearch(self.model, self.layout, self.terms, self.logs)
+        second.commuting_steps, second.loss_steps, second.nonlocal_steps = (
+            set(),
+            {},
+            [*range(len(self.model.steps))],
+        )
+        second.max_choice_points, second.deadline = (
+            min(self.max_choice_points, MAX_EXHAUSTIVE_CHOICE_POINTS),
+            self.deadline,
+        )
+        second.cache = self.cache
         other = second.search()
-        if not other.whole or other.rank <= best.rank:
+        if not other.is_complete or other.rank <= best.rank:
             return best
         self.exception = second.exception
         return other
 
-    def search(self) -> Explained:
+    def search(self) -> LogMatch:
         """Return the best match over all initial states."""
         matches = []
         for initial, state in enumerate(self.model.initial_states):
-            run: list[int] = []
+            path: list[int] = []
             try:
-                matches.append(self.from_state(initial, state, run))
+                matches.append(self.from_state(initial, state, path))
             except MonitorFailure as failure:
                 self.exception, lines = failure.args
-                last = state_after(self.model, initial, run)
-                return Explained(initial, tuple(run), lines, True, False, last)
-            if matches[-1].whole and not matches[-1].owed:
+                last = state_after(self.model, initial, path)
+                return LogMatch(initial, tuple(path), lines, True, False, last)
+            if matches[-1].is_complete and not matches[-1].pending:
                 break
         return max(matches, key=lambda match: match.rank)
 
@@ -113,145 +123,176 @@ class Explainer(Matcher):
                     return index
         return None
 
-    def from_state(self, initial: int, state: State, run: list[int]) -> Explained:
+    def from_state(self, initial: int, state: State, path: list[int]) -> LogMatch:
         """Search depth first from one initial state. `run` holds the current path."""
-        point = Point(0, dict.fromkeys(self.logs, (0, 0)), [*state])
-        # where several things may have come next, and what was not tried there yet
-        forks = deque[tuple[Point, int, Iterator[Taken]]](maxlen=FORKS)
-        seen, furthest, stuck, more = set[int](), None, point, MORE
+        cursor = Cursor(0, dict.fromkeys(self.logs, (0, 0)), [*state])
+        # Each entry has a cursor, the path's length there, and the untried steps.
+        choice_points = deque[tuple[Cursor, int, Iterator[Match]]](maxlen=MAX_BACKTRACK_DEPTH)
+        seen, furthest, stuck, attempts_left = set[int](), None, cursor, MAX_EXTRA_ATTEMPTS
         while True:
-            self.go_on(point, run)
-            if furthest is None or point.done >= furthest.lines:
-                whole = all(self.line(point, me) is None for me in self.logs)
-                owed = tuple(self.settle(point, run)) if whole else ()
-                if furthest is None or point.done > furthest.lines or not owed:
-                    stuck, last = copy_of(point), tuple(point.state)
-                    furthest = Explained(initial, tuple(run), point.done, whole, False, last, owed)
-                if whole and not owed:
+            self.advance_greedily(cursor, path)
+            if furthest is None or cursor.matched >= furthest.lines:
+                is_complete = all(self.next_line(cursor, node) is None for node in self.logs)
+                pending = tuple(self.finish(cursor, path)) if is_complete else ()
+                if furthest is None or cursor.matched > furthest.lines or not pending:
+                    stuck, last = copy_cursor(cursor), tuple(cursor.state)
+                    furthest = LogMatch(
+                        initial, tuple(path), cursor.matched, is_complete, False, last, pending
+                    )
+                if is_complete and not pending:
                     return furthest
-            if furthest.whole:
-                more -= 1  # all is explained, but perhaps in a way in which nothing is owed
-            key = hash((tuple(point.places.values()), *map(identity, point.state)))
+            if furthest.is_complete:
+                attempts_left -= 1  # look for another complete match without pending steps
+            key = hash((tuple(cursor.positions.values()), *map(identity, cursor.state)))
             if key not in seen:
                 seen.add(key)
-                here = copy_of(point)
-                forks.append((here, len(run), self.options(here)))
-            taken = None
-            while forks and taken is None and len(seen) <= self.tries and monotonic() < self.until:
-                here, length, options = forks[-1]
-                taken = next(options, None)
-                if taken is None:
-                    forks.pop()
-            if furthest.whole and (taken is None or more < 0):
+                saved = copy_cursor(cursor)
+                choice_points.append((saved, len(path), self.choices(saved)))
+            match = None
+            while (
+                choice_points
+                and match is None
+                and len(seen) <= self.max_choice_points
+                and monotonic() < self.deadline
+            ):
+                saved, length, options = choice_points[-1]
+                match = next(options, None)
+                if match is None:
+                    choice_points.pop()
+            if furthest.is_complete and (match is None or attempts_left < 0):
                 return furthest
-            if taken is None:
+            if match is None:
                 return replace(
                     furthest,
-                    gave_up=bool(forks) or monotonic() > self.until,
-                    why=tuple(self.reasons(stuck)),
+                    gave_up=bool(choice_points) or monotonic() > self.deadline,
+                    mismatches=tuple(self.mismatches(stuck)),
                 )
-            del run[length:]
-            point = copy_of(here)
-            self.take(point, taken)
-            run.append(taken.number)
+            del path[length:]
+            cursor = copy_cursor(saved)
+            self.advance(cursor, match)
+            path.append(match.step)
 
-    def settle(self, point: Point, run: list[int]) -> Iterator[str]:
-        """Take what is owed and leaves no line; the steps that would leave one."""
-        if self.raising_step(tuple(point.state)) is not None:
+    def finish(self, cursor: Cursor, path: list[int]) -> Iterator[str]:
+        """Take the enabled steps that leave no log line, then yield the fair steps that remain."""
+        if self.raising_step(tuple(cursor.state)) is not None:
             return
         steps = self.model.steps
-        owed = [
-            n for n, step in enumerate(steps) if step.kind.is_node_step and not self.unseen(step)
+        pending = [
+            n
+            for n, step in enumerate(steps)
+            if step.kind.is_node_step and not self.is_unlogged_overlay_step(step)
         ]
         # A message that stays on its channel after delivery need not arrive again.
-        owed = [number for number in owed if not steps[number].needs_effect]
-        silent = [number for number in self.others if steps[number].kind.is_node_step]
+        pending = [number for number in pending if not steps[number].needs_effect]
+        unlogged = [number for number in self.nonlocal_steps if steps[number].kind.is_node_step]
         for _ in steps:  # an overlay may never settle
-            before = len(run)
-            for number in silent:
-                taken = self.try_step(point, number)
-                if isinstance(taken, Taken) and self.changes_something(point, taken):
-                    self.take(point, taken)
-                    run.append(number)
-            if len(run) == before:
+            before = len(path)
+            for number in unlogged:
+                match = self.try_step(cursor, number)
+                if isinstance(match, Match) and self.changes_state(cursor, match):
+                    self.advance(cursor, match)
+                    path.append(number)
+            if len(path) == before:
                 break
-        state = tuple(point.state)
-        for number in [*owed, *self.listed]:
+        state = tuple(cursor.state)
+        for number in [*pending, *self.required_moves]:
             after = self.outcome(number, state)
             if not isinstance(after, Disabled) and after != state:
                 yield str(steps[number])
 
-    def go_on(self, point: Point, run: list[int]) -> None:
-        """Take all steps that are in the logs and commute with others."""
-        went_on = True
-        while went_on and monotonic() < self.until:
-            went_on = False
-            for me in self.logs:
-                while (taken := self.alone(point, me)) is not None and monotonic() < self.until:
-                    self.take(point, taken)
-                    run.append(taken.number)
-                    went_on = True
+    def advance_greedily(self, cursor: Cursor, path: list[int]) -> None:
+        """Take matching steps that commute with all others, until none is left."""
+        has_advanced = True
+        while has_advanced and monotonic() < self.deadline:
+            has_advanced = False
+            for node in self.logs:
+                while (
+                    match := self.commuting_match(cursor, node)
+                ) is not None and monotonic() < self.deadline:
+                    self.advance(cursor, match)
+                    path.append(match.step)
+                    has_advanced = True
 
-    def alone(self, point: Point, me: str) -> Taken | None:
-        """The step that the node's next line tells of, if it can come now, whatever others do."""
-        line = self.line(point, me)
-        for number in () if line is None else self.asked_for(me, line):
-            if number in self.plain:
-                taken = self.try_step(point, number)
-                if isinstance(taken, Taken) and taken.lines:
-                    return taken
+    def commuting_match(self, cursor: Cursor, node: str) -> Match | None:
+        """Return a commuting step that matches the node's next line, if there is one."""
+        line = self.next_line(cursor, node)
+        for number in () if line is None else self.candidate_steps(node, line):
+            if number in self.commuting_steps:
+                match = self.try_step(cursor, number)
+                if isinstance(match, Match) and match.lines:
+                    return match
         return None
 
-    def options(self, point: Point) -> Iterator[Taken]:
-        """What may come next where it matters: what is in the logs, then what leaves no line.
+    def choices(self, cursor: Cursor) -> Iterator[Match]:
+        """Yield the possible next steps at a choice point: logged ones first, then unlogged ones.
 
-        Whoever takes a message next from a link that loses some takes the first one, or it is lost.
+        If a node's next line is a delivery on a lossy FIFO channel, the only choices are to deliver
+        or to lose the first message.
         """
-        for me in self.logs if self.lose else ():
-            line = self.line(point, me)
-            way = ("", "") if line is None or line.do != "take" else (str(line.data["from"]), me)
-            if line is not None and way in self.lose and point.state[self.of.slot[way]]:
-                for number in (*self.asked_for(me, line), self.lose[way]):
-                    taken = self.try_step(point, number)
-                    if isinstance(taken, Taken):
-                        yield taken
+        for node in self.logs if self.loss_steps else ():
+            line = self.next_line(cursor, node)
+            channel = (
+                ("", "") if line is None or line.do != "take" else (str(line.data["from"]), node)
+            )
+            if (
+                line is not None
+                and channel in self.loss_steps
+                and cursor.state[self.layout.slot[channel]]
+            ):
+                for number in (*self.candidate_steps(node, line), self.loss_steps[channel]):
+                    match = self.try_step(cursor, number)
+                    if isinstance(match, Match):
+                        yield match
                 return
-        asked_for = dict.fromkeys(
+        candidates = dict.fromkeys(
             number
-            for me in self.logs
-            if (line := self.line(point, me)) is not None
-            for number in self.asked_for(me, line)
+            for node in self.logs
+            if (line := self.next_line(cursor, node)) is not None
+            for number in self.candidate_steps(node, line)
         )
-        for number in (*asked_for, *(number for number in self.others if number not in asked_for)):
-            taken = self.try_step(point, number)
-            if isinstance(taken, Taken) and (taken.lines or self.changes_something(point, taken)):
-                yield taken
+        for number in (
+            *candidates,
+            *(number for number in self.nonlocal_steps if number not in candidates),
+        ):
+            match = self.try_step(cursor, number)
+            if isinstance(match, Match) and (match.lines or self.changes_state(cursor, match)):
+                yield match
 
-    def changes_something(self, point: Point, taken: Taken) -> bool:
-        """The step leads to another state."""
-        takes = self.model.steps[taken.number].footprint.takes is not None
+    def changes_state(self, cursor: Cursor, match: Match) -> bool:
+        takes = self.model.steps[match.step].footprint.takes is not None
         return (
             takes
-            or bool(taken.at.sent)
-            or any(point.state[slot] != value for slot, value in taken.at.items())
+            or bool(match.context.sent)
+            or any(cursor.state[slot] != value for slot, value in match.context.items())
         )
 
-    def reasons(self, point: Point) -> Iterator[tuple[str, Line, str]]:
-        """Why nothing explains the next lines; first where something else came of the same."""
-        if self.wrong is not None:
-            yield self.wrong.me, self.wrong.line, self.wrong.why
-        found = []
-        for me in self.logs:
-            line = self.line(point, me)
-            if line is None or (self.wrong is not None and me == self.wrong.me):
+    def mismatches(self, cursor: Cursor) -> Iterator[tuple[str, Line, str]]:
+        """Yield why each node's next line matches no step, the most specific reason first."""
+        if self.divergence is not None:
+            yield self.divergence.node, self.divergence.line, self.divergence.reason
+        entries = []
+        for node in self.logs:
+            line = self.next_line(cursor, node)
+            if line is None or (self.divergence is not None and node == self.divergence.node):
                 continue
-            tried = [self.try_step(point, number) for number in self.asked_for(me, line)]
-            mine = [why.why for why in tried if isinstance(why, Differs) and why.me == me]
-            later = [
-                f"{why.me} does something else before" if isinstance(why, Differs) else why
-                for why in tried
-                if not isinstance(why, Taken)
+            attempts = [
+                self.try_step(cursor, number) for number in self.candidate_steps(node, line)
             ]
-            why = (*mine, *later, "the other end of the link says nothing of it")[0]
-            found.append((not mine, me, line, why))
-        yield from ((me, line, why) for _, me, line, why in sorted(found, key=lambda one: one[0]))
+            direct = [
+                reason.reason
+                for reason in attempts
+                if isinstance(reason, Mismatch) and reason.node == node
+            ]
+            indirect = [
+                f"{reason.node} does something else before"
+                if isinstance(reason, Mismatch)
+                else reason
+                for reason in attempts
+                if not isinstance(reason, Match)
+            ]
+            reason = (*direct, *indirect, "the other end of the link says nothing of it")[0]
+            entries.append((not direct, node, line, reason))
+        yield from (
+            (node, line, reason)
+            for _, node, line, reason in sorted(entries, key=lambda entry: entry[0])
+        )

@@ -1,7 +1,7 @@
-"""What a folder of logs is: a run of the model, none, or the beginning of one.
+"""Classify a folder of logs as an execution of the model, a prefix of one, or neither.
 
-Where it is none, other assumptions are tried: the first under which it is a run is one that this
-network does not keep.
+If it is neither, weaker assumptions are tried. The first that makes the logs an execution shows
+which assumption the real network breaks.
 """
 
 from __future__ import annotations
@@ -30,16 +30,16 @@ from roamcheck.model.runtime.log import terms_of
 from roamcheck.spec.violation import Violation
 
 from .reader import read_logs
-from .search import Explained, Explainer
+from .search import LogMatch, LogSearch
 
 MAX_CACHED_STATES = 20_000
 MAX_LINES_SHOWN = 3
-FEW = 2_000  # what is tried under another assumption
-PATIENCE, SLOWEST = 10, 200_000  # seconds, and bytes a second besides, before it gives up
+MAX_ALTERNATIVE_CHOICE_POINTS = 2_000  # per weaker assumption
+BASE_TIMEOUT, MIN_BYTES_PER_SECOND = 10, 200_000  # the timeout in seconds grows with the logs
 
 
-class Verdict(Enum):
-    """What logs are."""
+class Conformance(Enum):
+    """Whether logs are an execution of the model."""
 
     RUN = "a run of the model"
     NONE = "not a run of the model"
@@ -52,8 +52,8 @@ class ValidationResult:
 
     system: System
     model: Model
-    verdict: Verdict
-    explanation: Explained  # the longest execution that matches the logs
+    verdict: Conformance
+    explanation: LogMatch  # the longest execution that matches the logs
     findings: Mapping[str, Finding]  # by violated property
     alternative: str | None = None  # another assumption, under which the logs are an execution
     truncated: tuple[str, ...] = ()  # logs whose incomplete last line was skipped
@@ -72,9 +72,9 @@ class ValidationResult:
     @property
     def exit_code(self) -> ExitCode:
         """The exit code of `roamcheck validate`."""
-        if self.verdict is Verdict.NONE or any(map(self.system.is_required, self.violations)):
+        if self.verdict is Conformance.NONE or any(map(self.system.is_required, self.violations)):
             return ExitCode.VIOLATED
-        return ExitCode.UNDECIDED if self.verdict is Verdict.UNFINISHED else ExitCode.HOLDS
+        return ExitCode.UNDECIDED if self.verdict is Conformance.UNFINISHED else ExitCode.HOLDS
 
     @property
     def ok(self) -> bool:
@@ -103,12 +103,12 @@ class ValidationResult:
             "lines": explanation.lines,
             "steps": len(explanation.steps),
             "unexplained": [
-                {"log": log_file_name(node), "line": line.number, "why": why}
-                for node, line, why in explanation.why
+                {"log": log_file_name(node), "line": line.number, "why": reason}
+                for node, line, reason in explanation.mismatches
             ],
             "under": self.alternative,
             "without_log": list(self.unlogged),
-            "owed": list(explanation.owed),
+            "owed": list(explanation.pending),
             "exception": self.exception,
             "breaches": {
                 name: {"step": step, "what": str(violation)}
@@ -120,18 +120,18 @@ class ValidationResult:
         """Yield the verdict, the log lines that do not match, and the violations."""
         explanation = self.explanation
         extent = f"{explanation.lines:,} lines, {len(explanation.steps):,} steps"
-        yield f"{self.verdict.value}: {extent}{'' if explanation.whole else ' up to there'}"
-        for node, line, why in explanation.why[:MAX_LINES_SHOWN]:
+        yield f"{self.verdict.value}: {extent}{'' if explanation.is_complete else ' up to there'}"
+        for node, line, reason in explanation.mismatches[:MAX_LINES_SHOWN]:
             event = {k: v for k, v in line.data.items() if k not in ("sends", "changes", "state")}
             place = f"{log_file_name(node)}:{line.number}"
             yield f"  {place}: {json.dumps(event, ensure_ascii=False)}"
-            yield f"    {why}"
+            yield f"    {reason}"
         if explanation.gave_up:
             yield "  the search for a matching execution ran out of time"
-        if self.verdict is Verdict.NONE:
+        if self.verdict is Conformance.NONE:
             answer = f"yes, with {self.alternative}" if self.alternative else "no"
             yield f"is it a run under another assumption? {answer}"
-        for pending in explanation.owed[:MAX_LINES_SHOWN]:
+        for pending in explanation.pending[:MAX_LINES_SHOWN]:
             yield f"  {pending} has yet to come, and is in no log"
         for name, (step, violation) in self.violations.items():
             yield f"{name} is violated after step {step}: {violation}"
@@ -147,8 +147,10 @@ class ValidationResult:
 def validate_logs(system: System, folder: Path) -> ValidationResult:
     """Validate the logs in `folder` against the system. Raises FileError."""
     result = system.with_layout(partial(validate_model, system, folder, monotonic()))
-    for difference, variant in system.alternatives() if result.verdict is Verdict.NONE else ():
-        if variant.with_layout(partial(match_logs, folder, FEW, monotonic()))[1].whole:
+    for difference, variant in system.alternatives() if result.verdict is Conformance.NONE else ():
+        if variant.with_layout(
+            partial(match_logs, folder, MAX_ALTERNATIVE_CHOICE_POINTS, monotonic())
+        )[1].is_complete:
             return replace(result, alternative=difference)
     return result
 
@@ -156,61 +158,67 @@ def validate_logs(system: System, folder: Path) -> ValidationResult:
 def validate_model(
     system: System, folder: Path, start_time: float, model: Model, layout: Places
 ) -> ValidationResult:
-    explainer, explanation = match_logs(folder, None, start_time, model, layout)
-    wrong = explainer.wrong
-    if wrong is not None and explanation.why:
-        source = system.presenter.source_lines(model.steps[wrong.step], wrong.state)
-        (node, line, why), *rest = explanation.why
+    search, explanation = match_logs(folder, None, start_time, model, layout)
+    divergence = search.divergence
+    if divergence is not None and explanation.mismatches:
+        source = system.presenter.source_lines(model.steps[divergence.step], divergence.state)
+        (node, line, reason), *rest = explanation.mismatches
         explanation = replace(
-            explanation, why=((node, line, f"{why}  [{source}]" if source else why), *rest)
+            explanation,
+            mismatches=((node, line, f"{reason}  [{source}]" if source else reason), *rest),
         )
-    findings = judge(model, layout, explanation)
-    exception = explainer.exception
+    findings = check_properties(model, layout, explanation)
+    exception = search.exception
     if exception is not None:
         summary = exception.partition("\n")[0]
-        if (step := explainer.raising_step(explanation.last)) is not None:
+        if (step := search.raising_step(explanation.last)) is not None:
             steps = (*explanation.steps, step)  # the execution ends here
             explanation = replace(
-                explanation, steps=steps, whole=True, gave_up=False, owed=(), why=()
+                explanation, steps=steps, is_complete=True, gave_up=False, pending=(), mismatches=()
             )
             findings[NO_EXCEPTION] = Finding(len(steps), Violation(summary))
-    verdict = Verdict.RUN if explanation.whole else Verdict.NONE
+    verdict = Conformance.RUN if explanation.is_complete else Conformance.NONE
     return ValidationResult(
         system,
         model,
-        Verdict.UNFINISHED if explanation.owed or explanation.gave_up else verdict,
+        Conformance.UNFINISHED if explanation.pending or explanation.gave_up else verdict,
         explanation,
         findings,
         exception=exception,
-        truncated=tuple(log.path.name for log in explainer.logs.values() if log.cut_short),
-        unlogged=tuple(n for n in layout.nodes if n not in (*layout.witnesses, *explainer.logs)),
+        truncated=tuple(log.path.name for log in search.logs.values() if log.is_truncated),
+        unlogged=tuple(n for n in layout.nodes if n not in (*layout.witnesses, *search.logs)),
     )
 
 
 def match_logs(
-    folder: Path, tries: int | None, start_time: float, model: Model, layout: Places
-) -> tuple[Explainer, Explained]:
+    folder: Path, max_choice_points: int | None, start_time: float, model: Model, layout: Places
+) -> tuple[LogSearch, LogMatch]:
     """Search for the longest execution of `model` that matches the logs."""
-    logs = read_logs(folder, names_of(layout))
-    explainer = Explainer(model, layout, terms_of(layout), logs)
+    logs = read_logs(folder, valid_names(layout))
+    search = LogSearch(model, layout, terms_of(layout), logs)
     size = sum(len(log.text) for log in logs.values())
-    explainer.tries = tries or explainer.tries
-    explainer.until = deadline = start_time + PATIENCE + size / SLOWEST
+    search.max_choice_points = max_choice_points or search.max_choice_points
+    search.deadline = deadline = start_time + BASE_TIMEOUT + size / MIN_BYTES_PER_SECOND
     if monotonic() > deadline:
-        return explainer, Explained(0, (), 0, False, True, model.initial_states[0])
-    return explainer, explainer.explain()
+        return search, LogMatch(0, (), 0, False, True, model.initial_states[0])
+    return search, search.best_match()
 
 
-def names_of(of: Places) -> dict[str, Collection[str]]:
-    """What a line may name, by its key."""
-    nodes = dict.fromkeys(("by", "from"), of.nodes)
-    if not isinstance(of, World):  # where a node may wait for anything
+def valid_names(layout: Places) -> dict[str, Collection[str]]:
+    """Return the names that each key of a log line may have as its value."""
+    nodes = dict.fromkeys(("by", "from"), layout.nodes)
+    if not isinstance(layout, World):  # `to` is then a timer's name, which is arbitrary
         return {**nodes}
-    events = {event.name for event in of.scenario.events}
-    return {**nodes, "to": of.nodes, "event": events, "filter": {*dict(of.scenario.filters)}}
+    events = {event.name for event in layout.scenario.events}
+    return {
+        **nodes,
+        "to": layout.nodes,
+        "event": events,
+        "filter": {*dict(layout.scenario.filters)},
+    }
 
 
-def judge(model: Model, layout: Places, explanation: Explained) -> dict[str, Finding]:
+def check_properties(model: Model, layout: Places, explanation: LogMatch) -> dict[str, Finding]:
     """Check the properties in every state of the execution that matches the logs."""
     if not model.properties:
         return {}

@@ -16,9 +16,9 @@ from uuid import UUID
 import pytest
 
 from roamcheck import ALL, Crash, LinkUp, Network, Restart, Tell, check, load, validate
-from roamcheck.app.commands.run import play
+from roamcheck.app.commands.run import execute_runs
 from roamcheck.checker.logs import validation
-from roamcheck.checker.logs.validation import Verdict
+from roamcheck.checker.logs.validation import Conformance
 from roamcheck.server.driver import RunTiming
 from roamcheck.spec.identity import is_same
 from support.commands import roamcheck
@@ -28,7 +28,7 @@ from support.random_networks import random_network
 
 def run(network, folder, times=1, **pace):
     system = load(network).on_sockets()
-    return [*play(system, system.node_configs(), {}, RunTiming(**pace), times, 0, folder)]
+    return [*execute_runs(system, system.node_configs(), {}, RunTiming(**pace), times, 0, folder)]
 
 
 def write_logs(folder, **logs):
@@ -99,7 +99,7 @@ def test_run_accepts_its_own_logs(name, tmp_path):
 def test_logs_of_random_networks_with_losses_are_executions(seed, tmp_path):
     network = random_network(seed, early=ALL)
     for ran, result in run(network, tmp_path, most=0.1, loss=0.2 * bool(network.losses)):
-        assert result.verdict in (Verdict.RUN, ran.silent or Verdict.UNFINISHED), result
+        assert result.verdict in (Conformance.RUN, ran.silent or Conformance.UNFINISHED), result
 
 
 def test_run_draws_among_the_alternatives_of_a_move(tmp_path):
@@ -222,7 +222,7 @@ def test_an_exception_violates_no_exception(handler, tmp_path):
 def test_a_log_of_a_step_that_raises_in_the_model_is_no_execution(tmp_path):
     write_logs(tmp_path, a=[take(None, "x")])
     result = validate(tmp_path, Network({"a": Countdown()}, moves=[Tell("a", "x")]))
-    assert result.verdict is Verdict.NONE
+    assert result.verdict is Conformance.NONE
     assert "the model raises TypeError" in str(result)
 
 

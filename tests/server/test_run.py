@@ -15,9 +15,9 @@ from typing import Any
 import pytest
 
 from roamcheck import load
-from roamcheck.app.commands.run import play
+from roamcheck.app.commands.run import execute_runs
 from roamcheck.checker.files import bundled, load_scenario
-from roamcheck.checker.logs.validation import ValidationResult, Verdict
+from roamcheck.checker.logs.validation import Conformance, ValidationResult
 from roamcheck.model.scenario import Free
 from roamcheck.server.driver import RunRecord, RunTiming
 from roamcheck.server.processes import start
@@ -35,7 +35,7 @@ def ran(
     settings = system.node_configs(mutant)
     with system.imports():
         at = start(settings) if processes else {}
-        return [*play(system, settings, at, pace or RunTiming(), times, 0, folder)]
+        return [*execute_runs(system, settings, at, pace or RunTiming(), times, 0, folder)]
 
 
 def roamcheck(*words: object, **options: Any) -> subprocess.Popen[str]:
@@ -51,15 +51,15 @@ def test_every_scenario_runs_as_the_model_does(protocol: str, tmp_path: Path) ->
     for name in FIXED[::4]:
         if "peers" not in name:
             for done, held in ran(name, tmp_path / name, protocol=protocol):
-                assert (name, done.is_quiescent, held.verdict, held.explanation.why) == (
-                    name, True, Verdict.RUN, (),
+                assert (name, done.is_quiescent, held.verdict, held.explanation.mismatches) == (
+                    name, True, Conformance.RUN, (),
                 )  # fmt: skip
 
 
 @pytest.mark.parametrize("example", ["cafe", "paxos", "phone", "home_agent"])
 def test_networks_of_ones_own_run_as_well(example: str, tmp_path: Path) -> None:
     for _, held in ran(str(EXAMPLES / f"{example}.py"), tmp_path, 3):
-        assert held.verdict is Verdict.RUN
+        assert held.verdict is Conformance.RUN
 
 
 def test_what_check_finds_happens(tmp_path: Path) -> None:
@@ -70,9 +70,9 @@ def test_what_check_finds_happens(tmp_path: Path) -> None:
 def test_a_planted_fault_is_found_where_it_is(tmp_path: Path) -> None:
     fault = "tr19-1-l34-no-flush@b1"
     runs = ran("client-migration-publish", tmp_path, 8, fault, protocol="phoenix")
-    wrong = [held for _, held in runs if held.verdict is Verdict.NONE]
+    wrong = [held for _, held in runs if held.verdict is Conformance.NONE]
     assert wrong
-    assert {held.explanation.why[0][0] for held in wrong} == {"b1"}
+    assert {held.explanation.mismatches[0][0] for held in wrong} == {"b1"}
     assert {held.alternative for held in wrong} == {None}
 
 
@@ -82,13 +82,13 @@ def test_what_gets_lost_on_acknowledged_links_is_sent_again(tmp_path: Path) -> N
     asked = {"protocol": "mft-pubsub-r", "reading": readings}
     runs = ran("client-migration-publish", tmp_path, 3, pace=RunTiming(loss=0.2), **asked)
     assert sum(done.lost for done, _ in runs)
-    assert {held.verdict for _, held in runs} == {Verdict.RUN}
+    assert {held.verdict for _, held in runs} == {Conformance.RUN}
 
 
 def test_a_run_that_never_rests_is_ended(tmp_path: Path) -> None:
     ((done, held),) = ran("child-above-parent", tmp_path, pace=RunTiming(time_limit=0.001))
     assert not done.is_quiescent
-    assert held.verdict is not Verdict.NONE
+    assert held.verdict is not Conformance.NONE
 
 
 # ---- the commands --------------------------------------------------------------------------------

@@ -78,8 +78,8 @@ def test_saved_log_keeps_its_events_and_its_end(variant, has_end, tmp_path):
     log = read_logs(tmp_path, {"by": ["a"]})["a"]
     line = log.line(0, 0)
     assert (line.do, line.data["by"]) == ("joined", "a")
-    assert log.line(line.onward, line.number) is None
-    assert (log.ended, log.cut_short) == (has_end, False)
+    assert log.line(line.next_offset, line.number) is None
+    assert (log.ended, log.is_truncated) == (has_end, False)
 
 
 @pytest.mark.parametrize("variant", VARIANTS)

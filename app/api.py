@@ -47,7 +47,9 @@ def check(
     After Ctrl-C, the result holds what was found so far and `result.stats.interrupted` is set.
     """
     reject_keywords("check", [key for key in options if key not in EngineKeywords.__annotations__])
-    return check_system(selected(target, properties), engine, EngineOptions(**options), progress)
+    return check_system(
+        load_selected(target, properties), engine, EngineOptions(**options), progress
+    )
 
 
 def search(
@@ -76,7 +78,7 @@ def search(
     reject_keywords("search", [*unknown])
     folder = None if database is None else Path(database)
     options = SamplingOptions(strategy, targets, examples, steps, seed, seconds, folder, compare)
-    return search_system(selected(target, properties), options, progress)
+    return search_system(load_selected(target, properties), options, progress)
 
 
 def simulate(
@@ -98,7 +100,7 @@ def simulate(
 
     reject_keywords("simulate", [*unknown])
     result = simulate_system(
-        selected(target, properties), runs, seed, timing or Timing(), keep_runs, progress
+        load_selected(target, properties), runs, seed, timing or Timing(), keep_runs, progress
     )
     if result.unused_option is not None:
         raise UsageError(result.unused_option)
@@ -130,7 +132,8 @@ def replay(trace: str | os.PathLike[str], target: Target | None = None, **unknow
     return loader.replay_loaded(*loader.load_recording(os.fspath(trace), target))
 
 
-def selected(target: Target, properties: PropertyName | Sequence[PropertyName]) -> System:
+def load_selected(target: Target, properties: PropertyName | Sequence[PropertyName]) -> System:
+    """Load the target, restricted to `properties` if any are named."""
     names = [properties] if isinstance(properties, str) or callable(properties) else properties
     return load(target).select([property_name(name) for name in names or ()])
 

@@ -1,7 +1,4 @@
-"""The command line.
-
-Each command has a module of its own, which is loaded when the command is called.
-"""
+"""The `roamcheck` command: error handling and dispatch to lazily imported subcommands."""
 
 from __future__ import annotations
 
@@ -16,16 +13,16 @@ from typing import NoReturn, TextIO, cast
 import click
 
 from roamcheck import __version__
-from roamcheck.app.output import Output, Unwritable
+from roamcheck.app.output import GuardedStream, OutputError
 from roamcheck.checker.exit_code import ExitCode
-from roamcheck.checker.interrupts import like_ctrl_c
+from roamcheck.checker.interrupts import install_signal_handlers
 from roamcheck.checker.text import escape_controls
 from roamcheck.spec.errors import (
     RoamcheckError,
 )
 
-CLOSED_PIPE = 128 + 13  # as a shell shows a process that SIGPIPE has ended
-COMMANDS = {  # by name: its module, what it is called there, and what it does
+SIGPIPE_EXIT_CODE = 128 + 13  # what a shell reports for a process killed by SIGPIPE
+COMMANDS = {  # name -> (module, attribute, summary)
     "check": ("check", "check", "Explore every state and give a verdict for each property."),
     "evaluate": ("evaluate", "evaluate", "Run the papers' evaluation again, beside theirs."),
     "explore": ("explore", "explore", "Choose the next step in the browser."),
@@ -52,82 +49,84 @@ COMMANDS = {  # by name: its module, what it is called there, and what it does
 
 
 def main() -> None:
-    """The console script: whatever goes wrong is told in one line."""
-    like_ctrl_c()
-    stdout = Output(sys.stdout)
-    sys.stdout, sys.stderr = cast(TextIO, stdout), cast(TextIO, Output(sys.stderr, spare=True))
-    notes = logging.StreamHandler()
-    notes.setFormatter(logging.Formatter("roamcheck: %(message)s"))
-    logging.getLogger("roamcheck").addHandler(notes)
-    logging.getLogger().addHandler(logging.NullHandler())  # else Py4J's go to standard error
+    """Run the command line. Any error becomes one line on standard error and an exit code."""
+    install_signal_handlers()
+    stdout = GuardedStream(sys.stdout)
+    sys.stdout, sys.stderr = (
+        cast(TextIO, stdout),
+        cast(TextIO, GuardedStream(sys.stderr, is_optional=True)),
+    )
+    handler = logging.StreamHandler()
+    handler.setFormatter(logging.Formatter("roamcheck: %(message)s"))
+    logging.getLogger("roamcheck").addHandler(handler)
+    logging.getLogger().addHandler(logging.NullHandler())  # keeps Py4J's log off standard error
     try:
         try:
-            # not commands(): that calls a closed pipe exit code 1
+            # Calling commands() would turn a closed pipe into exit code 1, which means "violated".
             with commands.make_context("roamcheck", sys.argv[1:]) as context:
                 commands.invoke(context)
         finally:
-            stdout.end()
+            stdout.finish()
     except click.exceptions.Exit as done:
         sys.exit(done.exit_code)
     except click.exceptions.NoArgsIsHelpError as error:
-        leave(ExitCode.USAGE, f"error: no command is given; see {error_context(error)} --help")
+        exit_with(ExitCode.USAGE, f"error: no command is given; see {command_path(error)} --help")
     except click.ClickException as error:
-        leave(
+        exit_with(
             ExitCode.USAGE,
             f"error: {' '.join(error.format_message().split()).rstrip('.')}; see"
-            f" {error_context(error)} --help",
+            f" {command_path(error)} --help",
         )
     except (click.Abort, KeyboardInterrupt):
-        leave(ExitCode.INTERRUPTED, "interrupted")
-    except Unwritable as error:
-        if error.gone:  # nothing more can be said, and no verdict is
-            sys.exit(CLOSED_PIPE)
-        leave(ExitCode.USAGE, f"error: standard output cannot be written: {error}")
+        exit_with(ExitCode.INTERRUPTED, "interrupted")
+    except OutputError as error:
+        if error.is_disconnected:  # exit silently, with a code that is not a verdict
+            sys.exit(SIGPIPE_EXIT_CODE)
+        exit_with(ExitCode.USAGE, f"error: standard output cannot be written: {error}")
     except RoamcheckError as error:
-        leave(ExitCode.USAGE, f"error: {error}")
+        exit_with(ExitCode.USAGE, f"error: {error}")
     except Exception as error:
         if "--debug" in sys.argv:
             traceback.print_exc()
-        why = " ".join(f"{type(error).__name__}: {error}".split())
-        leave(
+        reason = " ".join(f"{type(error).__name__}: {error}".split())
+        exit_with(
             ExitCode.FAILED,
-            f"error: roamcheck itself failed, which says nothing of the protocol: {why}; --debug"
+            f"error: roamcheck itself failed, which says nothing of the protocol: {reason}; --debug"
             " shows where",
         )
 
 
-def leave(code: ExitCode, text: str) -> NoReturn:
-    """Say why, and exit."""
+def exit_with(code: ExitCode, text: str) -> NoReturn:
+    """Print `text` on standard error and exit with `code`."""
     print("roamcheck:", escape_controls(text, keep="\n\t"), file=sys.stderr)
     sys.exit(code)
 
 
-def error_context(error: click.ClickException) -> str:
-    """The command that was called wrongly."""
+def command_path(error: click.ClickException) -> str:
+    """Return the name of the command that raised a usage error, such as "roamcheck check"."""
     context = error.ctx if isinstance(error, click.UsageError) else None
     return context.command_path if context is not None else "roamcheck"
 
 
-class Commands(click.Group):
-    """Loads the command that is called, and no other."""
+class LazyGroup(click.Group):
+    """A command group that imports only the invoked command, to keep start-up fast."""
 
     def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
-        """Refuses words that are empty: a folder with no name would be the working directory.
-
-        Raises click.UsageError.
-        """
-        for before, word in pairwise(["", *args]):
-            if not word or re.fullmatch(r"--[\w-]+=", word):
-                where = f"after {before}" if before and not word else word or "the first word"
+        """Reject empty arguments: an empty folder name would mean the working directory."""
+        for previous, argument in pairwise(["", *args]):
+            if not argument or re.fullmatch(r"--[\w-]+=", argument):
+                where = (
+                    f"after {previous}"
+                    if previous and not argument
+                    else argument or "the first word"
+                )
                 raise click.UsageError(f"an empty word ({where}): is a variable not set?")
         return super().parse_args(context, args)
 
     def list_commands(self, context: click.Context) -> list[str]:
-        """In order of their names."""
         return [*COMMANDS]
 
     def get_command(self, context: click.Context, name: str) -> click.Command | None:
-        """None if there is none of that name."""
         if name not in COMMANDS:
             return None
         module, attribute, _ = COMMANDS[name]
@@ -136,13 +135,13 @@ class Commands(click.Group):
         return command
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
-        """A line for each."""
+        """List the commands without importing them."""
         with formatter.section("Commands"):
-            formatter.write_dl([(name, says) for name, (_, _, says) in COMMANDS.items()])
+            formatter.write_dl([(name, summary) for name, (_, _, summary) in COMMANDS.items()])
 
 
 @click.group(
-    cls=Commands,
+    cls=LazyGroup,
     context_settings={"help_option_names": ["-h", "--help"]},
     epilog="Example: roamcheck check child-above-parent",
 )

@@ -1,4 +1,4 @@
-"""Options that several commands have, and what they mean."""
+"""Command-line options that several commands share, and their conversion to API arguments."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 
-BOTH = "both"  # worlds
+BOTH_WORLDS = "both"
 
 
-class QuestionOptions(TypedDict):
-    """What is asked of a scenario, as the command line gives it."""
+class ConfigOptions(TypedDict):
+    """The options that select the protocol, readings, assumptions and properties."""
 
     world: str | None
     protocol: str | None
@@ -49,7 +49,7 @@ class QuestionOptions(TypedDict):
 
 
 class EnumerationOptions(TypedDict):
-    """Which scenarios there are to be."""
+    """The bounds and constraints of `--enumerate`."""
 
     enumerating: bool
     brokers: range
@@ -68,8 +68,8 @@ class EnumerationOptions(TypedDict):
     yes: bool
 
 
-class CheckOptions(QuestionOptions, EnumerationOptions):
-    """Those of `check`."""
+class CheckOptions(ConfigOptions, EnumerationOptions):
+    """The options of `check`."""
 
     engine: str
     master: str | None
@@ -91,7 +91,7 @@ class CheckOptions(QuestionOptions, EnumerationOptions):
 
 
 class SweepOptions(EnumerationOptions):
-    """Those of `sweep`: several values are several questions."""
+    """The options of `sweep`, which checks every combination of the repeatable ones."""
 
     protocols: tuple[str, ...]
     readings: tuple[str, ...]
@@ -113,8 +113,8 @@ class SweepOptions(EnumerationOptions):
     generate: int | None
 
 
-class SearchOptions(QuestionOptions):
-    """Those of `search`."""
+class SearchOptions(ConfigOptions):
+    """The options of `search`."""
 
     strategy: str
     guide: str | None
@@ -133,7 +133,7 @@ class SearchOptions(QuestionOptions):
     budget: int
 
 
-QUESTION = (
+CONFIG_OPTIONS = (
     click.option(
         "--protocol",
         metavar="NAME",
@@ -202,7 +202,7 @@ QUESTION = (
 )
 
 
-TRACES = (
+TRACE_OPTIONS = (
     click.option(
         "--traces",
         metavar="DIR",
@@ -226,7 +226,7 @@ TRACES = (
 )
 
 
-SPARK = (
+SPARK_OPTIONS = (
     click.option(
         "--master",
         metavar="URL",
@@ -248,60 +248,58 @@ SPARK = (
 
 
 class Size(click.ParamType[int]):
-    """Bytes: a number and K, M, G or T."""
+    """A number of bytes, written with the suffix K, M, G or T."""
 
     name = "size"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        """Raises click.BadParameter."""
-        found = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([KMGT])(?:i?B)?", str(value), re.IGNORECASE)
-        if found is None:
+        match = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([KMGT])(?:i?B)?", str(value), re.IGNORECASE)
+        if match is None:
             self.fail(f"{value!r} is no size: write 4G or 800M", param, ctx)
-        return int(float(found[1]) * 1024 ** ("KMGT".index(found[2].upper()) + 1))
+        return int(float(match[1]) * 1024 ** ("KMGT".index(match[2].upper()) + 1))
 
 
 class Seconds(click.ParamType[Span]):
-    """A duration, or two between which it is drawn."""
+    """A duration such as 20ms, or a range such as 5-50ms from which one is drawn."""
 
     name = "span"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Span:
-        """Raises click.BadParameter."""
         if isinstance(value, tuple):
             return value
-        found = re.fullmatch(r"(\d+(?:\.\d+)?)(?:-(\d+(?:\.\d+)?))?(ms|s)", value)
-        if found is None or float(found[2] or found[1]) < float(found[1]):
+        match = re.fullmatch(r"(\d+(?:\.\d+)?)(?:-(\d+(?:\.\d+)?))?(ms|s)", value)
+        if match is None or float(match[2] or match[1]) < float(match[1]):
             self.fail(f"{value!r} is no duration: write 20ms, 5-50ms or 0.5-5s", param, ctx)
-        unit = 0.001 if found[3] == "ms" else 1.0
-        return float(found[1]) * unit, float(found[2] or found[1]) * unit
+        unit = 0.001 if match[3] == "ms" else 1.0
+        return float(match[1]) * unit, float(match[2] or match[1]) * unit
 
 
-def written(span: Span) -> str:
-    """As it is given."""
+def format_span(span: Span) -> str:
+    """Return a range of durations in command-line syntax, such as "5-50ms"."""
     unit, factor = ("ms", 1000) if span[1] < 1 else ("s", 1)
     return f"{span[0] * factor:g}-{span[1] * factor:g}{unit}"
 
 
 def set_option(command: Callable[..., Any]) -> Callable[..., Any]:
-    """`--set`, for the networks of users."""
+    """Add `--set`, which passes parameters to a Python model."""
     text = "A parameter of the function that makes the network of FILE.py (repeatable)."
     return click.option("--set", "given", multiple=True, metavar="NAME=VALUE", help=text)(command)
 
 
 def model_option(command: Callable[..., Any]) -> Callable[..., Any]:
-    """`--model`, for the traces of users' networks."""
+    """Add `--model`, which names the Python model of a trace."""
     text = "The network that TRACE is a run of, where that is one of your own."
     return click.option("--model", metavar="FILE.py", help=text)(command)
 
 
 def json_option(command: Callable[..., Any]) -> Callable[..., Any]:
-    """`--json FILE|-`, on every command."""
+    """Add `--json FILE|-`."""
     text = "Write JSON to FILE, or with - to standard output and nothing else there."
     return click.option("--json", "json_to", metavar="FILE|-", help=text)(command)
 
 
-def everywhere(command: Callable[..., Any]) -> Callable[..., Any]:
-    """`--json` and `--debug`."""
+def common_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add `--json` and `--debug`."""
     text = "Where roamcheck itself fails, show the Python stack."
     return click.option("--debug", is_flag=True, expose_value=False, help=text)(
         json_option(command)
@@ -309,7 +307,7 @@ def everywhere(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def refuse(error: Exception) -> ExitCode:
-    """One clear line about bad input."""
+    """Print `error` on standard error and return the exit code for bad input."""
     report.warn(f"error: {error}")
     return ExitCode.USAGE
 
@@ -325,11 +323,11 @@ def refuse_target(target: str, error: Exception, lines: report.JsonLines) -> Exi
 
 def given_options(names: Iterable[str]) -> list[str]:
     """Return the flags of those parameters among `names` that the user passed."""
-    context, wanted = click.get_current_context(), set(names)
+    context, selected = click.get_current_context(), set(names)
     return [
         param.opts[0]
         for param in context.command.params
-        if param.name in wanted
+        if param.name in selected
         and context.get_parameter_source(param.name) is ParameterSource.COMMANDLINE
     ]
 
@@ -346,23 +344,23 @@ def reject_options(names: Iterable[str], why: str) -> None:
         raise UsageError(f"{flag} {why}")
 
 
-def need_z3(what: str) -> None:
-    """Raises EngineSetupError, with what to do, where Z3 is not installed."""
+def require_z3(feature: str) -> None:
+    """Raise EngineSetupError, with installation instructions, if Z3 is missing."""
     if find_spec("z3") is None:
-        raise EngineSetupError(f"{what} needs Z3; install it: {install_hint('guides')}")
+        raise EngineSetupError(f"{feature} needs Z3; install it: {install_hint('guides')}")
 
 
-def pairs(given: Sequence[str], option: str) -> dict[str, str]:
-    """NAME=VALUE options.  Raises UsageError."""
-    found: dict[str, str] = {}
-    for text in given:
+def parse_assignments(assignments: Sequence[str], option: str) -> dict[str, str]:
+    """Parse the NAME=VALUE arguments of a repeatable option. Raises UsageError."""
+    values: dict[str, str] = {}
+    for text in assignments:
         name, equals, value = text.partition("=")
         if not equals:
             raise UsageError(f"{option} {text!r}: give NAME=VALUE")
-        if found.get(name, value) != value:
+        if values.get(name, value) != value:
             report.warn(f"warning: {option} {name} is given twice; the last value is used")
-        found[name] = value
-    return found
+        values[name] = value
+    return values
 
 
 SEED = click.option(
@@ -375,32 +373,32 @@ SEED = click.option(
 )
 
 
-def world_option(*more: str) -> Callable[..., Any]:
-    """`--world`: one of them, or what else the command knows."""
+def world_option(*extra_choices: str) -> Callable[..., Any]:
+    """Return a decorator that adds `--world`."""
     return click.option(
         "--world",
-        type=click.Choice([*WORLDS, *more]),
+        type=click.Choice([*WORLDS, *extra_choices]),
         help="A network as it is, or an ideal one (default: the file's, real).",
     )
 
 
-def question_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """What is asked: the protocol, its readings, the assumptions, the properties."""
-    for option in reversed(QUESTION):
+def config_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the options that select the protocol, readings, assumptions and properties."""
+    for option in reversed(CONFIG_OPTIONS):
         command = option(command)
     return command
 
 
 def trace_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Where counterexamples go, and whose: `--traces`, `--tell`, `--mutant`."""
-    for option in reversed(TRACES):
+    """Add `--traces`, `--tell` and `--mutant`."""
+    for option in reversed(TRACE_OPTIONS):
         command = option(command)
     return command
 
 
 def spark_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """On which Spark the engine spark is to search."""
-    for option in reversed(SPARK):
+    """Add the options of `--engine spark`."""
+    for option in reversed(SPARK_OPTIONS):
         command = option(command)
     return command
 
@@ -409,19 +407,19 @@ def load_options(options: Mapping[str, Any], params: Sequence[str] = ()) -> dict
     """Return the keywords of `load` for a command's options and its `--set` values."""
     assumptions = {name: options.get(name.replace("-", "_")) for name in ASSUMPTIONS}
     return {name: options.get(name) for name in LOAD_OPTIONS} | {
-        "params": as_params(pairs(params, "--set")),
-        "reading": pairs(options.get("reading", ()), "--reading"),
+        "params": as_params(parse_assignments(params, "--set")),
+        "reading": parse_assignments(options.get("reading", ()), "--reading"),
         "assumptions": {name: value for name, value in assumptions.items() if value is not None},
     }
 
 
 def load_target(target: Target, options: Mapping[str, Any], params: Sequence[str] = ()) -> System:
     """Load a target with a command's options. What the model prints goes to standard error."""
-    with report.aside():
+    with report.redirect_model_output():
         return load(target, **load_options(options, params)).select(options.get("properties", ()))
 
 
-def to_question(scenario: Scenario, options: QuestionOptions) -> ScenarioConfig:
+def to_config(scenario: Scenario, options: ConfigOptions) -> ScenarioConfig:
     """Return the configuration for the features that apply only to scenarios."""
     keywords = {k: v for k, v in load_options(options).items() if k not in ("params", "mutant")}
     return make_config(scenario, properties=options["properties"], **keywords)

@@ -1,4 +1,4 @@
-"""Standard output and standard error, which may close before everything is told."""
+"""Wrappers for standard output and standard error that handle closed pipes and full disks."""
 
 from __future__ import annotations
 
@@ -8,38 +8,36 @@ from errno import EIO, EPIPE
 from typing import Any, TextIO
 
 
-class Unwritable(Exception):
+class OutputError(Exception):
     """Standard output cannot be written."""
 
     def __init__(self, cause: OSError) -> None:
         super().__init__(cause.strerror or str(cause))
-        self.gone = cause.errno in (EPIPE, EIO)  # the reader, or the terminal
+        self.is_disconnected = cause.errno in (EPIPE, EIO)  # the pipe or terminal was closed
 
 
-def nowhere() -> TextIO:
-    """Where to write when there is no stream."""
+def null_stream() -> TextIO:
     return open(os.devnull, "w", encoding="utf-8")
 
 
-class Output:
-    """A standard stream, which falls silent once it cannot be written.
+class GuardedStream:
+    """A standard stream that discards all output after its first write error.
 
-    That ends the command by Unwritable.  A `spare` stream ends nothing: the answer is kept
-    elsewhere too.
+    That error is raised as OutputError and ends the command, unless `is_optional` is set because
+    the results also go elsewhere.
     """
 
-    def __init__(self, stream: TextIO | None, spare: bool = False) -> None:
-        stream = stream or nowhere()  # None: closed by whoever called
-        if isinstance(stream, io.TextIOWrapper):  # a terminal that knows no ∪ is shown its escape
+    def __init__(self, stream: TextIO | None, is_optional: bool = False) -> None:
+        stream = stream or null_stream()  # None if the parent process closed it
+        if isinstance(stream, io.TextIOWrapper):  # escape what the terminal cannot encode
             stream.reconfigure(errors="backslashreplace")
-        self.stream, self.spare = stream, spare
-        self.lost: Unwritable | None = None
+        self.stream, self.is_optional = stream, is_optional
+        self.error: OutputError | None = None
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.stream, name)
 
     def write(self, text: str) -> int:
-        """Raises Unwritable."""
         try:
             return self.stream.write(text)
         except OSError as error:
@@ -47,21 +45,20 @@ class Output:
             return len(text)
 
     def flush(self) -> None:
-        """Raises Unwritable."""
         try:
             self.stream.flush()
         except OSError as error:
             self._silence(error)
 
-    def end(self) -> None:
-        """Write what is left.  Raises Unwritable where a reader has missed something."""
+    def finish(self) -> None:
+        """Flush, and raise OutputError if output was lost while a reader was still connected."""
         self.flush()
-        if self.lost is not None and not self.lost.gone:
-            raise self.lost
+        if self.error is not None and not self.error.is_disconnected:
+            raise self.error
 
     def _silence(self, error: OSError) -> None:
-        # the interpreter writes what is left when it ends
+        # Python flushes the stream again at exit, which must not fail.
         os.dup2(os.open(os.devnull, os.O_WRONLY), self.stream.fileno())
-        self.lost = Unwritable(error)
-        if not self.spare:
-            raise self.lost from None
+        self.error = OutputError(error)
+        if not self.is_optional:
+            raise self.error from None

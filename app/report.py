@@ -1,6 +1,6 @@
-"""What a person reads: verdict tables, counts, lists.
+"""Terminal output: tables, progress lines and JSON.
 
-Standard output carries the answer, standard error progress and warnings.
+Results go to standard output; progress and warnings go to standard error.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from roamcheck.app.output import Output
+from roamcheck.app.output import GuardedStream
 from roamcheck.checker.engines.system_memory import resident
-from roamcheck.checker.files import writable_file, write_text
+from roamcheck.checker.files import require_writable_file, write_text
 from roamcheck.checker.jsonlines import encode_line
 from roamcheck.checker.stats import Stats
 from roamcheck.checker.text import escape_controls, format_table
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.pubsub.coverage.causes import Cause
     from roamcheck.checker.pubsub.enumeration.batch import Tally
 
-SHOWN = 20  # causes in a table; JSON has all
+MAX_CAUSES_SHOWN = 20  # JSON lists all of them
 PIPE_WIDTH = 160
 COLOURS = {
     **dict.fromkeys(("holds", "reachable"), "green"),
@@ -55,69 +55,72 @@ def out() -> Console:
     )
 
 
-def say(text: str, *, at_once: bool = False) -> None:
-    """Plain text on standard output; `at_once`: whoever reads it need not wait for more."""
-    print(escape_controls(text, keep="\n\t"), flush=at_once)
+def say(text: str, *, flush: bool = False) -> None:
+    """Print `text` on standard output, with control characters escaped."""
+    print(escape_controls(text, keep="\n\t"), flush=flush)
 
 
 def warn(text: str) -> None:
-    """One line on standard error."""
+    """Print `text` on standard error, after the program's name."""
     print("roamcheck:", escape_controls(text, keep="\n\t"), file=sys.stderr)
 
 
 def as_json(value: Any) -> str:
-    """One line of JSON, keys in their order."""
+    """Return `value` as one line of JSON."""
     return encode_line(value)
 
 
-def aside() -> AbstractContextManager[Any]:
-    """What somebody's own file prints meanwhile is no answer: it goes to standard error."""
+def redirect_model_output() -> AbstractContextManager[Any]:
+    """Send the model's `print` output to standard error, so that it cannot corrupt the results."""
     return redirect_stdout(sys.stderr)
 
 
 class JsonLines:
-    """What goes to `--json`: line by line to standard output, or into a
-    file that appears whole at the end of the command, whatever ends it.
+    """The destination of `--json`.
+
+    Standard output is written line by line. A file is written atomically when the command ends,
+    even after an error.
     """
 
     def __init__(self, target: str | None) -> None:
-        """Raises FileError where no file can be written."""
+        """Raise FileError now, before any work is done, if the file is not writable."""
         self.target = target
         self.lines: list[str] = []
         if target not in (None, "-"):
-            writable_file(Path(str(target)))
-            if isinstance(sys.stdout, Output):
-                sys.stdout.spare = True
+            require_writable_file(Path(str(target)))
+            if isinstance(sys.stdout, GuardedStream):
+                sys.stdout.is_optional = True
             click.get_current_context().call_on_close(self.close)
 
     @property
     def quiet(self) -> bool:
-        """Standard output is taken."""
+        """Whether JSON goes to standard output, so that no text may be printed there."""
         return self.target == "-"
 
     def add(self, record: Any) -> None:
-        """One object, one line."""
+        """Append `record` as one line."""
         if self.target == "-":
-            say(as_json(record), at_once=True)
+            say(as_json(record), flush=True)
         elif self.target is not None:
             self.lines.append(as_json(record))
 
     def close(self) -> None:
-        """Write the file now.  Raises FileError."""
+        """Write the buffered lines to the file. Raises FileError."""
         if self.lines:
             write_text(Path(str(self.target)), "".join(line + "\n" for line in self.lines))
             self.lines = []
 
 
 def prompt(text: str) -> str:
-    """A line from standard input.  Raises EOFError."""
+    """Read a line from standard input. Raises EOFError."""
     return input(text)
 
 
 @contextmanager
-def status(what: str = "") -> Iterator[Callable[[str], None]]:
-    """One line that says how far a long task is, once it has taken two
-    seconds; on a terminal only, on standard error.
+def status(label: str = "") -> Iterator[Callable[[str], None]]:
+    """Yield a function that updates a progress line on standard error.
+
+    The line appears after two seconds, and only on a terminal.
     """
     if not sys.stderr.isatty() and not os.environ.get("FORCE_COLOR"):
         yield lambda _: None
@@ -125,78 +128,78 @@ def status(what: str = "") -> Iterator[Callable[[str], None]]:
     from rich.console import Console
     from rich.text import Text
 
-    began = monotonic()
+    start_time = monotonic()
     with Console(stderr=True, emoji=False).status("") as line:
         line.stop()
 
         def show(text: str) -> None:
-            seconds = monotonic() - began
+            seconds = monotonic() - start_time
             if seconds >= 2:
                 line.start()
-                prefix = f"{what}: " if what else ""
+                prefix = f"{label}: " if label else ""
                 line.update(Text(escape_controls(f"{prefix}{text}, {seconds:,.0f} s")))
 
         yield show
 
 
 @contextmanager
-def progress(what: str) -> Iterator[Callable[[Progress], None]]:
-    """Show how far a search has come."""
-    with status(what) as show:
+def progress(label: str) -> Iterator[Callable[[Progress], None]]:
+    """Yield a callback that shows the progress of an exhaustive search."""
+    with status(label) as show:
 
-        def observe(now: Progress) -> None:
+        def observe(snapshot: Progress) -> None:
             seconds, memory = (
-                max(now.seconds, 0.001),
+                max(snapshot.seconds, 0.001),
                 resident() >> 20,
             )
             learnt = (
-                f", {now.values:,} local values, {now.answers:,} table entries"
-                if now.values
+                f", {snapshot.values:,} local values, {snapshot.answers:,} table entries"
+                if snapshot.values
                 else ""
             )
             left = (
-                f"; perhaps {now.expected:,} states,"
-                f" {(now.expected / now.states - 1) * seconds:,.0f} s more"
-                if now.expected
+                f"; perhaps {snapshot.expected:,} states,"
+                f" {(snapshot.expected / snapshot.states - 1) * seconds:,.0f} s more"
+                if snapshot.expected
                 else ""
             )
             show(
-                f"{now.states:,} states, {now.transitions:,} transitions,"
-                f" {now.states / seconds:,.0f} states/s, frontier {now.frontier:,}, depth"
-                f" {now.depth}, {memory:,.0f} MiB{learnt}{left}"
+                f"{snapshot.states:,} states, {snapshot.transitions:,} transitions,"
+                f" {snapshot.states / seconds:,.0f} states/s, frontier {snapshot.frontier:,}, depth"
+                f" {snapshot.depth}, {memory:,.0f} MiB{learnt}{left}"
             )
 
         yield observe
 
 
 @contextmanager
-def counting(what: str, expected: float) -> Iterator[Callable[[int], None]]:
-    """Show how many there are so far."""
+def counting(noun: str, expected: float) -> Iterator[Callable[[int], None]]:
+    """Yield a callback that shows how many of about `expected` items are done."""
     with status() as show:
-        began = monotonic()
+        start_time = monotonic()
         yield lambda done: show(
-            f"{done:,}, {done / (monotonic() - began):,.0f} a second; of perhaps {expected:,.0f}"
-            f" {what} at most"
+            f"{done:,}, {done / (monotonic() - start_time):,.0f} a second; of perhaps {expected:,.0f}"
+            f" {noun} at most"
         )
 
 
-def tally(found: Tally, complete: bool, seconds: float, written: Mapping[Cause, Path]) -> None:
-    """What came of many scenarios: how many violate what, and the distinct
-    causes with the smallest example of each.
-    """
+def print_enumeration_summary(
+    totals: Tally, complete: bool, seconds: float, paths: Mapping[Cause, Path]
+) -> None:
+    """Print the violations per property, and the smallest scenario for each distinct cause."""
     from roamcheck.checker.pubsub.coverage.line_tags import describe
 
     console, extent = out(), "all" if complete else "the first"
     console.print(
-        f"{extent} {found.scenarios:,} scenarios, {found.violating:,} violate what was promised"
-        f" ({found.violating / found.scenarios:.1%}), {found.states:,} states, {seconds:.1f} s"
+        f"{extent} {totals.scenarios:,} scenarios, {totals.violating:,} violate what was promised"
+        f" ({totals.violating / totals.scenarios:.1%}), {totals.states:,} states, {seconds:.1f} s"
     )
-    if found.unfired:
+    if totals.unfired:
         console.print(
-            f"[yellow]{found.unfired:,} of them have a move that fires in no run[/yellow]"
+            f"[yellow]{totals.unfired:,} of them have a move that fires in no run[/yellow]"
         )
-    promised = {name: PROPERTIES[name].decisive for name in found.violated}
-    rows = sorted(found.violated.items(), key=lambda item: (not promised[item[0]], -item[1]))
+    promised = {name: PROPERTIES[name].decisive for name in totals.violated}
+    rows = sorted(totals.violated.items(), key=lambda item: (not promised[item[0]], -item[1]))
     if not rows:
         return
     table(
@@ -205,16 +208,16 @@ def tally(found: Tally, complete: bool, seconds: float, written: Mapping[Cause, 
             (
                 name if promised[name] else f"{name} (not promised)",
                 f"{count:,}",
-                str(found.shortest[name]),
+                str(totals.shortest[name]),
             )
             for name, count in rows
         ],
     )
-    causes = found.ordered()
+    causes = totals.ordered()
     if causes:
         console.print(
             f"\n{len(causes):,} distinct causes (property, conjunct, printed lines passed); the"
-            f" commonest {min(len(causes), SHOWN)}:"
+            f" commonest {min(len(causes), MAX_CAUSES_SHOWN)}:"
         )
         table(
             ("property", "scenarios", "steps", "smallest example", "lines"),
@@ -223,10 +226,10 @@ def tally(found: Tally, complete: bool, seconds: float, written: Mapping[Cause, 
                     cause.property,
                     f"{example.count:,}",
                     str(example.length),
-                    str(written.get(cause, example.scenario.name)),
+                    str(paths.get(cause, example.scenario.name)),
                     describe(cause.lines),
                 )
-                for cause, example in causes[:SHOWN]
+                for cause, example in causes[:MAX_CAUSES_SHOWN]
             ],
         )
 
@@ -262,22 +265,22 @@ def property_table(
         print(line)  # the cells are escaped already, and the colours must stay
 
 
-def explored(found: Stats) -> None:
-    """Steps by kind, the rate, and where the states come from."""
-    rate = found.states / found.seconds if found.seconds else 0
+def print_search_stats(stats: Stats) -> None:
+    """Print the search rate, the transitions per action, and what makes the state space large."""
+    rate = stats.states / stats.seconds if stats.seconds else 0
     out().print(
         f"rate {rate:,.0f} states/s; transitions by action: "
-        + ", ".join(f"{escape(a)} {n:,}" for a, n in found.transitions_by_action.items())
+        + ", ".join(f"{escape(a)} {n:,}" for a, n in stats.transitions_by_action.items())
     )
-    if found.growth is not None:
+    if stats.growth is not None:
         out().print(
             "local values by slot: "
-            + most(found.growth.values)
+            + format_largest(stats.growth.values)
             + "; reactions worked out by step: "
-            + most(found.growth.reactions)
+            + format_largest(stats.growth.evaluations)
         )
-        states = found.states
-        grows = [name for name, n in found.growth.values.items() if 10 * n > states > 1_000]
+        states = stats.states
+        grows = [name for name, n in stats.growth.values.items() if 10 * n > states > 1_000]
         for name in grows[:1]:
             out().print(
                 f"{escape(name)} has new values as long as there are new states: what looks at it"
@@ -285,12 +288,12 @@ def explored(found: Stats) -> None:
             )
 
 
-def most(numbers: Mapping[str, int], shown: int = 8) -> str:
-    """The largest of these."""
-    ordered = sorted(numbers.items(), key=lambda item: -item[1])
-    more = len([number for _, number in ordered[shown:] if number])
-    return escape(", ".join(f"{name} {number:,}" for name, number in ordered[:shown] if number)) + (
-        f" and {more} more" if more else ""
+def format_largest(counts: Mapping[str, int], limit: int = 8) -> str:
+    """Return the `limit` largest non-zero counts as text."""
+    ordered = sorted(counts.items(), key=lambda item: -item[1])
+    omitted = len([number for _, number in ordered[limit:] if number])
+    return escape(", ".join(f"{name} {number:,}" for name, number in ordered[:limit] if number)) + (
+        f" and {omitted} more" if omitted else ""
     )
 
 

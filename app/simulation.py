@@ -12,7 +12,7 @@ from typing import Any
 
 from roamcheck.checker.failures import NO_EXCEPTION, is_handler_failure, summarize
 from roamcheck.checker.html import html_table
-from roamcheck.checker.interrupts import heed, held_back
+from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.options import require_choice, require_integer
 from roamcheck.checker.result import PropertyName, property_name
 from roamcheck.checker.sampling.lazy_graph import Graph, Node, Raised
@@ -219,7 +219,7 @@ def simulate_system(
         starts = [i for i, s in enumerate(model.initial_states) if graph.is_within(graph.of(s))]
         if not starts:
             raise ModelError("no initial state satisfies the `within` constraint")
-        with suppress(KeyboardInterrupt), held_back():
+        with suppress(KeyboardInterrupt), defer_interrupts():
             for number in range(1, runs + 1):
                 clocks = Scheduler(model, layout, timing, f"{seed} {number}")
                 execution = add_run(result, graph, clocks, clocks.rng.choice(starts))
@@ -227,7 +227,7 @@ def simulate_system(
                     result.executions.append(execution)
                 if progress is not None:
                     progress(number)
-                heed()
+                check_interrupt()
         result.interrupted = result.runs < runs
         return result
 
@@ -252,7 +252,7 @@ def add_run(result: SimulationResult, graph: Graph, clocks: Scheduler, initial: 
             break  # nothing can change any more
         node = target
         if not len(steps) % STEPS_PER_INTERRUPT_CHECK:
-            heed()
+            check_interrupt()
     for name in monitor.finish(node):
         result.properties[name] = replace(result[name], undecided=result[name].undecided + 1)
     result.runs += 1

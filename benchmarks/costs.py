@@ -22,7 +22,7 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.model.encoding import left_out
 from roamcheck.model.interface import Disabled, Model, State, fire
@@ -133,7 +133,7 @@ def main() -> int:
     parser.add_argument("--keep", action="store_true")
     options = parser.parse_args()
     rows = {}
-    for scenario in map(load_scenario, bundled()):
+    for scenario in map(load_scenario, bundled_scenarios()):
         means = measured(scenario, options.schedules)
         if means is not None:
             rows[scenario.name] = means

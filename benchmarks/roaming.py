@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck import check
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.pubsub.costs import Chain, cost
@@ -124,7 +124,7 @@ PARTS = {"roaming": differences, "handoffs": handoffs}
 def main() -> None:
     keys = [
         f"{name} {protocol} {choice}"
-        for name in bundled()
+        for name in bundled_scenarios()
         if roams(load_scenario(name))
         for protocol in PHOENIX
         for choice in CHOICES

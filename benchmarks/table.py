@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck import check, load
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.scenario import WORLDS
 from roamcheck.spec.protocols import OVERLAY, PROTOCOLS
@@ -55,7 +55,7 @@ def row(name: str, protocol: str, readings: str, world: str) -> dict[str, Any] |
 def main(names: list[str]) -> None:
     for world, path in TABLES.items():
         table = json.loads(path.read_text()) if names and path.exists() else {}
-        for name in names or [name for name in bundled() if name not in LARGE]:
+        for name in names or [name for name in bundled_scenarios() if name not in LARGE]:
             scenario = load_scenario(name)
             # its counts are of the other world
             if scenario.assume.world not in (None, world):

@@ -1,6 +1,6 @@
-"""Search and everything at the rim: verdicts, traces and their replay, engines, guides, reports,
-and the command line.
+"""The explicit-state model checker: search engines, verdicts, traces and their files.
 
-The only room that reads files, keeps time, draws random numbers or prints; of its files, only
-`report.py` and `cli.py` print.
+`loader.load` turns a target into a `System`. `check.check_system` explores it breadth first with
+one of the `engines`, replays each counterexample, and returns a `Result`. Code that is specific to
+the published protocols is in `pubsub`. Nothing here prints; `app` does that.
 """

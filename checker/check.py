@@ -19,7 +19,7 @@ from .stats import Stats
 from .system import System
 from .traces.replay import build_trace
 from .verdict import (
-    EVERY_RUN,
+    LIVENESS_KINDS,
     Counterexample,
     Exploration,
     Holds,
@@ -61,11 +61,11 @@ def check_model(
             if not exploration.reductions:
                 shortest.add(NO_EXCEPTION)
             else:  # the reduction may have skipped a shorter path to an exception
-                plain = EngineOptions(MAX_STATES_TO_SHORTEN, reduce=False)
-                again = dispatch.explore(
-                    system, replace(model, properties=()), engine, plain, progress
+                unreduced = EngineOptions(MAX_STATES_TO_SHORTEN, reduce=False)
+                repeated = dispatch.explore(
+                    system, replace(model, properties=()), engine, unreduced, progress
                 )
-                if (shorter := failure_of(model, again)) is not None:
+                if (shorter := failure_of(model, repeated)) is not None:
                     failure = shorter
                     shortest.add(NO_EXCEPTION)
             stopped = Unknown("the search stopped at an exception")
@@ -92,8 +92,8 @@ def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
 def shortest_traces(model: Model, exploration: Exploration) -> Iterator[str]:
     """Yield the properties whose trace the engine guarantees to be a shortest one."""
     for prop in model.properties:
-        is_settled = exploration.complete or prop.kind not in EVERY_RUN
-        if is_settled and prop.name not in exploration.longer:
+        is_settled = exploration.complete or prop.kind not in LIVENESS_KINDS
+        if is_settled and prop.name not in exploration.not_shortest:
             yield prop.name
 
 

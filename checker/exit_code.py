@@ -1,18 +1,18 @@
-"""What the process returns."""
+"""The exit codes of the `roamcheck` command."""
 
 from collections.abc import Collection
 from enum import IntEnum
 
 
 class ExitCode(IntEnum):
-    """Only 1 says that a property is violated."""
+    """The outcome of a command. An error never exits with 1, so it cannot pass for a violation."""
 
     HOLDS = 0
     VIOLATED = 1
     USAGE = 2  # bad input
     UNDECIDED = 3
     DISAGREES = 4  # a trace that does not replay
-    FAILED = 70  # roamcheck itself, or the machine
+    FAILED = 70  # an internal or operating system error
     INTERRUPTED = 130
 
 

@@ -28,7 +28,7 @@ def as_params(texts: Mapping[str, str]) -> dict[str, object]:
 def param_texts(params: Mapping[str, object]) -> dict[str, str]:
     """Return the parameters as `--set` would take them.
 
-    A value that is no literal is put in angle brackets, so that it is never read back as text.
+    A value that is not a literal is put in angle brackets, so that it is never read back as text.
     """
 
     def text(value: object) -> str:
@@ -51,7 +51,7 @@ def parse_literal(text: str) -> object:
         return str(text)
 
 
-def find_factory(module: ModuleType, file: str, wanted: str, params: Collection[str]) -> str:
+def find_factory(module: ModuleType, file: str, requested: str, params: Collection[str]) -> str:
     """Return the name of the module's network, or of the function that builds it.
 
     Of several, the one named after the module wins, then one that calls `Network` itself.
@@ -59,11 +59,11 @@ def find_factory(module: ModuleType, file: str, wanted: str, params: Collection[
     members = vars(module)
     candidates = [name for name, value in members.items() if is_candidate(value, module)]
     candidates = candidates or [name for name, value in members.items() if builds_network(value)]
-    if wanted:
-        if wanted not in members:
+    if requested:
+        if requested not in members:
             listed = ", ".join(candidates) or "none"
-            raise ModelError(f"{file} has no {wanted!r}; its networks are {listed}")
-        return wanted
+            raise ModelError(f"{file} has no {requested!r}; its networks are {listed}")
+        return requested
     if not candidates:
         raise ModelError(
             f"{file} has no network: write a function that returns a roamcheck.Network, or name"
@@ -126,10 +126,10 @@ def builds_network(value: object) -> bool:
     return False
 
 
-def missing_params(factory: object, given: Collection[str]) -> list[str]:
+def missing_params(factory: object, provided: Collection[str]) -> list[str]:
     parameters = signature(factory).parameters.values() if callable(factory) else ()
     required = (p.name for p in parameters if p.default is p.empty and p.kind not in VARIADIC)
-    return [name for name in required if name not in given]
+    return [name for name in required if name not in provided]
 
 
 def build_network(name: str, factory: Any, params: Mapping[str, object]) -> Network:

@@ -1,6 +1,4 @@
-"""Reading and writing at the rim: scenarios by path or bundled name,
-and files that appear whole or not at all.
-"""
+"""Read text files with one-line errors, and write them atomically."""
 
 from __future__ import annotations
 
@@ -23,22 +21,22 @@ from .pubsub.config import KNOWN_READINGS
 
 
 class FileError(UsageError):
-    """A file that cannot be read; one line that says which, why, and what would be right."""
+    """A file cannot be read or written. The message gives the path and the reason."""
 
 
-def bundled() -> dict[str, str]:
-    """Name → text of each bundled scenario, in order of name."""
+def bundled_scenarios() -> dict[str, str]:
+    """Return the TOML text of each bundled scenario, sorted by name."""
     folder = resources.files("roamcheck.model") / "scenarios"
-    found = {
+    entries = {
         entry.name.removesuffix(".toml"): entry
         for entry in folder.iterdir()
         if entry.name.endswith(".toml")
     }
-    return {name: found[name].read_text(encoding="utf-8") for name in sorted(found)}
+    return {name: entries[name].read_text(encoding="utf-8") for name in sorted(entries)}
 
 
 def load_scenario(name: str) -> Scenario:
-    """The scenario in the file `name`, or else the bundled one of that name.
+    """Parse the scenario file `name`, or else the bundled scenario of that name.
 
     Raises FileError or ScenarioError.
     """
@@ -49,7 +47,7 @@ def load_scenario(name: str) -> Scenario:
             known_protocols=KNOWN_PROTOCOLS,
             known_readings=KNOWN_READINGS,
         )
-    library = bundled()
+    library = bundled_scenarios()
     if name not in library:
         files = [name + suffix for suffix in (".py", ".toml") if exists(name + suffix)]
         near = files or difflib.get_close_matches(name, library, n=1)
@@ -63,10 +61,10 @@ def load_scenario(name: str) -> Scenario:
 
 
 def exists(name: str) -> bool:
-    """There is something of that name."""
+    """Return whether the path exists. An invalid path does not."""
     try:
         return Path(name).exists()
-    except (OSError, ValueError):  # a name too long, or with a NUL: no file has it
+    except (OSError, ValueError):  # too long, or contains NUL
         return False
 
 
@@ -102,35 +100,31 @@ def read_text(name: str, limit: int = 16 << 20) -> str:
         ) from None
 
 
-def writable(folder: Path) -> None:
-    """See that files can be written to the folder, or that it can be made,
-    without leaving anything behind.  Raises FileError.
-    """
+def require_writable_folder(folder: Path) -> None:
+    """Raise FileError unless `folder` is writable or can be created. Creates nothing."""
     try:
-        there = next(
+        nearest_existing = next(
             path for path in (folder.absolute(), *folder.absolute().parents) if path.exists()
         )
-        with tempfile.TemporaryFile(dir=there):
+        with tempfile.TemporaryFile(dir=nearest_existing):
             pass
     except (OSError, ValueError) as error:
-        why = getattr(error, "strerror", None) or error
+        reason = getattr(error, "strerror", None) or error
         raise FileError(
-            f"{printable(str(folder))}: no files can be written there: {why}; name a folder"
+            f"{printable(str(folder))}: no files can be written there: {reason}; name a folder"
         ) from None
 
 
-def writable_file(path: Path) -> None:
-    """See that `write_text` can write the file.  Raises FileError."""
+def require_writable_file(path: Path) -> None:
+    """Raise FileError unless `write_text` can write to `path`."""
     if path.is_dir():
         raise FileError(f"{printable(str(path))}: is a folder; name a file")
-    if path.is_file() or not path.exists():  # a pipe or a device is written to as it is
-        writable(path.resolve().parent)
+    if path.is_file() or not path.exists():  # pipes and devices need no temporary file
+        require_writable_folder(path.resolve().parent)
 
 
 def write_text(path: Path, text: str) -> None:
-    """Write the file whole, or leave what was there; what is no regular file (a pipe, a
-    device) is written to as it is.  Raises FileError.
-    """
+    """Replace the file atomically; a pipe or device is written directly. Raises FileError."""
     try:
         if path.exists() and not path.is_file() and not path.is_dir():
             with path.open("w", encoding="utf-8", errors="backslashreplace") as pipe:

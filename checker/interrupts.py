@@ -1,10 +1,9 @@
-"""Requests to end, heeded where nothing is half done: Ctrl-C, a batch system's SIGTERM, and the
-SIGHUP of a terminal that closes.
+"""Defer Ctrl-C, SIGTERM and SIGHUP to a point where the search state is consistent.
 
-Python raises one wherever it happens to be.  In a finaliser, or in a callback of the garbage
-collector, it is told on standard error and lost: Z3's objects have finalisers, and Hypothesis has
-such a callback.  So it is noted, and those who work in a loop heed it.  Who asks soon kills a
-process that does not end: after some seconds the request is raised wherever Python is.
+Python raises KeyboardInterrupt at an arbitrary instruction. Inside a finalizer (Z3 has them) or a
+garbage collector callback (Hypothesis has one), the exception is printed and lost. So the signal
+handler only sets a flag, which long loops poll with `check_interrupt`. Batch systems soon kill a
+process that ignores SIGTERM, so after `GRACE_SECONDS` the exception is raised regardless.
 """
 
 from __future__ import annotations
@@ -15,58 +14,59 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from types import FrameType
 
-REQUESTS = tuple(
+STOP_SIGNALS = tuple(
     getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)
 )
-PATIENCE = 8  # seconds
-_came = threading.Event()
+GRACE_SECONDS = 8
+_pending = threading.Event()
 
 
-def like_ctrl_c() -> None:
-    """Have every request to end raise KeyboardInterrupt, unless whoever called ignores it."""
-    for number in REQUESTS:
+def install_signal_handlers() -> None:
+    """Make every stop signal raise KeyboardInterrupt, unless it is ignored, as under `nohup`."""
+    for number in STOP_SIGNALS:
         if signal.getsignal(number) is signal.SIG_DFL:
             signal.signal(number, signal.default_int_handler)
 
 
 @contextmanager
-def held_back() -> Iterator[None]:
-    """Note an interrupt until it is heeded, at the end at the latest; a second one
-    does not wait.  Within another one, that one notes it.
+def defer_interrupts() -> Iterator[None]:
+    """Postpone an interrupt until `check_interrupt` is called or the block ends.
+
+    A second interrupt is raised immediately. Blocks may be nested.
     """
-    mine = [one for one in REQUESTS if signal.getsignal(one) is signal.default_int_handler]
-    if threading.current_thread() is not threading.main_thread() or not mine:
+    deferred = [sig for sig in STOP_SIGNALS if signal.getsignal(sig) is signal.default_int_handler]
+    if threading.current_thread() is not threading.main_thread() or not deferred:
         yield
-        heed()
+        check_interrupt()
         return
-    for number in mine:
-        signal.signal(number, _note)
+    for number in deferred:
+        signal.signal(number, _record_interrupt)
     try:
         yield
-        heed()
+        check_interrupt()
     finally:
         _set_alarm(0)
-        for number in mine:
+        for number in deferred:
             signal.signal(number, signal.default_int_handler)
-        _came.clear()
+        _pending.clear()
 
 
-def heed() -> None:
-    """Raises KeyboardInterrupt if one was noted."""
-    if _came.is_set():
+def check_interrupt() -> None:
+    """Raise KeyboardInterrupt if an interrupt is pending."""
+    if _pending.is_set():
         _set_alarm(0)
         raise KeyboardInterrupt
 
 
-def _note(signum: int, frame: FrameType | None) -> None:
-    heed()
-    _came.set()
-    _set_alarm(PATIENCE)
+def _record_interrupt(signum: int, frame: FrameType | None) -> None:
+    check_interrupt()
+    _pending.set()
+    _set_alarm(GRACE_SECONDS)
 
 
 def _set_alarm(seconds: int) -> None:
     """Repeat the interrupt after `seconds`, or cancel that with 0. Windows has no alarms."""
     if hasattr(signal, "SIGALRM") and hasattr(signal, "alarm"):
         if seconds:
-            signal.signal(signal.SIGALRM, _note)
+            signal.signal(signal.SIGALRM, _record_interrupt)
         signal.alarm(seconds)

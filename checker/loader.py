@@ -82,14 +82,16 @@ def load(
     overrides: dict[str, Any] = without_unset({"world": world, "losses": losses})
     options = without_unset(scenario)
     if isinstance(target, System):
-        if given := [*overrides, *options, *(["params"] if params else [])]:
-            raise UsageError(f"{given[0]} cannot be applied to a loaded model; pass it to load()")
+        if rejected := [*overrides, *options, *(["params"] if params else [])]:
+            raise UsageError(
+                f"{rejected[0]} cannot be applied to a loaded model; pass it to load()"
+            )
         return target
     target = os.fspath(target) if isinstance(target, os.PathLike) else target
     if is_python(target):
-        if given := [*(options.pop("assumptions", None) or ()), *options]:
+        if rejected := [*(options.pop("assumptions", None) or ()), *options]:
             raise UsageError(
-                f"--{given[0]} applies only to TOML scenarios; configure a network with"
+                f"--{rejected[0]} applies only to TOML scenarios; configure a network with"
                 " Network(...) or --set"
             )
         if losses != ALL:
@@ -177,7 +179,7 @@ def load_network(target: Any, params: Mapping[str, object], recorded: str = "") 
         if not isinstance(target, str):
             name = getattr(target, "__name__", UNNAMED)
             return NetworkSystem(build_network(name, target, params), name, texts)
-        project, file, wanted = locate(target)
+        project, file, requested = locate(target)
         module = project.import_model()
         for key, value in params.items():
             if top_level(type(value).__module__) in project.hidden:
@@ -185,9 +187,9 @@ def load_network(target: Any, params: Mapping[str, object], recorded: str = "") 
                     f"the class of parameter {key} may be out of date: its file has changed;"
                     " restart Python, or pass the network's function instead of its file"
                 )
-        if not wanted and recorded in vars(module):
-            wanted = recorded
-        name = find_factory(module, file, wanted, params)
+        if not requested and recorded in vars(module):
+            requested = recorded
+        name = find_factory(module, file, requested, params)
         with project.imports():
             network = build_network(name, vars(module)[name], params)
     except (RoamcheckError, MemoryError):
@@ -249,7 +251,7 @@ def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target 
         raise UsageError(f"{path}: is a trace of a scenario, which it contains; leave out --model")
     if isinstance(target, System):
         return target
-    if target is not None:  # the recorded options, applied to today's version of the scenario
+    if target is not None:  # the recorded options, applied to the current version of the scenario
         free, overlay = config.scenario.free, config.scenario.overlay
         current = load(
             target, protocol=config.protocol, periods=overlay.periods if overlay else None
@@ -279,8 +281,8 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
     """Replay the result of `load_recording`, with a warning if the model has been edited."""
     trace = replay_recording(system, recording)
     if isinstance(recording, network_format.NetworkRecording):
-        then, now = recording.inputs.get("model_digest"), system.digest()
-        if then and now and then != now:
+        recorded, current = recording.inputs.get("model_digest"), system.digest()
+        if recorded and current and recorded != current:
             warning = "the model has changed since this trace was recorded, but it still replays"
             return replace(trace, warnings=(*trace.warnings, warning))
     return trace

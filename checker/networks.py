@@ -129,8 +129,8 @@ class NetworkSystem(System):
             if name not in (*known, NO_EXCEPTION):
                 choices = ", ".join(known or [NO_EXCEPTION])
                 raise UsageError(f"no property is called {name!r}; choose from {choices}")
-        wanted = self.selected or known
-        return replace(model, properties=tuple(p for p in model.properties if p.name in wanted))
+        selected = self.selected or known
+        return replace(model, properties=tuple(p for p in model.properties if p.name in selected))
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
         for prop in () if model is None else model.properties:

@@ -84,7 +84,7 @@ class SamplingOptions:
     strategy: str = "hypothesis"
     targets: bool = True  # let Hypothesis maximize the system's measures
     examples: int = 2_000  # executions
-    longest: int = 200  # steps per execution
+    max_steps: int = 200  # steps per execution
     seed: int = 0
     seconds: float | None = None
     database: Path | None = None  # Hypothesis's example database
@@ -94,12 +94,12 @@ class SamplingOptions:
         """Raise UsageError for an invalid value, or an option that the strategy does not have."""
         require_choice("strategy", self.strategy, STRATEGIES)
         require_integer("examples", self.examples or 0, 1)
-        require_integer("steps", self.longest or 0, 1)
+        require_integer("steps", self.max_steps or 0, 1)
         require_integer("compare", self.compare, 0)
         if not isinstance(self.seed, int):
             raise UsageError(f"seed must be an integer, got {self.seed!r}")
-        if self.strategy == "hypothesis" and self.longest > MAX_RUN_LENGTH:
-            raise UsageError(f"steps must be at most {MAX_RUN_LENGTH}, got {self.longest}")
+        if self.strategy == "hypothesis" and self.max_steps > MAX_RUN_LENGTH:
+            raise UsageError(f"steps must be at most {MAX_RUN_LENGTH}, got {self.max_steps}")
         if self.seconds is not None and not (
             isinstance(self.seconds, int | float) and self.seconds > 0
         ):
@@ -124,6 +124,6 @@ def require_integer(name: str, value: object, minimum: int) -> None:
         raise UsageError(f"{name} must be an integer of at least {minimum}, got {value!r}")
 
 
-def require_known(function: str, given: Iterable[str], known: Collection[str]) -> None:
-    if unknown := [name for name in given if name not in known]:
+def require_known(function: str, keywords: Iterable[str], known: Collection[str]) -> None:
+    if unknown := [name for name in keywords if name not in known]:
         raise UsageError(f"{function}() takes no {', '.join(unknown)}; it takes {', '.join(known)}")

@@ -1,4 +1,4 @@
-"""Folders for temporary files, which outlive no process for long."""
+"""Temporary folders that are cleaned up even if their process is killed."""
 
 from __future__ import annotations
 
@@ -14,26 +14,28 @@ try:
 except ImportError:  # Windows
     fcntl = None  # type: ignore[assignment]
 
-NAME, UNLOCKED = "roamcheck-scratch-", "roamcheck-new-"
+LOCKED_PREFIX, UNLOCKED_PREFIX = "roamcheck-scratch-", "roamcheck-new-"
 
 
 @contextmanager
 def scratch() -> Iterator[Path]:
-    """A folder that is removed at the end.
+    """Yield a locked temporary folder, and remove it afterwards.
 
-    Folders of processes that were killed are removed first: nobody holds their lock.
+    First removes the folders of killed processes, which are those whose lock is free.
     """
     if fcntl is None:  # without locks, an abandoned folder cannot be told from one in use
-        with tempfile.TemporaryDirectory(prefix=UNLOCKED, ignore_cleanup_errors=True) as folder:
+        with tempfile.TemporaryDirectory(
+            prefix=UNLOCKED_PREFIX, ignore_cleanup_errors=True
+        ) as folder:
             yield Path(folder)
         return
-    for left in Path(tempfile.gettempdir()).glob(f"{NAME}*"):
+    for leftover in Path(tempfile.gettempdir()).glob(f"{LOCKED_PREFIX}*"):
         with suppress(OSError):
-            os.close(lock(left))
-            shutil.rmtree(left, ignore_errors=True)
-    path = Path(tempfile.mkdtemp(prefix=UNLOCKED))
+            os.close(lock(leftover))
+            shutil.rmtree(leftover, ignore_errors=True)
+    path = Path(tempfile.mkdtemp(prefix=UNLOCKED_PREFIX))
     handle = lock(path)
-    path = path.rename(path.with_name(path.name.replace(UNLOCKED, NAME)))
+    path = path.rename(path.with_name(path.name.replace(UNLOCKED_PREFIX, LOCKED_PREFIX)))
     try:
         yield path
     finally:
@@ -42,9 +44,9 @@ def scratch() -> Iterator[Path]:
 
 
 def lock(folder: Path) -> int:
-    """Take the folder's lock until the answer, a file descriptor, is closed.
+    """Lock the folder and return a file descriptor; closing it releases the lock.
 
-    Raises OSError where another process has it.
+    Raises OSError if another process holds the lock.
     """
     handle = os.open(folder, os.O_RDONLY)
     try:

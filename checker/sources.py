@@ -1,7 +1,4 @@
-"""Which state of the sources gives an answer.
-
-What was worked out by another one, a checkpoint or compiled code, is not trusted.
-"""
+"""Hash roamcheck's own sources, to detect checkpoints and compiled code of another version."""
 
 from __future__ import annotations
 
@@ -13,23 +10,21 @@ from importlib.resources.abc import Traversable
 
 from roamcheck import __version__
 
-DECIDING = ("roamcheck.spec", "roamcheck.model", "roamcheck.checker")  # verdicts
+VERDICT_PACKAGES = ("roamcheck.spec", "roamcheck.model", "roamcheck.checker")
 
 
 @cache
 def digest(*packages: str) -> str:
-    """The first 16 hexadecimal digits of a SHA-256 over all Python files of
-    these packages; they may lie in an archive.
-    """
-    total = sha256()
+    """Return 16 hex digits of a SHA-256 over the packages' Python files, which may be zipped."""
+    hasher = sha256()
     for package in packages:
         for name, content in sorted(python_files(files(package), package)):
-            total.update(f"{name} {len(content)}\n".encode() + content)
-    return total.hexdigest()[:16]
+            hasher.update(f"{name} {len(content)}\n".encode() + content)
+    return hasher.hexdigest()[:16]
 
 
 def python_files(folder: Traversable, name: str) -> Iterator[tuple[str, bytes]]:
-    """The name and the content of each, in subfolders too."""
+    """Yield the path and contents of each Python file below `folder`."""
     for entry in folder.iterdir():
         if entry.is_dir():
             yield from python_files(entry, f"{name}/{entry.name}")
@@ -38,5 +33,5 @@ def python_files(folder: Traversable, name: str) -> Iterator[tuple[str, bytes]]:
 
 
 def version() -> str:
-    """The version of roamcheck, and which sources of it."""
-    return f"{__version__}, sources {digest(*DECIDING)}"
+    """Return the release number with a hash of all the code that can affect a verdict."""
+    return f"{__version__}, sources {digest(*VERDICT_PACKAGES)}"

@@ -1,8 +1,7 @@
-"""A property that holds may never have been put to the test: then `holds` says so, or is not said
-at all.
+"""Vacuity detection: find properties that hold only because their premise is never met.
 
-What would have to be there is asked like a property, beside the others: one that fails wherever
-the premise is met.
+Each premise is added to the model as an auxiliary property that is violated wherever the premise is
+met. If the auxiliary property holds, the original one holds vacuously.
 """
 
 from __future__ import annotations
@@ -16,61 +15,71 @@ from roamcheck.spec.violation import Violation
 
 from .verdict import Exploration, Holds, HoldsWithin, Unknown, Verdict
 
-OVER = Property(
+MOVES_COMPLETED = Property(
     "(the moves are over)",
     PropertyKind.RUN,
     (Predicate((), lambda _: Violation("so it is")),),
     required=False,
 )
-WHY = {
+UNCHECKED_REASONS = {
     PropertyKind.QUIESCENT: "it was asked in no state: no run comes to rest",
     PropertyKind.RUN: "it was asked of no run: in none are all moves over",
 }
 
 
 def premises_of(model: Model) -> dict[str, Property]:
-    """By property, what fails wherever that is put to the test."""
+    """Return, by property name, the auxiliary property that detects its premise."""
     return {
-        of.name: replace(of, name=f"({of.name} is tested)", predicates=of.premise, required=False)
-        for of in model.properties
-        if of.premise
+        prop.name: replace(
+            prop, name=f"({prop.name} is tested)", predicates=prop.premise, required=False
+        )
+        for prop in model.properties
+        if prop.premise
     }
 
 
 def with_premises(model: Model) -> Model:
-    """The model, asked whether its properties are put to the test too."""
-    return replace(model, properties=(*model.properties, OVER, *premises_of(model).values()))
+    """Return the model with the auxiliary properties added."""
+    return replace(
+        model, properties=(*model.properties, MOVES_COMPLETED, *premises_of(model).values())
+    )
 
 
-def explored(explore: Callable[..., Exploration], model: Model, **options: Any) -> Exploration:
-    """As `explore` does, with what was not put to the test among the verdicts."""
-    premises, found = premises_of(model), explore(with_premises(model), **options)
-    # a model that is bounded by itself is explored to its end too
-    held = (Holds, HoldsWithin) if found.complete else (Holds,)
+def explore_with_vacuity(
+    explore: Callable[..., Exploration], model: Model, **options: Any
+) -> Exploration:
+    """Run `explore`; mark vacuous properties, and make those never evaluated unknown."""
+    premises, exploration = premises_of(model), explore(with_premises(model), **options)
+    # A complete search of a model with a built-in bound returns HoldsWithin.
+    holding = (Holds, HoldsWithin) if exploration.complete else (Holds,)
     met = {
         name
-        for name in (OVER.name, *(premise.name for premise in premises.values()))
-        if not isinstance(found.verdicts[name], held)
+        for name in (MOVES_COMPLETED.name, *(premise.name for premise in premises.values()))
+        if not isinstance(exploration.verdicts[name], holding)
     }
-    asked = {
+    was_evaluated = {
         PropertyKind.EVERY_STATE: True,
-        PropertyKind.QUIESCENT: found.counts.quiescent > 0,
-        PropertyKind.RUN: OVER.name in met or found.counts.unfair_cycles > 0,
+        PropertyKind.QUIESCENT: exploration.counts.quiescent > 0,
+        PropertyKind.RUN: MOVES_COMPLETED.name in met or exploration.counts.unfair_cycles > 0,
         PropertyKind.RECURRENT: True,
         PropertyKind.STABILIZATION: True,
     }
 
-    def verdict(of: Property) -> Verdict:
-        said = found.verdicts[of.name]
-        if not isinstance(said, held):
-            return said
-        if not asked[of.kind]:
-            return Unknown(WHY[of.kind])
+    def verdict(prop: Property) -> Verdict:
+        reported = exploration.verdicts[prop.name]
+        if not isinstance(reported, holding):
+            return reported
+        if not was_evaluated[prop.kind]:
+            return Unknown(UNCHECKED_REASONS[prop.kind])
         return (
-            Holds(of.vacuity_note)
-            if isinstance(said, Holds) and of.name in premises and premises[of.name].name not in met
-            else said
+            Holds(prop.vacuity_note)
+            if isinstance(reported, Holds)
+            and prop.name in premises
+            and premises[prop.name].name not in met
+            else reported
         )
 
-    verdicts: Mapping[str, Verdict] = {of.name: verdict(of) for of in model.properties}
-    return replace(found, verdicts=verdicts, longer=found.longer & verdicts.keys())
+    verdicts: Mapping[str, Verdict] = {prop.name: verdict(prop) for prop in model.properties}
+    return replace(
+        exploration, verdicts=verdicts, not_shortest=exploration.not_shortest & verdicts.keys()
+    )

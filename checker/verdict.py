@@ -1,8 +1,7 @@
-"""What a search says: a verdict for each property, the counts, and the exit codes.
+"""What an engine returns: a verdict for each property, counterexamples and counts.
 
-A verdict is a closed type, so that an unfinished search cannot look like a proof.  Runs are
-given by numbers (of initial states and of steps), which any engine and the replayer can follow
-through the model.
+`Verdict` is a closed union, so an unfinished search cannot look like a proof. A path consists of
+indices into the model's initial states and steps, so it is independent of the engine.
 """
 
 from __future__ import annotations
@@ -18,12 +17,10 @@ from .exit_code import ExitCode as ExitCode
 
 @dataclass(frozen=True, slots=True)
 class Counterexample:
-    """A run that breaches a property: from `model.initial_states[initial]`, fire `model.steps[i]`
-    for each i of `steps`.
+    """An execution that violates a property in its last state.
 
-    The breach is in the last state.  If `loop` is a number, the steps from there on lead back to
-    where they began and can be repeated for ever: `steps[:loop]` is the stem, `steps[loop:]` one
-    turn.
+    It starts in `model.initial_states[initial]` and fires `model.steps[i]` for each i in `steps`.
+    If `loop` is set, it is a lasso with the stem `steps[:loop]` and the cycle `steps[loop:]`.
     """
 
     initial: int
@@ -33,37 +30,32 @@ class Counterexample:
 
     @property
     def length(self) -> int:
-        """Steps of every kind; for a run that goes on for ever, those
-        of the stem and of one turn.
-        """
+        """The number of steps; for a lasso, the stem plus one pass through the cycle."""
         return len(self.steps)
 
 
-def goes_on_for_ever(turn: Iterable[Step]) -> Violation:
-    """The breach of a run that repeats these steps for ever."""
-    return Violation("a run goes on for ever", (("turn", ", ".join(map(str, turn))),))
+def nontermination(cycle: Iterable[Step]) -> Violation:
+    """Return the violation for an execution that repeats `cycle` forever. Traces store its text."""
+    return Violation("a run goes on for ever", (("turn", ", ".join(map(str, cycle))),))
 
 
 @dataclass(frozen=True, slots=True)
 class Holds:
-    """Every state was explored.
-
-    `but` says why that means little: the property was never put to the test.
-    """
+    """The property holds in the whole state space. If it holds vacuously, `but` says why."""
 
     but: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class HoldsWithin:
-    """No breach was found, but not every state was explored: `bound` says which were."""
+    """No violation exists in the part of the state space that `bound` describes."""
 
     bound: str
 
 
 @dataclass(frozen=True, slots=True)
 class Violated:
-    """The shortest counterexample that the search found."""
+    """The property is violated; this is the shortest counterexample that the search found."""
 
     counterexample: Counterexample
 
@@ -77,25 +69,27 @@ class Unknown:
 
 @dataclass(frozen=True, slots=True)
 class NotApplicable:
-    """The property says nothing of this model."""
+    """The property is not defined for this model."""
 
     why: str
 
 
 @dataclass(frozen=True, slots=True)
 class Reachable:
-    """What was asked for comes about: the shortest run that leads there."""
+    """A `sometimes` goal is reachable; `run` is a path to it."""
 
     run: Counterexample
 
 
 @dataclass(frozen=True, slots=True)
 class Unreachable:
-    """What was asked for comes about in no state."""
+    """No reachable state satisfies a `sometimes` goal."""
 
 
 Verdict = Holds | HoldsWithin | Violated | Unknown | NotApplicable | Reachable | Unreachable
-RESTLESS = Violation("it has not come to rest")  # a simulation was cut off; no trace can show this
+NOT_QUIESCENT = Violation(
+    "it has not come to rest"
+)  # a simulation was cut off; no trace can show this
 
 
 def path_of(verdict: Verdict) -> Counterexample | None:
@@ -108,41 +102,39 @@ def path_of(verdict: Verdict) -> Counterexample | None:
 
 @dataclass(frozen=True, slots=True)
 class Counts:
-    """How much was explored.
+    """The size of the explored state graph.
 
-    The cycles are strongly connected components of protocol steps; none are sought on a truncated
+    Cycles are counted as strongly connected components of protocol steps, and only in a complete
     graph.
     """
 
-    states: int  # distinct ones, the initial ones among them
-    # enabled steps summed over the states, also those that change nothing or lead to the same
-    # target
+    states: int  # distinct states, including the initial ones
+    # Enabled steps, summed over all states. Includes self-loops and parallel edges.
     transitions: int
     depth: int  # steps to the farthest state
     quiescent: int  # states whose slots are all idle
-    # budget spent; some slot is never idle and never served
+    # Cycles, after the budget is spent, in which some slot is always busy and never served.
     unfair_cycles: int = 0
-    # fair, and no environment step is enabled on it: what is left of the budget waits for a silence
-    # that never comes
+    # Fair cycles with no environment step enabled: the remaining moves wait for quiescence forever.
     waiting_cycles: int = 0
 
 
-AGAIN = (PropertyKind.RECURRENT, PropertyKind.STABILIZATION)
-EVERY_RUN = (
+RECURRENCE_KINDS = (PropertyKind.RECURRENT, PropertyKind.STABILIZATION)
+LIVENESS_KINDS = (
     PropertyKind.RUN,
     PropertyKind.EVENTUALLY_ALWAYS,
     PropertyKind.TERMINATION,
     PropertyKind.LEADS_TO,
-    *AGAIN,
+    *RECURRENCE_KINDS,
 )
 # The property kinds that every engine evaluates, and those of the enabled-steps semantics.
 BASIC_KINDS = frozenset((PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN))
-NETWORK_KINDS = frozenset(PropertyKind).difference(AGAIN)
+NETWORK_KINDS = frozenset(PropertyKind).difference(RECURRENCE_KINDS)
 
 
-def judge(
+def decide_verdicts(
     model: Model,
-    found: Mapping[str, Counterexample],
+    counterexamples: Mapping[str, Counterexample],
     counts: Counts,
     complete: bool,
     failed: StepFailed | None,
@@ -156,106 +148,103 @@ def judge(
     A property whose kind is not in `supports` was never evaluated, so it is unknown.
     """
 
-    def verdict(of: Property) -> Verdict:
-        if of.kind not in supports:
+    def verdict(prop: Property) -> Verdict:
+        if prop.kind not in supports:
             return Unknown("this engine does not evaluate properties of this kind")
-        if of.name in found:
-            return (Reachable if of.kind is PropertyKind.REACHABILITY else Violated)(found[of.name])
+        if prop.name in counterexamples:
+            return (Reachable if prop.kind is PropertyKind.REACHABILITY else Violated)(
+                counterexamples[prop.name]
+            )
         if complete and not model.declares_quiescence:
             if not counts.states:
                 return Unknown("no initial state satisfies the `within` constraint")
-            if of.kind in EVERY_RUN and not has_fair_execution:
+            if prop.kind in LIVENESS_KINDS and not has_fair_execution:
                 return Unknown("every fair execution leaves the `within` constraint")
-            if of.kind is PropertyKind.QUIESCENT and not counts.quiescent:
+            if prop.kind is PropertyKind.QUIESCENT and not counts.quiescent:
                 return Unknown("not checked: no state is quiescent")
-            if of.name in vacuous:
+            if prop.name in vacuous:
                 return Holds("its premise never holds")
-        if complete and of.kind is PropertyKind.REACHABILITY:
+        if complete and prop.kind is PropertyKind.REACHABILITY:
             return Unreachable()
-        if complete and of.kind in AGAIN and model.bound is not None:
+        if complete and prop.kind in RECURRENCE_KINDS and model.bound is not None:
             return Unknown(f"nothing comes again within {model.bound}")
         if complete:
             return Holds() if model.bound is None else HoldsWithin(model.bound)
         if failed is not None:
             return Unknown(str(failed))
-        if of.kind in EVERY_RUN:
+        if prop.kind in LIVENESS_KINDS:
             return Unknown("the search did not come to its end")
         return HoldsWithin(
             f"the first {counts.states:,} states{' with reductions' if reduced else ''}, depth"
             f" {counts.depth}"
         )
 
-    return {of.name: verdict(of) for of in model.properties}
+    return {prop.name: verdict(prop) for prop in model.properties}
 
 
-def by_actions(model: Model, fired: Iterable[int]) -> dict[str, int]:
-    """How often the steps of each action fired, given how often each step
-    did; 0 for an action that never did.
-    """
-    found = dict.fromkeys((step.action for step in model.steps), 0)
-    for step, times in zip(model.steps, fired, strict=True):
-        found[step.action] += times
-    return found
+def count_by_action(model: Model, fired: Iterable[int]) -> dict[str, int]:
+    """Sum the per-step transition counts in `fired` by action name."""
+    totals = dict.fromkeys((step.action for step in model.steps), 0)
+    for step, count in zip(model.steps, fired, strict=True):
+        totals[step.action] += count
+    return totals
 
 
 @dataclass(frozen=True, slots=True)
 class Exploration:
-    """What one search found."""
+    """The result of one exhaustive search, before its counterexamples are replayed."""
 
     counts: Counts
     verdicts: Mapping[str, Verdict]  # by the property's name, in the order of model.properties
     complete: bool  # every reachable state was explored
     interrupted: bool
-    seconds: float  # search and properties
-    # transitions for each action of the model, in the order of model.steps; 0 for one that never
-    # fired
+    seconds: float  # including property evaluation
+    # Transitions per action, in the order of model.steps; 0 if the action never fired.
     steps_by_action: Mapping[str, int]
-    unfired: tuple[int, ...] = ()  # the steps that fired in no state explored
-    failed: StepFailed | None = None  # a step raised there, and the search ended
-    stopped: str | None = None  # what else ended the search too early: a disk that is full
-    collision_bound: float = 0.0  # on the probability that two states were taken for one
-    reductions: tuple[str, ...] = ()  # by which states that no verdict needs were left out
-    # the properties whose counterexample may not be the shortest for that
-    longer: frozenset[str] = frozenset()
-    growth: Growth | None = None  # where the states come from, if the engine knows
+    unfired: tuple[int, ...] = ()  # indices of the steps that never fired
+    failed: StepFailed | None = None  # the exception that ended the search
+    stopped: str | None = None  # any other reason for stopping early, such as a full disk
+    collision_bound: float = 0.0  # upper bound on the probability of a fingerprint collision
+    reductions: tuple[str, ...] = ()  # the state space reductions that were applied
+    # The properties whose counterexample is not guaranteed to be a shortest one.
+    not_shortest: frozenset[str] = frozenset()
+    growth: Growth | None = None  # None if the engine does not measure it
     bounded: bool = False  # the model's state constraint pruned a step or an initial state
 
 
 @dataclass(frozen=True, slots=True)
 class Growth:
-    """What made the state space grow."""
+    """Statistics that show which slots and steps make the state space large."""
 
-    values: Mapping[str, int]  # by slot: how many values it was seen with
-    # by step: how often it had to be evaluated; every other time it was looked up
-    reactions: Mapping[str, int]
-    answers: int  # entries of the look-up table
+    values: Mapping[str, int]  # distinct values per slot
+    # Memo table misses per step.
+    evaluations: Mapping[str, int]
+    table_entries: int  # size of the memo table
 
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """How far a search has come."""
+    """A snapshot of a running search, as passed to the `progress` callback."""
 
     states: int
     transitions: int
     frontier: int  # states found and not yet explored
     depth: int  # of the states being explored
     seconds: float
-    values: int = 0  # local values met, if the engine numbers them
-    answers: int = 0  # entries of its look-up table
-    expected: int | None = None  # states in all, if the levels found so far allow a guess
+    values: int = 0  # distinct slot values, if the engine interns them
+    answers: int = 0  # entries in the memo table
+    expected: int | None = None  # estimated total states, extrapolated from the BFS levels
 
 
 class StepFailed(Exception):
-    """The model raised `cause` where `step` was to be fired: a defect of the
-    model, with the shortest run that leads there.
-    """
+    """Firing `step` raised `cause`. Holds a shortest path to the state in which it did."""
 
     def __init__(
         self, step: Step, index: int, initial: int, steps: tuple[int, ...], cause: Exception
     ) -> None:
         super().__init__(f"{step} raised {type(cause).__name__} after {len(steps)} steps: {cause}")
         self.step = step
-        self.index = index  # its number in model.steps
+        self.index = index  # in model.steps
         self.initial = initial
         self.steps = steps  # from that initial state to the one in which it failed
         self.cause = cause

@@ -37,7 +37,7 @@ WAKE_SIGNAL: int | None = getattr(signal, "SIGURG", None)
 
 
 class CallTimeout(BaseException):
-    """Raised inside the stuck call. It is no `Exception`, so that retry loops let it pass."""
+    """Raised inside the stuck call. It is not an `Exception`, so retry loops let it pass."""
 
     message = ""
 

@@ -150,7 +150,7 @@ class Disabled:
 
 
 @deprecated.former_keywords(
-    "within", "guard", "narrows", react="act", fixed="footprint", claims="cost"
+    "within", "guard", "narrows", react="act", fixed="footprint", created="cost"
 )
 @dataclass(frozen=True, slots=True)
 class Step:

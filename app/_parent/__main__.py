@@ -1,4 +1,4 @@
-"""`python -m roamcheck`: the console script under its other name."""
+"""Entry point of `python -m roamcheck`."""
 
 from roamcheck.app.cli import main
 

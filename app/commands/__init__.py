@@ -1,1 +1,1 @@
-"""Commands with much to say of their own, one in each file."""
+"""The subcommands. Each parses its options, calls the checker and prints the result."""

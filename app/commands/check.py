@@ -11,18 +11,18 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.options import (
-    BOTH,
+    BOTH_WORLDS,
     CheckOptions,
     Size,
+    config_options,
     given_options,
     json_option,
     load_target,
-    pairs,
-    question_options,
+    parse_assignments,
     reject_options,
     set_option,
     spark_options,
-    to_question,
+    to_config,
     trace_options,
     warn_unused,
     world_option,
@@ -49,8 +49,8 @@ SINGLE_MODEL_OPTIONS = ("checkpoint", "max_memory", "debug", "counts", "cost", "
 
 @click.command(epilog="Example: roamcheck check figure-1b --protocol modular --json -")
 @click.argument("targets", nargs=-1, metavar="MODEL…")
-@world_option(BOTH)
-@question_options
+@world_option(BOTH_WORLDS)
+@config_options
 @click.option(
     "--engine",
     type=click.Choice(ENGINES),
@@ -176,7 +176,7 @@ def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
         raise click.UsageError("name a MODEL, or give --enumerate and bounds")
     else:
         reject_enumeration_bounds()
-    if options["world"] == BOTH:
+    if options["world"] == BOTH_WORLDS:
         reject_options(
             ("enumerating", "checkpoint", "cost"),
             "does not go with --world both: check one world at a time",
@@ -206,7 +206,7 @@ def to_engine_options(options: CheckOptions) -> EngineOptions:
         checkpoint=options["checkpoint"],
         resume=options["resume"],
         master=options["master"],
-        conf=pairs(options["conf"], "--conf"),
+        conf=parse_assignments(options["conf"], "--conf"),
         partitions=options["partitions"],
         debug=options["debug"],
         warn_only=True,
@@ -223,14 +223,14 @@ def check_target(
     params: Sequence[str],
 ) -> ExitCode:
     """Check one target in one world or in both; with both, the real one decides the exit code."""
-    cost_config = to_question(load_scenario(target), options) if options["cost"] else None
+    cost_config = to_config(load_scenario(target), options) if options["cost"] else None
     if cost_config is not None:
         see_that_it_counts(cost_config)
     results: list[Result] = []
-    for world in WORLDS if options["world"] == BOTH else (options["world"],):
+    for world in WORLDS if options["world"] == BOTH_WORLDS else (options["world"],):
         system = load_target(target, {**options, "world": world}, params)
         system = system.with_coverage() if options["counts"] else system
-        with report.aside(), report.progress(system.name) as progress:
+        with report.redirect_model_output(), report.progress(system.name) as progress:
             results.append(check_system(system, options["engine"], engine_options, progress))
         warn_if_stopped(target, results[-1], engine_options)
         if results[-1].stats.interrupted:
@@ -273,7 +273,7 @@ def coverage(result: Result) -> dict[str, Any]:
 
 
 def print_counts(result: Result) -> None:
-    report.explored(result.stats)
+    report.print_search_stats(result.stats)
     unexercised = coverage(result)
     for kind, guards in (unexercised["guards"] or {}).items():
         report.paragraphs([f"guards {kind.replace('_', ' ')}: {'; '.join(guards) or 'none'}"])

@@ -21,14 +21,14 @@ from roamcheck.app.options import (
     CheckOptions,
     EnumerationOptions,
     load_target,
-    need_z3,
     refuse,
     reject_options,
-    to_question,
+    require_z3,
+    to_config,
     warn_unused,
 )
 from roamcheck.checker.check import check_system
-from roamcheck.checker.interrupts import heed, held_back
+from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.pubsub.enumeration.space import (
     KINDS,
@@ -256,7 +256,7 @@ def outcome(task: Callable[[], int], options: EnumerationOptions) -> ExitCode | 
     """
 
     try:
-        need_z3("--enumerate")
+        require_z3("--enumerate")
     except EngineSetupError as error:
         return refuse(error)
     from concurrent.futures.process import BrokenProcessPool
@@ -264,7 +264,7 @@ def outcome(task: Callable[[], int], options: EnumerationOptions) -> ExitCode | 
     from roamcheck.checker.pubsub.solver import Undecided
 
     try:
-        with held_back():
+        with defer_interrupts():
             count = task()
         return None if count else refuse(BoundsError(nothing_found(options)))
     except RoamcheckError as error:
@@ -300,14 +300,14 @@ def nothing_found(options: EnumerationOptions) -> str:
 
 def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) -> None:
     """Print a line for each scenario, or write it to a file in `out`; exits."""
-    from roamcheck.checker.files import writable, write_text
+    from roamcheck.checker.files import require_writable_folder, write_text
 
     lines, began, count = report.JsonLines(json_to), monotonic(), 0
 
     def show() -> int:
         nonlocal count
         if out is not None:
-            writable(Path(out))
+            require_writable_folder(Path(out))
         for scenario in enumerated(options):
             count += 1
             lines.add(as_json_output(scenario))
@@ -334,7 +334,7 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
     """Explore each scenario to the end and say how many violate
     what, and the distinct causes; exits.
     """
-    from roamcheck.checker.files import writable
+    from roamcheck.checker.files import require_writable_folder
     from roamcheck.checker.pubsub.enumeration import batch
 
     lines, began, tally, written = (
@@ -347,9 +347,9 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
 
     def explore() -> int:
         if folder is not None:
-            writable(Path(folder))
+            require_writable_folder(Path(folder))
         task = batch.Task(
-            partial(to_question, options=options),
+            partial(to_config, options=options),
             options["mutant"],
             options["max_states"],
             options["max_depth"],
@@ -359,7 +359,7 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
         for finding in batch.findings(enumerated(options), task, options["workers"]):
             tally.add(finding)
             lines.add(batch.finding_record(finding))
-            heed()
+            check_interrupt()
         return tally.scenarios
 
     code, seconds = outcome(explore, options), monotonic() - began
@@ -374,7 +374,7 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
     except RoamcheckError as error:
         code = refuse(error)
     if tally.scenarios and not lines.quiet:
-        report.tally(tally, complete, seconds, written)
+        report.print_enumeration_summary(tally, complete, seconds, written)
     for name, why in tally.failed:
         report.warn(f"error: {name}: the model failed: {why}")
     sys.exit(tally.exit_code if code is None else code)

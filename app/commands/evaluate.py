@@ -13,7 +13,7 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.figures import saved
-from roamcheck.app.options import SEED, everywhere, pairs, refuse, warn_unused
+from roamcheck.app.options import SEED, common_options, parse_assignments, refuse, warn_unused
 from roamcheck.checker.sweeps import grid
 from roamcheck.checker.sweeps.grid import RUNS
 from roamcheck.checker.verdict import ExitCode
@@ -70,7 +70,7 @@ Cell = tuple[str, str, str]  # configuration, speed, protocol
 @click.option("--out", required=True, metavar="DIR", help="Where the runs are kept.")
 @click.option("--resume", is_flag=True, help="Go on with what is in DIR.")
 @click.option("--figures", metavar="DIR", help="Draw the papers' figures 5 to 9 into DIR.")
-@everywhere
+@common_options
 def evaluate(
     names: tuple[str, ...],
     speeds: str,
@@ -97,7 +97,7 @@ def evaluate(
         points = grid_points(
             names or tuple(CONFIGURATIONS), speeds, protocols, range(seed, seed + seeds)
         )
-        overrides = pairs(given, "--set"), pairs(reading, "--reading")
+        overrides = parse_assignments(given, "--set"), parse_assignments(reading, "--reading")
         if "speed" in overrides[0]:
             raise UsageError("--set speed would override the speed of every row; use --speeds")
         if all(point["protocol"] == "aodv" for point in points):

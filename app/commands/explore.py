@@ -10,14 +10,14 @@ import click
 
 from roamcheck.app import api, report
 from roamcheck.app.options import (
-    everywhere,
+    common_options,
     load_target,
     model_option,
     reject_options,
     set_option,
 )
 from roamcheck.checker import loader
-from roamcheck.checker.files import bundled
+from roamcheck.checker.files import bundled_scenarios
 from roamcheck.spec.errors import (
     UsageError,
 )
@@ -40,7 +40,7 @@ MAX_STATES, MAX_STATES_IF_UNBOUNDED = 100_000, 10_000
     "--port", type=click.IntRange(0, 65535), default=0, help="Where to serve (default: any)."
 )
 @click.option("--no-browser", is_flag=True, help="Only say the address.")
-@everywhere
+@common_options
 def explore(
     subject: str,
     protocol: str | None,
@@ -57,10 +57,10 @@ def explore(
     """
     from roamcheck.app.explorer.server import serve
 
-    if loader.takes_params(subject) or subject.endswith(".toml") or subject in bundled():
+    if loader.takes_params(subject) or subject.endswith(".toml") or subject in bundled_scenarios():
         reject_options(["model"], f"applies only to a trace, and {subject} is a model")
     trace = None
-    with report.aside():
+    with report.redirect_model_output():
         if model is not None or loader.is_trace(subject):
             reject_options(
                 ("protocol", "world", "given"), "does not apply to a trace, which records its own"
@@ -83,7 +83,7 @@ def explore(
     lines.add({"address": there})
     lines.close()
     if not lines.quiet:
-        report.say(f"{system.name}: {there}\nCtrl-C ends it.", at_once=True)
+        report.say(f"{system.name}: {there}\nCtrl-C ends it.", flush=True)
     if not no_browser:
         webbrowser.open(there)
     # In a thread of its own: what comes in the middle of an answer would be lost there.

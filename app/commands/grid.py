@@ -9,10 +9,10 @@ from typing import Any
 
 from roamcheck.app import api, report
 from roamcheck.app.options import (
-    BOTH,
+    BOTH_WORLDS,
     EnumerationOptions,
     SweepOptions,
-    pairs,
+    parse_assignments,
     reject_options,
     warn_unused,
 )
@@ -53,12 +53,12 @@ def sweep_grid(
         "applies only to TOML scenarios",
     )
     warn_unused([*SAMPLING_OPTIONS, "yes"], "on a sweep of a Python model; see `roamcheck search`")
-    combinations, conf = grid.grid(params), pairs(options["conf"], "--conf")
-    with report.aside():
+    combinations, conf = grid.grid(params), parse_assignments(options["conf"], "--conf")
+    with report.redirect_model_output():
         system = api.load(target, params=as_params(combinations[0])).select(options["properties"])
         if system.selected:
             system.with_model(lambda _: None)  # reports a misspelt property before any work
-    worlds = [*WORLDS] if BOTH in options["worlds"] else [*dict.fromkeys(options["worlds"])]
+    worlds = [*WORLDS] if BOTH_WORLDS in options["worlds"] else [*dict.fromkeys(options["worlds"])]
     points = [{**p, WORLD: world} for p in combinations for world in worlds] or combinations
     inputs = {
         "network": system.name,
@@ -78,7 +78,7 @@ def sweep_grid(
     location = absolute_target(target) if on_spark else target
     check = partial(check_point, location, system.selected, options["max_states"])
     try:
-        with report.aside(), report.counting("combinations", len(points)) as count:
+        with report.redirect_model_output(), report.counting("combinations", len(points)) as count:
             for row in (
                 grid.answers(check, remaining, out, options["master"], on_spark, conf)
                 if remaining

@@ -1,4 +1,4 @@
-"""`roamcheck list`: what there is to choose from."""
+"""`roamcheck list`: the bundled protocols, properties, readings, scenarios and mutants."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from typing import Any
 import click
 
 from roamcheck.app import report
-from roamcheck.app.options import everywhere, refuse
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.app.options import common_options, refuse
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
 from roamcheck.spec.errors import (
     RoamcheckError,
@@ -27,7 +27,7 @@ from roamcheck.spec.readings import ABLATIONS, ALL_READINGS
         ["protocols", "properties", "readings", "assumptions", "scenarios", "mutants"]
     ),
 )
-@everywhere
+@common_options
 def list_command(what: str, json_to: str | None) -> None:
     """List the protocols, properties, readings, assumptions, bundled scenarios or mutants."""
     lines = report.JsonLines(json_to)
@@ -45,7 +45,7 @@ def list_command(what: str, json_to: str | None) -> None:
 
 
 def cell_text(value: Any) -> str:
-    """A value as a cell of a table."""
+    """Format a JSON value for a table cell."""
     if isinstance(value, dict):
         return " ".join(str(part) for part in value.values())
     if isinstance(value, list | tuple):
@@ -54,7 +54,6 @@ def cell_text(value: Any) -> str:
 
 
 def protocol_rows() -> list[dict[str, Any]]:
-    """A row for each protocol."""
     return [
         {"name": p.name, "title": p.title, "source": p.source, "moves": sorted(p.moves)}
         for p in KNOWN_PROTOCOLS.values()
@@ -62,7 +61,6 @@ def protocol_rows() -> list[dict[str, Any]]:
 
 
 def property_rows() -> list[dict[str, Any]]:
-    """A row for each property."""
     return [
         {
             "name": p.name,
@@ -76,7 +74,7 @@ def property_rows() -> list[dict[str, Any]]:
 
 
 def reading_rows() -> list[dict[str, Any]]:
-    """A row for each reading; the printed value stands first."""
+    """Return a row per reading. Its first value is the one printed in the paper."""
     return [
         {
             "name": r.name,
@@ -90,43 +88,45 @@ def reading_rows() -> list[dict[str, Any]]:
 
 
 def assumption_rows() -> list[dict[str, Any]]:
-    """A row for each assumption: its values, what each world says of it, and what it means."""
+    """Return a row per assumption: its values, its default in each world, and its meaning."""
     worlds = {
-        world: {name: said.get(name, "") for name in ASSUMPTIONS} for world, said in WORLDS.items()
+        world: {name: defaults.get(name, "") for name in ASSUMPTIONS}
+        for world, defaults in WORLDS.items()
     }
     return [
         {
             "name": name,
             "values": list(values),
-            **{world: said[name] for world, said in worlds.items()},
-            "says": MEANING[name],
+            **{world: defaults[name] for world, defaults in worlds.items()},
+            "says": ASSUMPTION_DESCRIPTIONS[name],
         }
         for name, values in ASSUMPTIONS.items()
     ]
 
 
 def scenario_rows() -> list[dict[str, Any]]:
-    """A row for each bundled scenario."""
 
-    def size(s: Scenario) -> dict[str, Any]:
+    def size(scenario: Scenario) -> dict[str, Any]:
         return {
-            "brokers": len(s.brokers),
-            "subscribers": len(s.subscribers),
-            "events": len(s.events),
-            "moves": len(s.moves),
+            "brokers": len(scenario.brokers),
+            "subscribers": len(scenario.subscribers),
+            "events": len(scenario.events),
+            "moves": len(scenario.moves),
         }
 
-    return [{"name": s.name, **size(s), "title": s.title} for s in map(load_scenario, bundled())]
+    return [
+        {"name": scenario.name, **size(scenario), "title": scenario.title}
+        for scenario in map(load_scenario, bundled_scenarios())
+    ]
 
 
 def mutant_rows() -> list[dict[str, Any]]:
-    """A row for each mutant."""
     from roamcheck.checker.pubsub.coverage.mutants import as_rows
 
     return as_rows()
 
 
-MEANING = {
+ASSUMPTION_DESCRIPTIONS = {
     "in-flight": (
         "What was under way on a link that falls: returned to its sender, or lost. Returned keeps a"
         " promise that no network can keep: what comes back has not arrived. Doubtful: what was"

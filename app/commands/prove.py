@@ -10,14 +10,14 @@ from typing import Any, TypedDict, Unpack
 import click
 
 from roamcheck.app.options import (
-    everywhere,
-    need_z3,
-    pairs,
+    common_options,
+    parse_assignments,
     refuse,
+    require_z3,
     warn_unused,
 )
 from roamcheck.checker import loader
-from roamcheck.checker.interrupts import held_back
+from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.spec.errors import (
     RoamcheckError,
@@ -78,7 +78,7 @@ class ProveOptions(TypedDict):
     metavar="SCENARIO",
     help="Decide instead which filters of SCENARIO cover, overlap or equal which.",
 )
-@everywhere
+@common_options
 def prove(
     protocols: tuple[str, ...],
     json_to: str | None,
@@ -102,7 +102,7 @@ def prove(
             loader.require_scenario(target, "prove")
         if scenario is not None:
             warn_unused([*options, *(["protocols"] if protocols else [])], "with --filters")
-        need_z3("prove")
+        require_z3("prove")
         code = (
             compare_filters(scenario, lines)
             if scenario is not None
@@ -124,7 +124,7 @@ def prove_all(protocols: tuple[str, ...], lines: Any, options: ProveOptions) -> 
                 f"no property that can be proved is called {name!r}; choose from"
                 f" {', '.join(proving.PROVABLE)}"
             )
-    values = pairs(options["reading"], "--reading")
+    values = parse_assignments(options["reading"], "--reading")
     asked = [
         (name, *proving.asked_readings(options["readings"], values, name))
         for name in proving.asked_protocols(protocols, options["mutant"])
@@ -133,7 +133,7 @@ def prove_all(protocols: tuple[str, ...], lines: Any, options: ProveOptions) -> 
     with report.status() as observe:
         prover = proving.Prover(options["mutant"], started + options["timeout"], observe)
         try:
-            with held_back():
+            with defer_interrupts():
                 for protocol, readings, label in asked:
                     for proof in prover.prove(
                         protocol, readings, label, options["properties"] or proving.PROVABLE

@@ -10,7 +10,7 @@ from statistics import median
 from typing import Any
 
 from roamcheck.app import report
-from roamcheck.checker.interrupts import heed, held_back
+from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.pubsub.coverage.mutants import apply
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.simulator.experiment import Experiment
@@ -126,7 +126,7 @@ def run_experiment(
     )
     while run.advance(10.0):
         progress(run.now)
-        heed()
+        check_interrupt()
     return run
 
 
@@ -159,7 +159,7 @@ def simulate_radio(
     records: list[dict[str, Any]] = []
     notes: list[str] = []
     try:
-        with held_back(), report.status(config.configuration) as show:
+        with defer_interrupts(), report.status(config.configuration) as show:
             for k in range(seed, seed + runs):
                 label = f"run {len(records) + 1} of {runs}"
                 run = run_experiment(config, k, lambda now: show(f"{label}, {now:.0f} s"))  # noqa: B023

@@ -8,10 +8,10 @@ from pathlib import Path
 from time import monotonic
 from typing import Any
 
-from roamcheck.app.options import SearchOptions, need_z3, refuse, to_question, warn_unused
+from roamcheck.app.options import SearchOptions, refuse, require_z3, to_config, warn_unused
 from roamcheck.checker.exit_code import worst
-from roamcheck.checker.files import FileError, load_scenario, writable
-from roamcheck.checker.interrupts import held_back
+from roamcheck.checker.files import FileError, load_scenario, require_writable_folder
+from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.spec.errors import (
@@ -39,9 +39,9 @@ def reach_all(
         warn_unused(["tell"], "with --json -")
     codes: list[ExitCode] = []
     try:
-        need_z3("--guide z3")
+        require_z3("--guide z3")
         if folder is not None:
-            writable(Path(folder))
+            require_writable_folder(Path(folder))
         for name in scenarios:
             codes.append(reach_one(name, text, lines, folder, tell, options))
     except (FileError, EngineSetupError) as error:
@@ -65,8 +65,8 @@ def reach_one(
         return options["seconds"] is not None and monotonic() - began > options["seconds"]
 
     try:
-        asked = to_question(load_scenario(name), options)
-        with report.progress(asked.scenario.name) as observe, held_back():
+        asked = to_config(load_scenario(name), options)
+        with report.progress(asked.scenario.name) as observe, defer_interrupts():
             found = search.reach(
                 asked,
                 text,

@@ -9,7 +9,7 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.options import (
-    everywhere,
+    common_options,
     model_option,
     reject_options,
     warn_unused,
@@ -56,7 +56,7 @@ PAGES = ("html", "svg", "shiviz")
 )
 @click.option("--open", "opens", is_flag=True, help="Write the page beside TRACE, and open it.")
 @model_option
-@everywhere
+@common_options
 def replay_command(
     path: str,
     step: int | None,
@@ -73,7 +73,7 @@ def replay_command(
     lines = report.JsonLines(json_to)
     validate_options(step, interactive, form, lines.quiet)
     try:
-        with report.aside():
+        with report.redirect_model_output():
             system, recording = loader.load_recording(path, model)
             if step is not None and step > len(recording.steps):
                 raise UsageError(
@@ -118,7 +118,7 @@ def open_page(trace: Trace, path: Path) -> None:
     from roamcheck.app.explorer import export as forms
 
     try:
-        with report.aside():
+        with report.redirect_model_output():
             report.warn(f"note: the page is {forms.open_page(trace, path)}")
     except FileError as error:
         report.warn(f"error: {error}")
@@ -150,7 +150,7 @@ def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
     if form in PAGES:
         from roamcheck.app.explorer import export as forms
 
-        with report.aside():
+        with report.redirect_model_output():
             text = forms.render(trace, form, path)
     elif form in FORMS:
         text = FORMS[form](trace)

@@ -10,7 +10,7 @@ from roamcheck.app import report
 from roamcheck.app.options import refuse, refuse_target, warn_unused
 from roamcheck.checker.exit_code import ExitCode, worst
 from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.files import FileError, writable
+from roamcheck.checker.files import FileError, require_writable_folder
 from roamcheck.checker.loader import takes_params
 from roamcheck.checker.result import COLUMNS, Result
 from roamcheck.checker.traces.folder import TraceFolder
@@ -33,7 +33,7 @@ class Reporter:
         if traces is None and self.lines.quiet:
             return
         try:
-            writable(Path(traces or DEFAULT_FOLDER))
+            require_writable_folder(Path(traces or DEFAULT_FOLDER))
             self.folder = TraceFolder(Path(traces or DEFAULT_FOLDER))
         except FileError as error:
             if traces is not None:

@@ -17,9 +17,9 @@ from roamcheck.app import api, report
 from roamcheck.app.options import (
     SEED,
     Seconds,
-    everywhere,
+    common_options,
     load_target,
-    pairs,
+    parse_assignments,
     refuse,
     reject_options,
     set_option,
@@ -78,7 +78,7 @@ Runs = list[tuple[RunRecord, ValidationResult]]
     metavar="S", help="A run that never falls silent is ended after S seconds.",
 )  # fmt: skip
 @click.option("--logs", metavar="DIR", help="Keep the logs of each run in DIR, for `validate`.")
-@everywhere
+@common_options
 def run(
     name: str,
     protocol: str | None,
@@ -110,7 +110,7 @@ def run(
         options = {"protocol": protocol, "readings": readings, "reading": reading}
         system = load_target(name, options, given).on_sockets()
         click.get_current_context().with_resource(system.imports())
-        timing = parse_timing(system, spread, pairs(faults, "--fault"), most)
+        timing = parse_timing(system, spread, parse_assignments(faults, "--fault"), most)
         try:
             configs = system.node_configs(mutant)
         except ModelError as error:
@@ -132,7 +132,7 @@ def run(
             except KeyboardInterrupt:
                 report.warn("interrupted; this is what was seen so far")
         system = system.allowing_losses(max((record.lost for record, _ in runs), default=0))
-        with report.aside(), report.progress(f"check {system.name}") as progress:
+        with report.redirect_model_output(), report.progress(f"check {system.name}") as progress:
             verdicts = (
                 api.check(system, max_states=MAX_CHECKED_STATES, progress=progress).verdicts
                 if runs

@@ -10,7 +10,7 @@ import click
 from roamcheck.app import report
 from roamcheck.app.options import (
     EnumerationOptions,
-    everywhere,
+    common_options,
     refuse,
     warn_unused,
 )
@@ -39,7 +39,7 @@ from .lists import list_command
     metavar="DIR",
     help="Write each scenario to a file in DIR, instead of printing a line for it.",
 )
-@everywhere
+@common_options
 @click.pass_context
 def scenarios_group(
     context: click.Context,
@@ -63,7 +63,7 @@ def scenarios_group(
 
 
 @scenarios_group.command("list", epilog="Example: roamcheck scenarios list --json -")
-@everywhere
+@common_options
 @click.pass_context
 def scenarios_list(context: click.Context, json_to: str | None) -> None:
     """List the bundled scenarios."""
@@ -72,7 +72,7 @@ def scenarios_list(context: click.Context, json_to: str | None) -> None:
 
 @scenarios_group.command("show", epilog="Example: roamcheck scenarios show figure-1b")
 @click.argument("file")
-@everywhere
+@common_options
 def scenarios_show(file: str, json_to: str | None) -> None:
     """Print FILE (or the bundled scenario of that name) as it was understood, in canonical form."""
     lines = report.JsonLines(json_to)
@@ -91,7 +91,7 @@ def scenarios_show(file: str, json_to: str | None) -> None:
     "validate", epilog="Example: roamcheck scenarios validate my-scenario.toml"
 )
 @click.argument("files", nargs=-1, required=True, metavar="FILE…")
-@everywhere
+@common_options
 def scenarios_validate(files: tuple[str, ...], json_to: str | None) -> None:
     """Check that each FILE is a scenario that makes sense; say what is
     wrong in one line, or warn of what is odd.

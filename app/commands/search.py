@@ -14,10 +14,10 @@ from roamcheck.app.deprecated import generate
 from roamcheck.app.options import (
     SEED,
     SearchOptions,
-    everywhere,
+    common_options,
+    config_options,
     given_options,
     load_target,
-    question_options,
     reject_options,
     set_option,
     trace_options,
@@ -48,7 +48,7 @@ SAMPLING_ONLY = (
 @click.command(epilog="Example: roamcheck search hunt-child-above-parent --strategy swarm --seed 7")
 @click.argument("targets", nargs=-1, metavar="MODEL…")
 @world_option()
-@question_options
+@config_options
 @click.option(
     "--strategy",
     type=click.Choice(STRATEGIES),
@@ -112,7 +112,7 @@ SAMPLING_ONLY = (
 @trace_options
 @generate.generation_options
 @set_option
-@everywhere
+@common_options
 def search(
     targets: tuple[str, ...],
     json_to: str | None,
@@ -178,7 +178,7 @@ def search_target(
     reporter: Reporter, options: SearchOptions, target: loader.Target, params: Sequence[str]
 ) -> ExitCode:
     system = load_target(target, options, params)
-    with report.aside(), report.status(system.name) as show:
+    with report.redirect_model_output(), report.status(system.name) as show:
         result = api.search(
             system,
             strategy=options["strategy"],

@@ -15,13 +15,13 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.options import (
-    everywhere,
+    common_options,
     load_target,
     refuse,
     set_option,
 )
 from roamcheck.checker.filenames import log_file_name
-from roamcheck.checker.files import FileError, read_text, writable
+from roamcheck.checker.files import FileError, read_text, require_writable_folder
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
 from roamcheck.server.driver import Address
 from roamcheck.server.node import Node
@@ -46,7 +46,7 @@ from roamcheck.spec.errors import (
 @click.option("--mutant", metavar="NAME", help="Plant a fault.")
 @set_option
 @click.option("--log", metavar="DIR", help="Write what the node does to DIR/NODE.ndjson.")
-@everywhere
+@common_options
 def serve(
     name: str,
     node: str,
@@ -78,7 +78,7 @@ def serve(
         path = None if log is None else Path(log) / log_file_name(node)
         if path is not None:
             reject_newer_log(path)
-            writable(path.parent)
+            require_writable_folder(path.parent)
             path.parent.mkdir(parents=True, exist_ok=True)
         listener = open_listener(addresses[node])
         lines.add({"node": node, "at": list(addresses[node])})
@@ -89,7 +89,7 @@ def serve(
     if not lines.quiet:
         report.say(
             f"{node} listens at {addresses[node][0]}:{addresses[node][1]}; Ctrl-C ends it",
-            at_once=True,
+            flush=True,
         )
     server = Node(node, configs[node])
     with suppress(KeyboardInterrupt):

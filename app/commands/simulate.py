@@ -11,21 +11,21 @@ import click
 from roamcheck.app import report
 from roamcheck.app.options import (
     SEED,
-    QuestionOptions,
+    ConfigOptions,
     Seconds,
-    everywhere,
+    common_options,
+    config_options,
+    format_span,
     load_target,
-    pairs,
-    question_options,
+    parse_assignments,
     refuse_target,
     reject_options,
     warn_unused,
     world_option,
-    written,
 )
 from roamcheck.app.simulation import COLUMNS, SimulationResult, simulate_system
 from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.files import writable
+from roamcheck.checker.files import require_writable_folder
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.simulator.parameters import CONFIGURATIONS
 from roamcheck.simulator.timing import Span, Timing
@@ -46,7 +46,7 @@ RADIO_OPTIONS = {
 @click.command(epilog="Example: roamcheck simulate child-above-parent --runs 1000 --moves 10")
 @click.argument("name", metavar="MODEL|C2|C4|C8|C16|C32")
 @world_option()
-@question_options
+@config_options
 @click.option(
     "--set",
     "given",
@@ -78,7 +78,7 @@ RADIO_OPTIONS = {
     "--latency",
     type=Seconds(),
     metavar="SPAN",
-    default=written(USUAL.latency),
+    default=format_span(USUAL.latency),
     show_default=True,
     help="How long a message takes.",
 )
@@ -86,7 +86,7 @@ RADIO_OPTIONS = {
     "--finds-out",
     type=Seconds(),
     metavar="SPAN",
-    default=written(USUAL.notice),
+    default=format_span(USUAL.notice),
     show_default=True,
     help="When an end of a link notices that it has fallen.",
 )
@@ -123,7 +123,7 @@ RADIO_OPTIONS = {
     help="Write each run to DIR, as a trace; of C2 to C32 the first event that went astray, as a"
     " short run of the checker.",
 )
-@everywhere
+@common_options
 @click.pass_context
 def simulate(
     context: click.Context,
@@ -142,7 +142,7 @@ def simulate(
     traces: str | None,
     log: str | None,
     json_to: str | None,
-    **options: Unpack[QuestionOptions],
+    **options: Unpack[ConfigOptions],
 ) -> None:
     """Run a MODEL in time, and say in how many runs each property is
     violated.
@@ -163,7 +163,10 @@ def simulate(
                 context.params.keys() - RADIO_OPTIONS, "does not apply to the papers' radio world"
             )
             protocol, label = options["protocol"] or "mft-pubsub", options["readings"] or ""
-            readings, params = pairs(options["reading"], "--reading"), pairs(given, "--set")
+            readings, params = (
+                parse_assignments(options["reading"], "--reading"),
+                parse_assignments(given, "--set"),
+            )
             if "speed" in params:
                 warn_unused(["speed"], "with --set speed")
             speed_text = params.get("speed", f"{2.0 if speed is None else speed:g}")
@@ -174,9 +177,9 @@ def simulate(
         if system.trace_stem is None:
             reject_options(("traces", "log"), "does not go with --mutant")
         for folder in filter(None, (traces, log)):
-            writable(Path(folder))
+            require_writable_folder(Path(folder))
         timing = Timing(latency, finds_out, moves, loss, most=seconds)
-        with report.aside(), report.counting("runs", runs) as progress:
+        with report.redirect_model_output(), report.counting("runs", runs) as progress:
             result = simulate_system(system, runs, seed, timing, log is not None, progress)
             paths = save_runs(result, traces, log)
             failure = result.traces[NO_EXCEPTION] if result[NO_EXCEPTION].runs else None

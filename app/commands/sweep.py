@@ -14,10 +14,10 @@ from typing import Any, Unpack
 import click
 
 from roamcheck.app.options import (
-    BOTH,
+    BOTH_WORLDS,
     SweepOptions,
-    everywhere,
-    pairs,
+    common_options,
+    parse_assignments,
     refuse,
     refuse_target,
     reject_options,
@@ -69,7 +69,7 @@ AXES = (
         "--world",
         "worlds",
         multiple=True,
-        type=click.Choice([*WORLDS, BOTH]),
+        type=click.Choice([*WORLDS, BOTH_WORLDS]),
         help="As in check; repeatable.",
     ),
     click.option(
@@ -216,7 +216,7 @@ def options_of(*groups: tuple[Callable[..., Any], ...]) -> Callable[..., Any]:
     help="Of a protocol of one's own, FILE.py: a parameter and its values, 1..4 or a,b,c.",
 )
 @enumeration_options
-@everywhere
+@common_options
 def sweep(
     scenarios: tuple[str, ...],
     out: str,
@@ -254,7 +254,12 @@ def sweep(
         try:
             sys.exit(
                 sweep_grid(
-                    scenarios[0], pairs(parameters, "--set"), Path(out), lines, resume, options
+                    scenarios[0],
+                    parse_assignments(parameters, "--set"),
+                    Path(out),
+                    lines,
+                    resume,
+                    options,
                 )
             )
         except RoamcheckError as error:
@@ -353,8 +358,8 @@ def to_axes(options: SweepOptions) -> Any:
     return Axes(
         several(options["protocols"], PROTOCOLS),
         several(options["readings"], NAMED_SETS),
-        tuple(pairs(options["reading"], "--reading").items()),
-        tuple(WORLDS) if BOTH in options["worlds"] else several(options["worlds"]),
+        tuple(parse_assignments(options["reading"], "--reading").items()),
+        tuple(WORLDS) if BOTH_WORLDS in options["worlds"] else several(options["worlds"]),
         several(options["in_flight"]),
         several(options["bounce"]),
         several(options["client_links"]),
@@ -456,7 +461,7 @@ def run_all(
     observe("start", "Spark")
     with spark_session(
         options["master"],
-        {**SETTINGS, **pairs(options["conf"], "--conf")},
+        {**SETTINGS, **parse_assignments(options["conf"], "--conf")},
         "roamcheck sweep",
         quick=True,
     ) as session:

@@ -13,13 +13,13 @@ from typing import Any
 import click
 
 from roamcheck.app.options import (
-    everywhere,
-    pairs,
+    common_options,
+    parse_assignments,
     refuse,
     warn_unused,
 )
-from roamcheck.checker.files import FileError, writable, write_text
-from roamcheck.checker.interrupts import held_back
+from roamcheck.checker.files import FileError, require_writable_folder, write_text
+from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.pubsub.coverage.line_tags import Lines, describe
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.spec.errors import (
@@ -48,7 +48,7 @@ SAID = {  # how a table of verdicts says what it is about
     help="Write the smallest trace of each cause to DIR (default: traces in the sweep's folder).",
 )
 @click.option("--figures", metavar="DIR", help="Draw figures into DIR, as SVG and PNG.")
-@everywhere
+@common_options
 def sweep_report(
     folder: str,
     traces: str | None,
@@ -109,10 +109,10 @@ def summarized(
         )
     into = Path(traces) if traces is not None else None if quiet else folder / "traces"
     for place in filter(None, (into, None if figures is None else Path(figures))):
-        writable(place)
+        require_writable_folder(place)
     with report.status() as say:
         say("reading the files" if master == NONE else "starting Spark")
-        with held_back(), to_session(master, conf) as session:
+        with defer_interrupts(), to_session(master, conf) as session:
             say("asking")
             summary = Summary(session, there)
             found, causes = summary.all(), []
@@ -141,7 +141,7 @@ def to_session(master: str | None, conf: tuple[str, ...]) -> AbstractContextMana
         return nullcontext()
     from roamcheck.checker.spark.session import spark_session
 
-    return spark_session(master, pairs(conf, "--conf"), "roamcheck report", quick=True)
+    return spark_session(master, parse_assignments(conf, "--conf"), "roamcheck report", quick=True)
 
 
 # ---- told to a person ----------------------------------------------------------------------------

@@ -9,7 +9,7 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.options import (
-    everywhere,
+    common_options,
     load_options,
     refuse,
     set_option,
@@ -36,7 +36,7 @@ from roamcheck.spec.errors import (
 @set_option
 @click.option("--tell", is_flag=True, help="Tell the run, step by step.")
 @click.option("--trace", metavar="FILE", help="Write the run to FILE, for `replay` and `explore`.")
-@everywhere
+@common_options
 def validate(
     logs: str,
     name: str | None,
@@ -61,7 +61,7 @@ def validate(
         options = load_options(
             {"protocol": protocol, "readings": readings, "reading": reading}, given
         )
-        with report.aside(), report.status(logs) as show:
+        with report.redirect_model_output(), report.status(logs) as show:
             show("validating")
             result = validate_logs(loader.load_for_logs(Path(logs), name, **options), Path(logs))
             text = str(result.trace) if tell else ""

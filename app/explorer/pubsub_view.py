@@ -9,7 +9,7 @@ from dataclasses import asdict, fields, is_dataclass, replace
 from typing import Any, cast
 
 from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.outlook import Endings
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.instrumentation import source
@@ -155,7 +155,7 @@ def commands(found: Trace, trace: str) -> list[str]:
     option in which it differs from the file.
     """
     config, again = config_of(found), [f"roamcheck replay {trace}"]
-    if found.property is None or config.scenario.name not in bundled():
+    if found.property is None or config.scenario.name not in bundled_scenarios():
         return again
     file, free = load_scenario(config.scenario.name), config.scenario.free
     if replace(file, free=replace(file.free, losses=free.losses, repeats=free.repeats)) != (

@@ -1,0 +1,1 @@
+"""The pytest plugin: the `roamcheck` fixture and marker, and scenario files as tests."""

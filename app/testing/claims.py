@@ -1,4 +1,4 @@
-"""`Claim`: assertions about a `Result` that fail a pytest test with the counterexample."""
+"""`ModelAssertions`: assertions that fail a pytest test with the counterexample."""
 
 from __future__ import annotations
 
@@ -11,7 +11,8 @@ from functools import cached_property, partial
 from hashlib import sha256
 from itertools import count
 from pathlib import Path
-from typing import Any, NoReturn, Self, TypeVar
+from types import FrameType
+from typing import NoReturn, Self, TypeVar
 
 import pytest
 
@@ -35,8 +36,8 @@ WRITTEN = pytest.StashKey[dict[Path, str]]()  # the traces that a test has writt
 MAX_STEM_LENGTH = 150
 
 
-class Claim:
-    """A model under test. Each assertion returns the claim, so that they can be chained."""
+class ModelAssertions:
+    """A model under test. Each assertion returns `self`, so that they can be chained."""
 
     def __init__(self, item: pytest.Item, load: Callable[[], System], engine: EngineChoice) -> None:
         self._item, self._load, self._engine = item, load, engine
@@ -45,12 +46,12 @@ class Claim:
     @cached_property
     def system(self) -> System:
         self.is_used = True
-        return attempt(self._item, self._load)
+        return call_or_fail(self._item, self._load)
 
     @cached_property
     def result(self) -> Result:
         """The result, computed on first use. Bad input fails the test."""
-        return attempt(self._item, cached_result, self._item.config, self.system, self._engine)
+        return call_or_fail(self._item, cached_result, self._item.config, self.system, self._engine)
 
     @property
     def verdicts(self) -> Mapping[str, Verdict]:
@@ -58,7 +59,7 @@ class Claim:
 
     def counterexample(self, name: PropertyName) -> Counterexample | None:
         """Return the property's counterexample, if there is one."""
-        verdict = attempt(self._item, self.result.__getitem__, name).verdict
+        verdict = call_or_fail(self._item, self.result.__getitem__, name).verdict
         return verdict.counterexample if isinstance(verdict, Violated) else None
 
     def story(self, name: PropertyName) -> str:
@@ -71,16 +72,16 @@ class Claim:
         With the engine "search" it is enough that no violation is found.
         """
         for name in names:
-            attempt(self._item, self._replay_saved, name)
-        chosen = attempt(self._item, self.result.names_to_assert, *names)
-        return attempt(self._item, self._assert, chosen, self._why_not_holds)
+            call_or_fail(self._item, self._replay_saved, name)
+        chosen = call_or_fail(self._item, self.result.names_to_assert, *names)
+        return call_or_fail(self._item, self._assert, chosen, self._why_not_holds)
 
     def violated(self, *names: PropertyName, within: int | None = None) -> Self:
         """Assert that each property is violated, in at most `within` steps."""
         if not names:
             fail(self._item, "violated: name a property")
         why_not = partial(self._why_not_violated, within)
-        return attempt(self._item, self._assert, map(property_name, names), why_not)
+        return call_or_fail(self._item, self._assert, map(property_name, names), why_not)
 
     def counts(self, **expected: int) -> Self:
         """Assert the numbers of `states`, `transitions` or `quiescent` states, or the `depth`."""
@@ -88,14 +89,16 @@ class Claim:
             fail(self._item, "counts(...) needs an exhaustive engine, not engine='search'")
         if self.result.failure is not None:
             self.holds()  # reports the exception
-        stats = attempt(self._item, self._unreduced).stats
+        stats = call_or_fail(self._item, self._unreduced).stats
         if (actual := {name: getattr(stats, name, None) for name in expected}) != expected:
             fail(self._item, f"expected {expected}, and found {actual}")
         return self
 
     def runs(self, steps: Sequence[str]) -> Self:
         """Assert that these steps, such as "deliver(b1, s)", can happen in this order."""
-        if why := attempt(self._item, self.system.with_model, partial(why_not_executable, steps)):
+        if why := call_or_fail(
+            self._item, self.system.with_model, partial(why_not_executable, steps)
+        ):
             fail(self._item, why)
         return self
 
@@ -177,19 +180,19 @@ class Claim:
 def why_not_executable(steps: Sequence[str], model: Model) -> str | None:
     """Return why the model has no execution with these steps, or None if it has one."""
     states = list(model.initial_states)
-    for number, wanted in enumerate(steps, 1):
+    for number, label in enumerate(steps, 1):
         choices = [(state, step) for state in states for step in enabled(model, state)]
-        results = [fire(model, step, state) for state, step in choices if str(step) == wanted]
+        results = [fire(model, step, state) for state, step in choices if str(step) == label]
         states = [state for state in results if not isinstance(state, Disabled)]
         if not states:
-            exists = wanted in map(str, model.steps)
-            problem = f"{wanted} cannot happen" if exists else f"there is no {wanted}"
+            exists = label in map(str, model.steps)
+            problem = f"{label} cannot happen" if exists else f"there is no {label}"
             possible = ", ".join(sorted({str(step) for _, step in choices}))
             return f"step {number}: {problem}; these can: {possible}"
     return None
 
 
-def attempt(item: pytest.Item, function: Callable[..., T], *arguments: object) -> T:
+def call_or_fail(item: pytest.Item, function: Callable[..., T], *arguments: object) -> T:
     """Call `function`; an expected error fails the test with its message alone."""
     try:
         return function(*arguments)
@@ -201,7 +204,7 @@ def attempt(item: pytest.Item, function: Callable[..., T], *arguments: object) -
 def fail(item: pytest.Item, message: str) -> NoReturn:
     """Fail the test with `message` and the test's current line, without a traceback."""
     __tracebackhide__ = True
-    frame: Any = sys._getframe()
+    frame: FrameType | None = sys._getframe()
     while frame is not None and Path(frame.f_code.co_filename) != item.path:
         frame = frame.f_back
     if frame is not None:

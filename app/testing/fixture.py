@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -13,13 +13,14 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.checker.loader import LOAD_OPTIONS, Target
+from roamcheck.checker.result import PropertyName
 from roamcheck.checker.system import System
 from roamcheck.model.interface import Model
 from roamcheck.spec.errors import UsageError
 
-from .claims import Claim, fail
+from .claims import ModelAssertions, fail
 from .engines import EngineChoice
-from .logs import LogClaim
+from .logs import LogAssertions
 
 ENGINE_KEYWORDS = ("engine", "max_states", "debug")
 KEYWORDS = ("scenario", *LOAD_OPTIONS, "properties", *ENGINE_KEYWORDS)
@@ -31,10 +32,10 @@ class Checker:
 
     def __init__(self, item: pytest.Item) -> None:
         self._item = item
-        self.claims: list[Claim | LogClaim] = []
+        self.created: list[ModelAssertions | LogAssertions] = []
 
-    def __call__(self, scenario: Target | None = None, **options: Any) -> Claim:
-        """Return a claim about a network or scenario.
+    def __call__(self, scenario: Target | None = None, **options: Any) -> ModelAssertions:
+        """Return the assertions for a network or scenario.
 
         The keywords are those of `roamcheck.load`, and `properties`, `engine` ("tabled",
         "reference" or "search"), `max_states` and `debug`.
@@ -44,8 +45,10 @@ class Checker:
         if scenario is not None:
             options["scenario"] = scenario
         engine = EngineChoice(**{key: options[key] for key in ENGINE_KEYWORDS if key in options})
-        self.claims.append(claim := Claim(self._item, partial(self._load, options), engine))
-        return claim
+        self.created.append(
+            assertions := ModelAssertions(self._item, partial(self._load, options), engine)
+        )
+        return assertions
 
     network = __call__
 
@@ -58,12 +61,12 @@ class Checker:
             if beside.suffix and beside.with_name(beside.name.partition(":")[0]).is_file():
                 target = beside
         system = api.load(target, **{key: options[key] for key in LOAD_OPTIONS if key in options})
-        return api.selected(system, options.get("properties") or ())
+        return api.load_selected(system, options.get("properties") or ())
 
-    def log(self, folder: str | os.PathLike[str], of: Target | None = None) -> LogClaim:
-        """Return a claim about the logs in `folder`; `of` is their model."""
-        self.claims.append(claim := LogClaim(self._item, Path(folder), of))
-        return claim
+    def log(self, folder: str | os.PathLike[str], of: Target | None = None) -> LogAssertions:
+        """Return the assertions for the logs in `folder`; `of` is their model."""
+        self.created.append(assertions := LogAssertions(self._item, Path(folder), of))
+        return assertions
 
     def model(
         self,
@@ -72,7 +75,7 @@ class Checker:
         engine: str | None = None,
         max_states: int | None = None,
         debug: bool | None = None,
-    ) -> Claim:
+    ) -> ModelAssertions:
         """Check a hand-written transition system. Deprecated: write a `Network` instead."""
         from roamcheck.app.deprecated.models import system_of
 
@@ -81,7 +84,7 @@ class Checker:
             DeprecationWarning,
             stacklevel=2,
         )
-        return Claim(
+        return ModelAssertions(
             self._item,
             partial(system_of, model),
             EngineChoice(engine, max_states, debug, reduce=False),
@@ -89,9 +92,9 @@ class Checker:
 
 
 def require_keywords(
-    item: pytest.Item, caller: str, given: Mapping[str, Any], known: tuple[str, ...]
+    item: pytest.Item, caller: str, keywords: Mapping[str, Any], known: tuple[str, ...]
 ) -> None:
-    if unknown := [name for name in given if name not in known]:
+    if unknown := [name for name in keywords if name not in known]:
         fail(item, f"{caller} takes no {', '.join(unknown)}; it takes {', '.join(known)}")
 
 
@@ -110,8 +113,8 @@ def marker_options(item: pytest.Item) -> dict[str, Any]:
     return options
 
 
-def marker_claim(item: pytest.Item) -> Claim:
-    """Return the claim about the model that the test's marker names."""
+def marker_assertions(item: pytest.Item) -> ModelAssertions:
+    """Return the assertions for the model that the test's marker names."""
     if item.get_closest_marker("roamcheck") is None:
         fail(item, "roamcheck_answer needs @pytest.mark.roamcheck(…); this test has no such marker")
     return Checker(item)()
@@ -119,26 +122,26 @@ def marker_claim(item: pytest.Item) -> Claim:
 
 def check_marker(item: pytest.Item) -> None:
     """Assert what the marker expects. A marker alone asserts every required property."""
-    options, claim = marker_options(item), marker_claim(item)
+    options, assertions = marker_options(item), marker_assertions(item)
     holds, violated, within = map(options.get, EXPECTATIONS)
     if within is not None and not violated:
         fail(item, "@pytest.mark.roamcheck(within=…) is about violated=…, which is missing")
     if holds:
-        claim.holds(*as_names(holds))
+        assertions.holds(*as_names(holds))
     for name in as_names(violated):
         limit = violated[name] if isinstance(violated, Mapping) else None
-        claim.violated(name, within=within if limit is None else limit)
+        assertions.violated(name, within=within if limit is None else limit)
     uses_fixture = {"roamcheck", "roamcheck_answer"} & {*getattr(item, "fixturenames", ())}
     if not holds and not violated and not uses_fixture:
-        claim.holds(*as_names(options.get("properties")))
+        assertions.holds(*as_names(options.get("properties")))
 
 
-def as_names(value: Any) -> list[Any]:
+def as_names(value: PropertyName | Iterable[PropertyName] | None) -> list[PropertyName]:
     return [value] if isinstance(value, str) or callable(value) else [*(value or ())]
 
 
 def require_assertions(item: pytest.Item) -> None:
-    """Fail a test that created a claim and asserted nothing about it."""
+    """Fail a test that passed a model to the fixture and asserted nothing about it."""
     checker = getattr(item, "funcargs", {}).get("roamcheck")
-    if checker is not None and not all(claim.is_used for claim in checker.claims):
+    if checker is not None and not all(assertions.is_used for assertions in checker.created):
         fail(item, f"{item.name} calls roamcheck and claims nothing: add .holds(…) or .violated(…)")

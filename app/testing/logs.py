@@ -1,4 +1,4 @@
-"""Claims about logs: `roamcheck.log("runs.d/0003").is_a_run().holds("delivered")`."""
+"""Assertions about logs: `roamcheck.log("runs.d/0003").is_a_run().holds("delivered")`."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from roamcheck.checker.loader import Target
 from roamcheck.checker.logs.validation import Conformance, ValidationResult
 from roamcheck.checker.result import PropertyName, property_name
 
-from .claims import attempt, fail
+from .claims import call_or_fail, fail
 
 
-class LogClaim:
+class LogAssertions:
     """Assertions about a folder of logs. They fail with the output of `validate`."""
 
     def __init__(self, item: pytest.Item, folder: Path, target: Target | None) -> None:
@@ -27,7 +27,7 @@ class LogClaim:
     @cached_property
     def result(self) -> ValidationResult:
         self.is_used = True
-        return attempt(self._item, api.validate, self.folder, self.target)
+        return call_or_fail(self._item, api.validate, self.folder, self.target)
 
     def is_a_run(self) -> Self:
         """Assert that the logs are a complete execution of the model."""

@@ -1,4 +1,4 @@
-"""Names that the plugin and its claims share."""
+"""Keys of the `user_properties` that carry results from a test to pytest's summary."""
 
-TRACE = "roamcheck-trace"  # under which a report says where a trace was written
-SAMPLED = "roamcheck-sampled"  # and which property was not seen violated, but is not known to hold
+TRACE = "roamcheck-trace"  # the path of a saved trace
+SAMPLED = "roamcheck-sampled"  # a property that sampling neither refuted nor proved

@@ -1,9 +1,9 @@
-"""The pytest plugin: scenario files as tests, and tests that claim what holds and what is violated.
+"""The pytest plugin: options, fixtures and the collection of scenario files.
 
-pytest imports this module in every run where roamcheck is installed, so it imports nothing of
-roamcheck until something is asked.
+pytest imports this module in every run where roamcheck is installed, so the checker itself is
+imported only when a test needs it.
 
-    pytest my-scenarios --roamcheck              # each *.toml of a scenario: a test per property
+    pytest my-scenarios --roamcheck              # one test per scenario file and property
 
     def test_far_move(roamcheck):
         roamcheck("broker-migration-far").violated("no-routing-loop", within=9)
@@ -27,17 +27,16 @@ import pytest
 from .names import SAMPLED, TRACE
 
 if TYPE_CHECKING:
-    from .claims import Claim
+    from .claims import ModelAssertions
     from .fixture import Checker
     from .scenario_files import ScenarioFile
 
-HEAD = 1 << 16  # characters of a file that are looked at to see whether it is a scenario
+SNIFF_LENGTH = 1 << 16  # characters read to decide whether a file is a scenario
 FORMAT = re.compile(r"""^\s*["']?format["']?\s*=\s*["']roamcheck-scenario/""", re.MULTILINE)
 EXPECT = re.compile(r"^\s*(\[\[?\s*expect\s*[\].]|expect\s*[.=])", re.MULTILINE)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """The options, all of them named after the plugin."""
     group = parser.getgroup("roamcheck", "model checking with roamcheck")
     group.addoption(
         "--roamcheck",
@@ -51,7 +50,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
     group.addoption(
         "--roamcheck-examples",
-        type=positive,
+        type=positive_int,
         metavar="N",
         help="How many runs the engine search tries.",
     )
@@ -60,7 +59,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
     group.addoption(
         "--roamcheck-max-states",
-        type=positive,
+        type=positive_int,
         metavar="N",
         help="Stop after N states; what is still open then fails as undecided.",
     )
@@ -82,15 +81,14 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
 
 
-def positive(text: str) -> int:
-    """A number from 1 on; raises ValueError."""
+def positive_int(text: str) -> int:
     if int(text) < 1:
         raise ValueError(text)
     return int(text)
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Declare the marker; settle where traces go before workers are told."""
+    """Register the marker, and make the trace folder absolute before xdist workers start."""
     text = (
         "what to ask of a scenario, and what is expected: scenario, protocol, readings, reading,"
         " world, assumptions, losses, repeats, properties,"
@@ -105,22 +103,20 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> ScenarioFile | None:
-    """A scenario that is named on the command line, that expects something, or
-    whatever scenario where all are asked for.
-    """
+    """Collect a scenario that is named explicitly or has `[expect]`; with --roamcheck, any."""
     if file_path.suffix != ".toml" or not file_path.is_file():
         return None
     with file_path.open(encoding="utf-8", errors="replace") as file:
-        head = file.read(HEAD)
+        head = file.read(SNIFF_LENGTH)
     if FORMAT.search(head) is None:
         return None
     config = parent.config
-    asked = (
+    is_requested = (
         config.option.roamcheck
         or config.getini("roamcheck_collect")
         or parent.session.isinitpath(file_path)
     )
-    if not asked and EXPECT.search(head) is None:
+    if not is_requested and EXPECT.search(head) is None:
         return None
     from .scenario_files import ScenarioFile
 
@@ -129,9 +125,7 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> ScenarioFi
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
-    """What a marker expects is seen to before the test runs; afterwards, that whatever was asked
-    was also claimed.
-    """
+    """Check the marker's expectations before the test, and forgotten assertions after it."""
     if item.get_closest_marker("roamcheck") is not None:
         from .fixture import check_marker
 
@@ -153,25 +147,25 @@ def roamcheck(request: pytest.FixtureRequest) -> Checker:
 
 
 @pytest.fixture
-def roamcheck_answer(request: pytest.FixtureRequest) -> Claim:
-    """What came of the question that the test's marker asks."""
-    from .fixture import marker_claim
+def roamcheck_answer(request: pytest.FixtureRequest) -> ModelAssertions:
+    """The result and assertions for the model that `@pytest.mark.roamcheck` names."""
+    from .fixture import marker_assertions
 
-    return marker_claim(request.node)
+    return marker_assertions(request.node)
 
 
 def pytest_terminal_summary(terminalreporter: Any) -> None:
-    """Where the traces are, and what no engine has proved."""
+    """List the saved traces, and count the assertions that passed by sampling only."""
     reports = (
         report
-        for some in terminalreporter.stats.values()
-        for report in some
+        for group in terminalreporter.stats.values()
+        for report in group
         if getattr(report, "when", None) == "call"
     )
-    told = [pair for report in reports for pair in report.user_properties]
+    user_properties = [pair for report in reports for pair in report.user_properties]
     folder, sampled = (
         terminalreporter.config.option.roamcheck_traces,
-        sum(name == SAMPLED for name, _ in told),
+        sum(name == SAMPLED for name, _ in user_properties),
     )
     if sampled:
         claims = f"{sampled} claim{'' if sampled == 1 else 's'} that a property holds"
@@ -180,7 +174,7 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:
             " nothing"
         )
     if folder is not None:
-        paths = sorted({value for name, value in told if name == TRACE})
+        paths = sorted({value for name, value in user_properties if name == TRACE})
         terminalreporter.section("roamcheck traces")
         terminalreporter.write_line(
             "\n".join(paths)

@@ -18,7 +18,7 @@ from roamcheck.model.scenario import Expectation, Expected, Scenario
 from roamcheck.spec.errors import RoamcheckError, UsageError
 from roamcheck.spec.properties import PROPERTIES
 
-from .claims import Claim, fail
+from .claims import ModelAssertions, fail
 from .engines import EngineChoice
 
 
@@ -62,14 +62,14 @@ class ScenarioItem(pytest.Item):
             self.add_marker(pytest.mark.xdist_group(str(self.path)))
 
     def runtest(self) -> None:
-        claim, expected = Claim(self, self.load, EngineChoice()), self.expected
+        assertions, expected = ModelAssertions(self, self.load, EngineChoice()), self.expected
         try:
             if expected.violated:
-                claim.violated(expected.property, within=expected.within)
+                assertions.violated(expected.property, within=expected.within)
             else:
-                claim.holds(expected.property)
+                assertions.holds(expected.property)
         except pytest.fail.Exception as failure:
-            if claim.system.world != "real" or not self.is_met_in_ideal_world():
+            if assertions.system.world != "real" or not self.is_met_in_ideal_world():
                 raise
             message = failure.msg
         else:
@@ -81,7 +81,7 @@ class ScenarioItem(pytest.Item):
         )
 
     def is_met_in_ideal_world(self) -> bool:
-        result = Claim(self, partial(self.load, world="ideal"), EngineChoice()).result
+        result = ModelAssertions(self, partial(self.load, world="ideal"), EngineChoice()).result
         name, within = self.expected.property, self.expected.within
         if name not in result.properties:
             return False

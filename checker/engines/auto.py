@@ -11,7 +11,7 @@ from dataclasses import replace
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.verdict import AGAIN, Exploration, Progress
+from roamcheck.checker.verdict import RECURRENCE_KINDS, Exploration, Progress
 from roamcheck.model.interface import Model
 
 from . import memoized
@@ -50,7 +50,7 @@ def explore(
     search: memoized.MemoizedSearch | None
     may_diverge = not model.declares_quiescence
     # the compiled loops do not know what comes again and again
-    only_plain = any(of.kind in AGAIN for of in model.properties)
+    only_plain = any(of.kind in RECURRENCE_KINDS for of in model.properties)
     if (max_memory is None and checkpoint is None and not debug) or only_plain:
         search = memoized.MemoizedSearch(model, max_states, max_depth, first)
         if not only_plain and (max_states is None or max_states > COMPILE_THRESHOLD):

@@ -15,7 +15,7 @@ from roamcheck.checker.files import FileError
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.sources import version
 from roamcheck.checker.system import System
-from roamcheck.checker.verdict import AGAIN, Exploration, Progress
+from roamcheck.checker.verdict import RECURRENCE_KINDS, Exploration, Progress
 from roamcheck.model.interface import Model
 from roamcheck.spec.errors import UsageError
 
@@ -38,7 +38,9 @@ def explore(
         first=options.first,
         observe=progress,
     )
-    return vacuity.explored(engine, model) if model.declares_quiescence else engine(model)
+    return (
+        vacuity.explore_with_vacuity(engine, model) if model.declares_quiescence else engine(model)
+    )
 
 
 def reference_engine(system: System, model: Model, options: EngineOptions) -> Engine:
@@ -47,7 +49,7 @@ def reference_engine(system: System, model: Model, options: EngineOptions) -> En
 
 def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engine:
     reduce, checkpoint = options.reduce and not options.debug, None
-    if recurrent := [prop.name for prop in model.properties if prop.kind in AGAIN]:
+    if recurrent := [prop.name for prop in model.properties if prop.kind in RECURRENCE_KINDS]:
         for name in ("checkpoint", "max_memory", "debug", "workers"):
             if getattr(options, name) != getattr(EngineOptions(), name):
                 problem = f"--{name.replace('_', '-')} has no effect when {recurrent[0]} is checked"

@@ -23,17 +23,17 @@ from roamcheck.checker.liveness.properties import (
 )
 from roamcheck.checker.liveness.recurrence import check_recurrence
 from roamcheck.checker.verdict import (
-    AGAIN,
     BASIC_KINDS,
-    EVERY_RUN,
+    LIVENESS_KINDS,
     NETWORK_KINDS,
+    RECURRENCE_KINDS,
     Counterexample,
     Counts,
     Exploration,
     Progress,
     StepFailed,
-    by_actions,
-    judge,
+    count_by_action,
+    decide_verdicts,
 )
 from roamcheck.model.interface import (
     Disabled,
@@ -96,7 +96,7 @@ class ReferenceSearch:
         self.fired = [0] * len(model.steps)
         self.graph = Adjacency(array("Q", [0]))
         self.declared = model.declares_quiescence
-        self.keeps_edges = self.declared or any(p.kind in EVERY_RUN for p in model.properties)
+        self.keeps_edges = self.declared or any(p.kind in LIVENESS_KINDS for p in model.properties)
         self.is_node_step = [step.kind.is_node_step for step in model.steps]
         self.is_owed = [step.kind.is_fair for step in model.steps]
         self.needs_effect = [step.needs_effect for step in model.steps]
@@ -320,10 +320,12 @@ class ReferenceSearch:
             self.unfair_cycles,
             self.waiting_cycles,
         )
-        by_action = by_actions(self.model, self.fired)
+        by_action = count_by_action(self.model, self.fired)
         liveness, longer = self.liveness, self.liveness.merge_into(self.found)
-        supports = BASIC_KINDS.union(AGAIN, EVERYWHERE) if self.declared else NETWORK_KINDS
-        verdicts = judge(
+        supports = (
+            BASIC_KINDS.union(RECURRENCE_KINDS, EVERYWHERE) if self.declared else NETWORK_KINDS
+        )
+        verdicts = decide_verdicts(
             self.model,
             self.found,
             counts,
@@ -339,4 +341,4 @@ class ReferenceSearch:
         result = Exploration(
             counts, verdicts, complete, interrupted, seconds, by_action, unfired, failed
         )
-        return replace(result, longer=longer, bounded=bool(self.pruned))
+        return replace(result, not_shortest=longer, bounded=bool(self.pruned))

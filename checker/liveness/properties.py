@@ -10,7 +10,7 @@ from heapq import heapify, heappop, heappush
 from math import inf
 from typing import Any, TypeAlias
 
-from roamcheck.checker.verdict import Counterexample, goes_on_for_ever
+from roamcheck.checker.verdict import Counterexample, nontermination
 from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, state_after
 from roamcheck.spec.violation import Violation
 
@@ -153,7 +153,7 @@ class Refutation:
         if lasso := shortest_lasso(replace(region, pending=pending), distance, bound):
             initial, stem = (stems or graph).path(lasso.start)
             cycle = tuple(edge.step for edge in lasso.cycle)
-            violation = goes_on_for_ever(graph.model.steps[step] for step in cycle)
+            violation = nontermination(graph.model.steps[step] for step in cycle)
             self.add(Counterexample(initial, stem + cycle, len(stem), violation))
             self.lower_bound = min(self.lower_bound, lasso.lower_bound)
 

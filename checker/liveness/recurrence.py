@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from roamcheck.checker.verdict import AGAIN, Counterexample
+from roamcheck.checker.verdict import RECURRENCE_KINDS, Counterexample
 from roamcheck.model.interface import Property, PropertyKind, StepKind
 from roamcheck.spec.violation import Violation
 
@@ -13,7 +13,7 @@ from .graph import Search, cyclic_sccs
 
 def check_recurrence(search: Search) -> dict[str, Counterexample]:
     """Return the counterexamples to the recurrence properties of a complete search."""
-    properties = [prop for prop in search.model.properties if prop.kind in AGAIN]
+    properties = [prop for prop in search.model.properties if prop.kind in RECURRENCE_KINDS]
     if not properties:
         return {}
     repeats = [step.kind in (StepKind.PROTOCOL, StepKind.MAY) for step in search.model.steps]

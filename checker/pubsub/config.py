@@ -1,7 +1,6 @@
-"""What is asked: a scenario under a protocol, readings and assumptions; and the model that answers
-it.
+"""`ScenarioConfig`: a scenario with its protocol, readings, assumptions and properties.
 
-Options override the file, the file overrides the defaults.
+Options override the scenario file, which overrides the defaults.
 """
 
 from __future__ import annotations
@@ -33,9 +32,8 @@ from roamcheck.spec.readings import (
     named_set,
 )
 
-PERIODS = (
-    4  # to look at where the overlay never settles, and the protocol may have no end of states
-)
+# Heartbeat periods to explore if the overlay never converges and the state space may be infinite.
+DEFAULT_PERIODS = 4
 KNOWN_READINGS: dict[str, tuple[str, ...]] = {
     reading.name: reading.values for reading in ALL_READINGS
 }
@@ -43,27 +41,25 @@ KNOWN_READINGS: dict[str, tuple[str, ...]] = {
 
 @dataclass(frozen=True, slots=True)
 class ScenarioConfig:
-    """A scenario and all that a verdict on it depends on."""
+    """A scenario with every setting that its verdicts depend on."""
 
     scenario: Scenario
     protocol: str
     readings: Readings
-    assume: Assumptions  # in_flight filled in
-    properties: tuple[str, ...]  # asked for, in the registry's order
+    assume: Assumptions  # with the defaults resolved
+    properties: tuple[str, ...]  # the selected ones, in the registry's order
 
     def why_not_applicable(self) -> str | None:
-        """Why the scenario as a whole says nothing of the protocol."""
-        unknown = unknown_moves(self.scenario, KNOWN_PROTOCOLS[self.protocol])
+        """Return why the protocol cannot run this scenario, or None if it can."""
+        unknown = unsupported_moves(self.scenario, KNOWN_PROTOCOLS[self.protocol])
         return f"{self.protocol} does not know {', '.join(unknown)}" if unknown else None
 
     def not_applicable(self, name: str) -> str | None:
-        """Why the property is not asked of the protocol."""
+        """Return why property `name` is not defined for the protocol, or None if it is."""
         return not_applicable(PROPERTIES[name], KNOWN_PROTOCOLS[self.protocol])
 
     def world(self, algorithms: Mapping[str, ModuleType] | None = None) -> World:
-        """Where everything lives; `algorithms` replaces those printed (a
-        mutant, or an instrumented copy).
-        """
+        """Return the nodes and state layout. `algorithms` substitutes mutated or traced modules."""
         if self.readings.removed:
             from .coverage.ablations import ablated
 
@@ -72,19 +68,23 @@ class ScenarioConfig:
             self.scenario, KNOWN_PROTOCOLS[self.protocol], self.readings, self.assume, algorithms
         )
 
-    def as_asked(self) -> Scenario:
-        """The scenario with the assumptions and readings that are asked."""
+    def effective_scenario(self) -> Scenario:
+        """Return the scenario with this configuration's assumptions and readings written into
+        it.
+        """
         unused = ABLATIONS.keys() - self.readings.removed
-        readings = tuple(item for item in self.chosen(True).items() if item[0] not in unused)
+        readings = tuple(
+            item for item in self.reading_values(True).items() if item[0] not in unused
+        )
         return replace(self.scenario, assume=self.assume, readings=readings)
 
-    def chosen(self, every: bool = False) -> dict[str, str]:
-        """The readings that the protocol asks for, or `every` one."""
-        by_messages = self.scenario.overlay is not None
-        return self.readings.as_dict(None if every else self.protocol, by_messages)
+    def reading_values(self, include_unused: bool = False) -> dict[str, str]:
+        """Return the value of each reading that the protocol uses, or of all readings."""
+        has_heartbeats = self.scenario.overlay is not None
+        return self.readings.as_dict(None if include_unused else self.protocol, has_heartbeats)
 
     def model(self, algorithms: Mapping[str, ModuleType] | None = None) -> Model:
-        """The transition system."""
+        """Build the transition system."""
         return build(self.world(algorithms), self.properties)
 
 
@@ -101,23 +101,22 @@ def make_config(
     periods: int | None = None,
     properties: tuple[str, ...] = (),
 ) -> ScenarioConfig:
-    """Put the options over the scenario's own choices.
+    """Return the scenario's configuration with the options applied. Raises UsageError.
 
-    `readings` names a set and stands in for what the file chooses; `reading` replaces single
-    values.  What is said of a single assumption, here or in the file, wins over a world.  Raises
-    UsageError.
+    `readings` names a set that replaces the file's readings; `reading` overrides single values. An
+    explicit assumption, given here or in the file, takes precedence over the world.
     """
     name = scenario.protocol if protocol is None else protocol
-    _choose("protocol", name, KNOWN_PROTOCOLS)
+    _require_known("protocol", name, KNOWN_PROTOCOLS)
     if name == OVERLAY:
-        scenario = alone(scenario)
+        scenario = overlay_only(scenario)
     if readings is not None:
-        _choose("set of readings", readings, NAMED_SETS)
+        _require_known("set of readings", readings, NAMED_SETS)
     if world is not None:
-        _choose("world", world, WORLDS)
+        _require_known("world", world, WORLDS)
     for key, value in (assumptions or {}).items():
-        _choose("assumption", key, ASSUMPTIONS)
-        _choose(f"value of {key}", value, ASSUMPTIONS[key])
+        _require_known("assumption", key, ASSUMPTIONS)
+        _require_known(f"value of {key}", value, ASSUMPTIONS[key])
     for key, value in (reading or {}).items():
         try:
             check_reading(key, value)
@@ -132,9 +131,9 @@ def make_config(
             "only an overlay by messages has periods: leave --periods out, or say [overlay] kind ="
             ' "heartbeat"'
         )
-    known = KNOWN_PROTOCOLS[name]
-    chosen = {
-        **known.printed(),
+    definition = KNOWN_PROTOCOLS[name]
+    overrides = {
+        **definition.printed(),
         **(dict(scenario.readings) if readings is None else {}),
         **(reading or {}),
     }
@@ -142,12 +141,12 @@ def make_config(
         key.replace("-", "_"): value for key, value in (assumptions or {}).items()
     }
     assume = replace(scenario.assume, **changes, world=world or scenario.assume.world)
-    assume = in_force(assume, known)
-    by_messages = scenario.overlay is not None
-    base = PRINTED if readings is None else named_set(readings, by_messages)
-    values = base.with_values(chosen)
+    assume = in_force(assume, definition)
+    has_heartbeats = scenario.overlay is not None
+    base = PRINTED if readings is None else named_set(readings, has_heartbeats)
+    values = base.with_values(overrides)
     try:
-        check_asked(name, values, by_messages)
+        check_asked(name, values, has_heartbeats)
     except ValueError as error:
         raise UsageError(str(error)) from None
     if values.removed:
@@ -163,73 +162,77 @@ def make_config(
         )
     if scenario.overlay is not None:
         overlay = scenario.overlay
-        given = overlay.periods if periods is None else periods
-        if given is None:  # hop counts may grow as long as next hops change
-            grows = known.timestamps and known.hops and values.next_hop == "first"
-            given = PERIODS if grows and has_ring(scenario) else 0
-        scenario = replace(scenario, overlay=replace(overlay, periods=given))
+        period_limit = overlay.periods if periods is None else periods
+        if period_limit is None:  # hop counts may grow as long as next hops change
+            is_unbounded = definition.timestamps and definition.hops and values.next_hop == "first"
+            period_limit = DEFAULT_PERIODS if is_unbounded and has_ring(scenario) else 0
+        scenario = replace(scenario, overlay=replace(overlay, periods=period_limit))
     if repeats and values.acknowledged_links == "off":
-        wanted = (
-            "add --reading acknowledged-links=on, which mft-pubsub-r has, or leave --repeats off"
-        )
-        raise UsageError(f"nothing is repeated unless links are acknowledged: {wanted}")
+        hint = "add --reading acknowledged-links=on, which mft-pubsub-r has, or leave --repeats off"
+        raise UsageError(f"nothing is repeated unless links are acknowledged: {hint}")
     return ScenarioConfig(
         scenario, name, values, assume, select_properties(scenario, name, values, properties)
     )
 
 
 def select_properties(
-    scenario: Scenario, name: str, values: Readings, properties: tuple[str, ...]
+    scenario: Scenario, protocol: str, readings: Readings, properties: tuple[str, ...]
 ) -> tuple[str, ...]:
-    """Return `properties`, or else all of protocol `name`, in the registry's order.
+    """Return `properties`, or else all those of `protocol`, in the registry's order.
 
     Raises UsageError for a property that does not exist under this protocol and these readings.
     """
-    for wanted in properties:
-        _choose("property", wanted, PROPERTIES)
-        if PROPERTIES[wanted].only == OVERLAY != name:
+    for requested in properties:
+        _require_known("property", requested, PROPERTIES)
+        if PROPERTIES[requested].only == OVERLAY != protocol:
             raise UsageError(
-                f"property {wanted} is asked of an overlay alone: say --protocol {OVERLAY}, or"
+                f"property {requested} is asked of an overlay alone: say --protocol {OVERLAY}, or"
                 " leave it out"
             )
-        if PROPERTIES[wanted].only not in (None, name):
+        if PROPERTIES[requested].only not in (None, protocol):
             raise UsageError(
-                f"property {wanted} is an invariant of {PROPERTIES[wanted].only} alone, not of"
-                f" {name}: leave it out"
+                f"property {requested} is an invariant of {PROPERTIES[requested].only} alone, not of"
+                f" {protocol}: leave it out"
             )
-    asked = [
+    available = [
         p
         for p, info in PROPERTIES.items()
-        if info.only in (None, name) and differs(info.reading, scenario, values)
+        if info.only in (None, protocol) and deviates_from_paper(info.reading, scenario, readings)
     ]
-    for wanted in properties:
-        if wanted not in asked:
-            about = PROPERTIES[wanted].reading or ""
-            other = f"{about}={KNOWN_READINGS[about][1]}"
+    for requested in properties:
+        if requested not in available:
+            reading = PROPERTIES[requested].reading or ""
+            setting = f"{reading}={KNOWN_READINGS[reading][1]}"
             raise UsageError(
-                f"property {wanted} is asked under reading {other} alone: add --reading {other}, or"
+                f"property {requested} is asked under reading {setting} alone: add --reading {setting}, or"
                 " leave it out"
             )
-    if name == OVERLAY and not properties:
-        asked = [p for p in asked if not_applicable(PROPERTIES[p], KNOWN_PROTOCOLS[name]) is None]
-    return tuple(p for p in asked if not properties or p in properties)
+    if protocol == OVERLAY and not properties:
+        available = [
+            p for p in available if not_applicable(PROPERTIES[p], KNOWN_PROTOCOLS[protocol]) is None
+        ]
+    return tuple(p for p in available if not properties or p in properties)
 
 
-def alone(scenario: Scenario) -> Scenario:
-    """The overlay by messages, without clients and what they do.  Raises UsageError."""
+def overlay_only(scenario: Scenario) -> Scenario:
+    """Return the scenario without clients, events and client moves. Raises UsageError."""
     if scenario.overlay is None:
         raise UsageError(
             f"protocol {OVERLAY} is an overlay by messages, with nothing on top: give the scenario"
             ' one by [overlay] kind = "heartbeat", or choose another protocol'
         )
-    left = {move.id: move for move in scenario.moves if move.link or move.broker}
-    before = {move.id: move.after for move in scenario.moves}
+    kept = {move.id: move for move in scenario.moves if move.link or move.broker}
+    predecessors = {move.id: move.after for move in scenario.moves}
 
     def after(move: Move) -> tuple[str, ...]:
-        found = list(move.after)
-        for other in found:  # which grows meanwhile
-            found += [one for one in before[other] if other not in left and one not in found]
-        return tuple(other for other in found if other in left)
+        ancestors = list(move.after)
+        for other in ancestors:  # the list grows during the loop
+            ancestors += [
+                earlier
+                for earlier in predecessors[other]
+                if other not in kept and earlier not in ancestors
+            ]
+        return tuple(other for other in ancestors if other in kept)
 
     free = replace(scenario.free, publish=0, client_moves=0, losses=0, repeats=0)
     return replace(
@@ -238,39 +241,39 @@ def alone(scenario: Scenario) -> Scenario:
         subscribers=(),
         publishers=(),
         events=(),
-        moves=tuple(replace(move, after=after(move)) for move in left.values()),
+        moves=tuple(replace(move, after=after(move)) for move in kept.values()),
         free=free,
     )
 
 
-def differs(reading: str | None, scenario: Scenario, values: Readings) -> bool:
-    """The reading is not as printed everywhere; a move may choose replay for itself."""
+def deviates_from_paper(reading: str | None, scenario: Scenario, values: Readings) -> bool:
+    """Return whether `reading` is None or differs from its printed value, even for a single
+    move.
+    """
     if reading is None or values.value(reading) != KNOWN_READINGS[reading][0]:
         return True
     return reading == "replay" and any(move.replay is False for move in scenario.moves)
 
 
-def unknown_moves(scenario: Scenario, protocol: Protocol) -> tuple[str, ...]:
-    """The scenario's moves that the protocol does not know; with one of them
-    the scenario is not applicable as a whole.
-    """
+def unsupported_moves(scenario: Scenario, protocol: Protocol) -> tuple[str, ...]:
+    """Return the kinds of move in the scenario that the protocol does not support."""
     free = scenario.free
-    wanted = [_known_as(move) for move in scenario.moves]
-    wanted += (
+    needed = [_move_kind(move) for move in scenario.moves]
+    needed += (
         ["detach"] * (free.client_moves > 0)
         + ["link-down"] * (free.link_failures + free.link_changes > 0)
         + ["migrate"] * (free.broker_moves > 0)
     )
-    wanted += ["merge"] * (free.merges > 0) + ["crash"] * (free.crashes + free.volatile_crashes > 0)
-    return tuple(dict.fromkeys(name for name in wanted if name not in protocol.moves))
+    needed += ["merge"] * (free.merges > 0) + ["crash"] * (free.crashes + free.volatile_crashes > 0)
+    return tuple(dict.fromkeys(name for name in needed if name not in protocol.moves))
 
 
-def _known_as(move: Move) -> str:
+def _move_kind(move: Move) -> str:
     if move.replay is False:
         return "attach-without-replay"
     return f"{move.do}-publisher" if move.publisher else move.do
 
 
-def _choose(what: str, found: str, choices: Mapping[str, object] | tuple[str, ...]) -> None:
-    if found not in choices:
-        raise UsageError(f"no {what} is called {found!r}; choose from {', '.join(choices)}")
+def _require_known(kind: str, name: str, choices: Mapping[str, object] | tuple[str, ...]) -> None:
+    if name not in choices:
+        raise UsageError(f"no {kind} is called {name!r}; choose from {', '.join(choices)}")

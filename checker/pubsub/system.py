@@ -60,7 +60,7 @@ class ScenarioSystem(System):
         return {
             "scenario": self.name,
             "protocol": self.config.protocol,
-            "readings": self.config.chosen(),
+            "readings": self.config.reading_values(),
             "world": self.world,
             "assumptions": trace_format.assumptions_data(self.config.assume),
             **({} if self.mutant is None else {"mutant": self.mutant}),
@@ -122,7 +122,7 @@ class ScenarioSystem(System):
         return name not in PROPERTIES or PROPERTIES[name].decisive
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
-        yield from scenario_warnings(self.config.as_asked())
+        yield from scenario_warnings(self.config.effective_scenario())
         if model is None or exploration is None or not exploration.complete:
             return
         for step in (model.steps[index] for index in exploration.unfired):
@@ -224,7 +224,9 @@ class ScenarioSystem(System):
         return replace(self, config=config).assuming(radio="silent")
 
     def log_manifest(self) -> tuple[str, str]:
-        scenario = replace(self.config.as_asked(), protocol=self.config.protocol, expect=())
+        scenario = replace(
+            self.config.effective_scenario(), protocol=self.config.protocol, expect=()
+        )
         return LOG_MANIFEST, to_toml(scenario)
 
     def alternatives(self) -> Iterator[tuple[str, Self]]:

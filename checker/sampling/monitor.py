@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from roamcheck.checker.liveness.properties import LIVENESS
 from roamcheck.checker.traces.violations import find_violations, has_unmet_premise
-from roamcheck.checker.verdict import AGAIN, Counterexample
+from roamcheck.checker.verdict import RECURRENCE_KINDS, Counterexample
 from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.spec.violation import Violation
 
@@ -73,7 +73,11 @@ class Monitor:
                 self.judge(prop, [last], cycle)
         for index, since in self.waiting.items():
             self.judge(self.instances[index], [since, last], cycle)
-        return {prop.name for prop in properties if prop.kind in AGAIN and graph.enabled(last)}
+        return {
+            prop.name
+            for prop in properties
+            if prop.kind in RECURRENCE_KINDS and graph.enabled(last)
+        }
 
     def judge(self, prop: Property, states: list[Node], cycle: tuple[int, ...] = ()) -> None:
         """Record a violation by an execution that visits `states` and stays in the last one."""

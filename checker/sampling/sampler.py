@@ -10,13 +10,13 @@ from time import monotonic
 from typing import TypeVar
 
 from roamcheck.checker.failures import NO_EXCEPTION, summarize
-from roamcheck.checker.interrupts import heed
+from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.liveness.properties import (
     LIVENESS,
 )
 from roamcheck.checker.traces.violations import find_violations
 from roamcheck.checker.verdict import (
-    EVERY_RUN,
+    LIVENESS_KINDS,
     Counterexample,
     HoldsWithin,
     Unknown,
@@ -205,7 +205,7 @@ class Sampler:
 
         Raises Enough, KeyboardInterrupt.
         """
-        heed()
+        check_interrupt()
         if self.seconds is not None and self.elapsed >= self.seconds:
             raise Enough
         if self.observe is not None and monotonic() >= self._due:
@@ -253,7 +253,7 @@ class Sampler:
         )
         if asked.kind is PropertyKind.REACHABILITY:
             return Unknown(f"not reached in {bound}")
-        if asked.kind in EVERY_RUN:
+        if asked.kind in LIVENESS_KINDS:
             return Unknown(f"not violated in {bound}; liveness is never claimed from single runs")
         return HoldsWithin(bound)
 

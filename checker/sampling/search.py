@@ -15,8 +15,8 @@ from roamcheck.checker.engines import auto
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.filenames import safe_stem
-from roamcheck.checker.files import writable
-from roamcheck.checker.interrupts import held_back
+from roamcheck.checker.files import require_writable_folder
+from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.manifests import read_manifest, write_manifest
 from roamcheck.checker.options import SamplingOptions
 from roamcheck.checker.result import Discovery, Result
@@ -66,7 +66,7 @@ def search_model(
         model,
         measures=system.measures(),
         examples=options.examples,
-        longest=options.longest,
+        longest=options.max_steps,
         seconds=options.seconds,
         observe=progress,
     )
@@ -103,7 +103,7 @@ def search_model(
 
 def prepare_database(folder: Path) -> None:
     """Check the format marker of an example database, or add it. Raises FileError."""
-    writable(folder)
+    require_writable_folder(folder)
     path = folder / "roamcheck-database.json"
     if read_manifest(path, formats.DATABASE) is None:
         write_manifest(path, {"format": formats.DATABASE})
@@ -112,7 +112,7 @@ def prepare_database(folder: Path) -> None:
 def run(sampler: Sampler, options: SamplingOptions, database: Path | None = None) -> bool:
     """Sample until the budget is spent, and return whether the search was interrupted."""
     try:
-        with held_back():
+        with defer_interrupts():
             if options.strategy == "random":
                 random_walks.uniform(sampler, options.seed)
             elif options.strategy == "swarm":

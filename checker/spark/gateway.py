@@ -19,7 +19,7 @@ from shutil import which
 from time import monotonic, sleep
 
 from roamcheck.checker.extras import install_hint
-from roamcheck.checker.interrupts import heed
+from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.spec.errors import (
     EngineSetupError,
 )
@@ -180,7 +180,7 @@ class Gateway:
                     f"Spark's Java side did not start within {PATIENCE} seconds:"
                     f" {self.complaint() or 'it says nothing'}"
                 )
-            heed()
+            check_interrupt()
             sleep(0.02)
         content = told.read_bytes()
         port, length = struct.unpack_from("!ii", content)

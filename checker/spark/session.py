@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from roamcheck.checker.interrupts import held_back
+from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.scratch import scratch
 from roamcheck.spec.errors import (
     EngineSetupError,
@@ -112,7 +112,7 @@ def begin(
     if master is not None:
         builder = builder.master(master)
     try:
-        with held_back(), handler_kept(), warnings.catch_warnings():
+        with defer_interrupts(), handler_kept(), warnings.catch_warnings():
             warnings.simplefilter("ignore")
             session = builder.getOrCreate()
     except Exception as error:  # whatever Java says

@@ -17,7 +17,7 @@ from roamcheck import __version__
 from roamcheck.checker import jsonlines
 from roamcheck.checker.files import FileError
 from roamcheck.checker.manifests import reject_newer
-from roamcheck.checker.verdict import RESTLESS
+from roamcheck.checker.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.channels import as_text
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.formats import NETWORK_TRACE
@@ -149,7 +149,7 @@ def parse_header(place: str, data: Mapping[str, Any]) -> RecordedHeader:
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])
     violation = Violation(conjunct, tuple(values.items()))
     # Release 0.1 stored a simulation that was cut off as a violation; it is a plain execution.
-    has_violation = bool(data["property"]) and violation != RESTLESS
+    has_violation = bool(data["property"]) and violation != NOT_QUIESCENT
     return RecordedHeader(
         property=data["property"] if has_violation else None,
         breach=violation if has_violation else None,

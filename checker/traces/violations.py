@@ -12,7 +12,7 @@ from typing import Generic, TypeVar
 
 from roamcheck.checker.failures import is_handler_failure
 from roamcheck.checker.liveness.fairness import Fairness
-from roamcheck.checker.verdict import AGAIN, goes_on_for_ever
+from roamcheck.checker.verdict import RECURRENCE_KINDS, nontermination
 from roamcheck.model.interface import (
     Disabled,
     Model,
@@ -188,7 +188,7 @@ def lasso_violations(
             return f"{prop.name} is not a liveness property, so a cycle cannot violate it"
     if not is_violated:
         return []
-    return why_unfair(space, steps[loop:], states[loop:-1]) or [goes_on_for_ever(cycle)]
+    return why_unfair(space, steps[loop:], states[loop:-1]) or [nontermination(cycle)]
 
 
 def has_unmet_premise(space: StateSpace[S], prop: Property, states: Sequence[S], loop: int) -> bool:
@@ -228,7 +228,7 @@ def why_unfair(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) 
 
 def is_recurrent(model: Model, prop: Property, states: Sequence[State]) -> bool:
     """Return whether the violating end of an execution can recur, where `prop` requires that."""
-    if prop.kind not in AGAIN:
+    if prop.kind not in RECURRENCE_KINDS:
         return True
     goal = states[-2 if prop.kind is PropertyKind.STABILIZATION else -1]
     steps = [step for step in model.steps if step.kind in (StepKind.PROTOCOL, StepKind.MAY)]

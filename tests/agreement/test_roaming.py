@@ -12,7 +12,7 @@ import pytest
 from roaming import RESULTS, asked, roams, row_of
 
 from roamcheck.checker.engines.memoized import MemoizedSearch
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.model.pubsub.build import build
 
 ROWS = json.loads(RESULTS.read_text(encoding="utf-8"))
@@ -29,7 +29,7 @@ def cases(*choices: str) -> list[Any]:
 
 
 def test_every_scenario_with_a_roaming_subscriber_is_there() -> None:
-    names = [name for name in bundled() if roams(load_scenario(name))]
+    names = [name for name in bundled_scenarios() if roams(load_scenario(name))]
     applies = [
         name
         for name in names

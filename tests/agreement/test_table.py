@@ -18,7 +18,7 @@ from roamcheck import check, load
 from roamcheck.checker.engines import auto
 from roamcheck.checker.engines.compiled import memory, workers
 from roamcheck.checker.engines.compiled.reduction import heuristic
-from roamcheck.checker.files import bundled
+from roamcheck.checker.files import bundled_scenarios
 from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.model.scenario import WORLDS
 from roamcheck.spec.properties import PROPERTIES
@@ -120,7 +120,7 @@ def engine(request, monkeypatch):
 
 def sample():
     """Yield one small row per scenario, rotating engines and worlds: the fast tier's share."""
-    rotation = zip(cycle(FAST), cycle(WORLDS), bundled())
+    rotation = zip(cycle(FAST), cycle(WORLDS), bundled_scenarios())
     for engine, world, name in rotation:
         keys = [key for key in sorted(FIRST) if key.split()[1] == name]
         small = [key for key in keys if TABLE[key]["states"] <= FAST[engine]]
@@ -207,7 +207,7 @@ def test_the_table_holds_the_counts_of_spin_tlc_and_rumur(name):
 
 
 def test_every_bundled_scenario_is_in_the_table():
-    assert {key.split()[1] for key in TABLE} | {"peers-f"} == set(bundled())
+    assert {key.split()[1] for key in TABLE} | {"peers-f"} == set(bundled_scenarios())
 
 
 def test_a_violation_on_an_ideal_network_is_one_on_a_real_network():

@@ -1,4 +1,4 @@
-"""One end-to-end test per command, and what bad input is answered with."""
+"""End-to-end tests of the commands, their error messages and their exit codes."""
 
 from __future__ import annotations
 
@@ -12,27 +12,27 @@ import pytest
 
 from roamcheck.app.cli import main
 from roamcheck.app.commands import lists
-from roamcheck.checker.files import bundled
+from roamcheck.checker.files import bundled_scenarios
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import ABLATIONS
 from support.commands import roamcheck
 
 
-def one_line(ran, *says):
-    lines = ran.stderr.splitlines()
-    assert len(lines) == 1, ran.stderr
+def assert_one_line_error(result, *expected_text):
+    lines = result.stderr.splitlines()
+    assert len(lines) == 1, result.stderr
     assert lines[0].startswith("roamcheck: error: ")
-    for text in says:
+    for text in expected_text:
         assert text in lines[0]
-    assert ran.stdout == ""
+    assert result.stdout == ""
 
 
-def test_check_prints_verdicts_tells_the_shortest_and_writes_a_trace_for_each(tmp_path):
-    ran = roamcheck("check", "child-above-parent", "--counts", cwd=tmp_path)
-    assert ran.returncode == 1, ran.stderr
-    assert "no-routing-loop" in ran.stdout
-    assert "b4 takes BMIG" in ran.stdout
-    assert "guards never true" in ran.stdout
+def test_check_prints_verdicts_and_the_shortest_trace_and_saves_all_traces(tmp_path):
+    result = roamcheck("check", "child-above-parent", "--counts", cwd=tmp_path)
+    assert result.returncode == 1, result.stderr
+    assert "no-routing-loop" in result.stdout
+    assert "b4 takes BMIG" in result.stdout
+    assert "guards never true" in result.stdout
     names = sorted(path.name for path in (tmp_path / "roamcheck-traces").iterdir())
     assert "child-above-parent.mft-pubsub.no-routing-loop.jsonl" in names
     replayed = roamcheck("replay", f"roamcheck-traces/{names[0]}", cwd=tmp_path)
@@ -40,7 +40,7 @@ def test_check_prints_verdicts_tells_the_shortest_and_writes_a_trace_for_each(tm
 
 
 def test_check_as_json_prints_nothing_else_and_writes_nothing(tmp_path):
-    ran = roamcheck(
+    result = roamcheck(
         "check",
         "figure-1b",
         "client-migration",
@@ -50,7 +50,7 @@ def test_check_as_json_prints_nothing_else_and_writes_nothing(tmp_path):
         "-",
         cwd=tmp_path,
     )
-    records = [json.loads(line) for line in ran.stdout.splitlines()]
+    records = [json.loads(line) for line in result.stdout.splitlines()]
     assert [record["scenario"] for record in records] == ["figure-1b", "client-migration"]
     assert all(record["protocol"] == "modular" and record["complete"] for record in records)
     assert records[1]["properties"]["hop-count-exact"]["verdict"] == "not-applicable"
@@ -58,7 +58,7 @@ def test_check_as_json_prints_nothing_else_and_writes_nothing(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("words", "code"),
+    ("args", "code"),
     [
         (["client-migration"], 0),
         (["broker-migration"], 0),  # hop-count-exact is violated, but not promised
@@ -68,31 +68,31 @@ def test_check_as_json_prints_nothing_else_and_writes_nothing(tmp_path):
         (["client-migration", "--max-states", "3"], 3),
         (["child-above-parent", "nosuch"], 2),
         (["client-migration", "child-above-parent"], 1),
-        # not applicable: phoenix knows no broker migration
+        # not applicable: phoenix does not support broker migration
         (["broker-migration", "--protocol", "phoenix"], 0),
     ],
 )
-def test_the_exit_code_is_the_worst_of_what_came(words, code, tmp_path):
-    assert roamcheck("check", *words, "--json", "-", cwd=tmp_path).returncode == code
+def test_check_exits_with_the_worst_code_of_its_targets(args, code, tmp_path):
+    assert roamcheck("check", *args, "--json", "-", cwd=tmp_path).returncode == code
 
 
-def test_a_bad_file_among_several_is_an_error_object_and_the_rest_go_on(tmp_path):
-    ran = roamcheck("check", "nosuch", "client-migration", "--json", "-", cwd=tmp_path)
-    error, good = map(json.loads, ran.stdout.splitlines())
+def test_bad_target_gives_a_json_error_and_the_others_are_still_checked(tmp_path):
+    result = roamcheck("check", "nosuch", "client-migration", "--json", "-", cwd=tmp_path)
+    error, good = map(json.loads, result.stdout.splitlines())
     assert "nosuch" in error["error"]
     assert good["scenario"] == "client-migration"
 
 
 def test_options_override_the_file(tmp_path):
-    scenario = bundled()["child-above-parent"] + '\n[readings]\nhop-test = "path"\n'
+    scenario = bundled_scenarios()["child-above-parent"] + '\n[readings]\nhop-test = "path"\n'
     (tmp_path / "mine.toml").write_text(scenario)
-    for words, expected in (
+    for args, expected in (
         ([], "path"),
         (["--readings", "printed"], "message"),
         (["--reading", "hop-test=home"], "home"),
     ):
-        ran = roamcheck("check", "mine.toml", *words, "--json", "-", cwd=tmp_path)
-        assert json.loads(ran.stdout)["readings"]["hop-test"] == expected
+        result = roamcheck("check", "mine.toml", *args, "--json", "-", cwd=tmp_path)
+        assert json.loads(result.stdout)["readings"]["hop-test"] == expected
     assumed = (
         "--bounce",
         "later",
@@ -103,8 +103,8 @@ def test_options_override_the_file(tmp_path):
         "--notice",
         "apart",
     )
-    ran = roamcheck("check", "mine.toml", *assumed, "--json", "-", cwd=tmp_path)
-    assert json.loads(ran.stdout)["assumptions"] == {
+    result = roamcheck("check", "mine.toml", *assumed, "--json", "-", cwd=tmp_path)
+    assert json.loads(result.stdout)["assumptions"] == {
         "in-flight": "lost",
         "bounce": "later",
         "notice": "apart",
@@ -115,7 +115,7 @@ def test_options_override_the_file(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("words", "says"),
+    ("args", "expected_text"),
     [
         (["check", "no-such-scenario"], ["no-such-scenario", "bundled"]),
         (["check", "free-stra"], ["did you mean free-star"]),
@@ -145,33 +145,33 @@ def test_options_override_the_file(tmp_path):
         (["scenarios", "show", "nosuch"], ["nosuch"]),
     ],
 )
-def test_bad_usage_is_answered_by_one_clear_line_and_exit_code_2(words, says, tmp_path):
-    ran = roamcheck(*words, cwd=tmp_path)
-    assert ran.returncode == 2
-    one_line(ran, *says)
+def test_bad_usage_prints_one_line_and_exits_2(args, expected_text, tmp_path):
+    result = roamcheck(*args, cwd=tmp_path)
+    assert result.returncode == 2
+    assert_one_line_error(result, *expected_text)
     assert list(tmp_path.iterdir()) == []
 
 
 @pytest.mark.parametrize(
-    ("content", "says"),
+    ("content", "expected_text"),
     [
         (b"\xff\xfe\x00", "not UTF-8"),
         (b"format = =\n", "bad.toml:1"),
         (b'format = "roamcheck-scenario/9"\n', "roamcheck-scenario/9"),
     ],
 )
-def test_a_bad_scenario_file_is_told_with_file_and_line(content, says, tmp_path):
+def test_invalid_scenario_error_names_the_file_and_line(content, expected_text, tmp_path):
     (tmp_path / "bad.toml").write_bytes(content)
     for command in (["check"], ["scenarios", "validate"], ["scenarios", "show"]):
-        ran = roamcheck(*command, "bad.toml", cwd=tmp_path)
-        assert ran.returncode == 2
-        one_line(ran, "bad.toml", says)
+        result = roamcheck(*command, "bad.toml", cwd=tmp_path)
+        assert result.returncode == 2
+        assert_one_line_error(result, "bad.toml", expected_text)
 
 
-def test_a_file_name_with_odd_characters_does_not_reach_the_terminal_raw(tmp_path):
-    ran = roamcheck("check", "a\x1b[31mb\n.toml", cwd=tmp_path)
-    assert ran.returncode == 2
-    one_line(ran, "\\x1b", "\\n")
+def test_control_characters_in_a_file_name_are_escaped(tmp_path):
+    result = roamcheck("check", "a\x1b[31mb\n.toml", cwd=tmp_path)
+    assert result.returncode == 2
+    assert_one_line_error(result, "\\x1b", "\\n")
 
 
 def test_a_trace_that_does_not_replay_exits_4(tmp_path):
@@ -180,15 +180,15 @@ def test_a_trace_that_does_not_replay_exits_4(tmp_path):
     path.write_text(
         path.read_text(encoding="utf-8").replace('"to": "b1"', '"to": "b2"', 1), encoding="utf-8"
     )
-    ran = roamcheck("replay", path.name, cwd=tmp_path)
-    assert ran.returncode == 4
-    (error,) = ran.stderr.splitlines()
+    result = roamcheck("replay", path.name, cwd=tmp_path)
+    assert result.returncode == 4
+    (error,) = result.stderr.splitlines()
     assert "step 1" in error
-    assert "cannot be executed as recorded" in ran.stdout
+    assert "cannot be executed as recorded" in result.stdout
 
 
-def test_both_worlds_are_asked_in_one_table(tmp_path):
-    asked = (
+def test_world_both_prints_the_verdicts_side_by_side(tmp_path):
+    args = (
         "check",
         "broker-migration-publish",
         "--property",
@@ -200,36 +200,38 @@ def test_both_worlds_are_asked_in_one_table(tmp_path):
         "--traces",
         ".",
     )
-    ran = roamcheck(*asked, cwd=tmp_path)
-    assert ran.returncode == 1
-    row = next(line for line in ran.stdout.splitlines() if line.lstrip().startswith("delivered"))
+    result = roamcheck(*args, cwd=tmp_path)
+    assert result.returncode == 1
+    row = next(line for line in result.stdout.splitlines() if line.lstrip().startswith("delivered"))
     assert row.index("violated") < row.index("holds")
     assert [path.name for path in tmp_path.iterdir()] == [
         "broker-migration-publish.mft-pubsub.real.delivered.jsonl"
     ]
-    found = [
+    records = [
         json.loads(line)
-        for line in roamcheck(*asked, "--json", "-", cwd=tmp_path).stdout.splitlines()
+        for line in roamcheck(*args, "--json", "-", cwd=tmp_path).stdout.splitlines()
     ]
-    assert [(one["world"], one["properties"]["delivered"]["verdict"]) for one in found] == [
+    assert [
+        (record["world"], record["properties"]["delivered"]["verdict"]) for record in records
+    ] == [
         ("real", "violated"),
         ("ideal", "holds"),
     ]
 
 
-def test_a_move_that_never_fires_is_warned_of(tmp_path):
+def test_check_warns_about_a_move_that_never_fires(tmp_path):
     text = (
-        bundled()["client-migration"]
+        bundled_scenarios()["client-migration"]
         + '\n[[moves]]\nid = "stuck"\ndo = "attach"\nsubscriber = "s1"\nto = "b2"\nafter ='
         ' ["t0-1"]\n'
     )
     (tmp_path / "mine.toml").write_text(text)
-    ran = roamcheck("check", "mine.toml", "--json", "-", cwd=tmp_path)
-    assert "move stuck (attach) fired in no run" in ran.stderr
+    result = roamcheck("check", "mine.toml", "--json", "-", cwd=tmp_path)
+    assert "move stuck (attach) fired in no run" in result.stderr
 
 
 @pytest.mark.parametrize("form", ["text", "mermaid", "itf"])
-def test_replay_in_every_form_and_interactively(form, tmp_path):
+def test_replay_supports_exports_single_steps_and_interactive_mode(form, tmp_path):
     roamcheck(
         "check",
         "overlap-queue",
@@ -242,15 +244,15 @@ def test_replay_in_every_form_and_interactively(form, tmp_path):
         cwd=tmp_path,
     )
     (path,) = tmp_path.glob("*.jsonl")
-    ran = roamcheck("replay", path.name, "--to", form, cwd=tmp_path)
-    assert ran.returncode == 0
-    assert "e1" in ran.stdout
-    one = roamcheck("replay", path.name, "--step", "2", cwd=tmp_path)
-    assert "before" in one.stdout
+    result = roamcheck("replay", path.name, "--to", form, cwd=tmp_path)
+    assert result.returncode == 0
+    assert "e1" in result.stdout
+    single_step = roamcheck("replay", path.name, "--step", "2", cwd=tmp_path)
+    assert "before" in single_step.stdout
     assert roamcheck("replay", path.name, "--step", "99", cwd=tmp_path).returncode == 2
-    walked = roamcheck("replay", path.name, "--interactive", cwd=tmp_path, feed="n\ns\nq\n")
-    assert walked.returncode == 0
-    assert "   1  " in walked.stdout
+    interactive = roamcheck("replay", path.name, "--interactive", cwd=tmp_path, feed="n\ns\nq\n")
+    assert interactive.returncode == 0
+    assert "   1  " in interactive.stdout
     records = [
         json.loads(line)
         for line in roamcheck("replay", path.name, "--json", "-", cwd=tmp_path).stdout.splitlines()
@@ -259,7 +261,7 @@ def test_replay_in_every_form_and_interactively(form, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("what", "least", "keys"),
+    ("what", "minimum", "keys"),
     [
         ("protocols", 7, {"name", "source"}),
         ("properties", 13, {"name", "says"}),
@@ -270,11 +272,11 @@ def test_replay_in_every_form_and_interactively(form, tmp_path):
     ],
 )
 @pytest.mark.integration
-def test_list_as_a_table_and_as_json(what, least, keys, tmp_path):
+def test_list_as_a_table_and_as_json(what, minimum, keys, tmp_path):
     records = [
         json.loads(line) for line in roamcheck("list", what, "--json", "-").stdout.splitlines()
     ]
-    assert len(records) >= least
+    assert len(records) >= minimum
     assert all(keys <= set(record) for record in records)
     table = roamcheck("list", what).stdout
     # Deprecated readings are listed only in JSON.
@@ -286,9 +288,9 @@ def test_list_as_a_table_and_as_json(what, least, keys, tmp_path):
 def test_scenarios_list_show_and_validate(tmp_path):
     shown = roamcheck("scenarios", "show", "figure-1b")
     (tmp_path / "copy.toml").write_text(shown.stdout)
-    ran = roamcheck("scenarios", "validate", "copy.toml", "figure-1a", cwd=tmp_path)
-    assert ran.returncode == 0
-    assert ran.stdout.splitlines()[0].startswith("figure-1b: valid")
+    result = roamcheck("scenarios", "validate", "copy.toml", "figure-1a", cwd=tmp_path)
+    assert result.returncode == 0
+    assert result.stdout.splitlines()[0].startswith("figure-1b: valid")
     assert "free-star" in roamcheck("scenarios", "list").stdout
     assert (
         json.loads(roamcheck("scenarios", "show", "figure-1b", "--json", "-").stdout)["name"]
@@ -310,12 +312,12 @@ COMMANDS = [
 
 @pytest.mark.parametrize("command", COMMANDS)
 def test_help_of_every_command_has_an_example(command):
-    ran = roamcheck(*command, "--help")
-    assert ran.returncode == 0
-    assert "Example: roamcheck" in ran.stdout
+    result = roamcheck(*command, "--help")
+    assert result.returncode == 0
+    assert "Example: roamcheck" in result.stdout
 
 
-def test_a_mutant_is_planted_by_name_and_caught_where_the_list_says(tmp_path):
+def test_mutant_is_killed_by_the_scenario_that_list_mutants_names(tmp_path):
     rows = [
         json.loads(line) for line in roamcheck("list", "mutants", "--json", "-").stdout.splitlines()
     ]
@@ -325,7 +327,7 @@ def test_a_mutant_is_planted_by_name_and_caught_where_the_list_says(tmp_path):
         if row["status"] == "killed" and row["killed_by"]["property"] == "routing-converged"
     )
     kill = row["killed_by"]
-    words = [
+    args = [
         "check",
         kill["scenario"],
         "--protocol",
@@ -337,27 +339,30 @@ def test_a_mutant_is_planted_by_name_and_caught_where_the_list_says(tmp_path):
         "--json",
         "-",
     ]
-    assert roamcheck(*words, cwd=tmp_path).returncode == 0
-    mutated = roamcheck(*words, "--mutant", row["name"], "--traces", "here", cwd=tmp_path)
+    assert roamcheck(*args, cwd=tmp_path).returncode == 0
+    mutated = roamcheck(*args, "--mutant", row["name"], "--traces", "here", cwd=tmp_path)
     assert mutated.returncode == 1
     assert json.loads(mutated.stdout)["mutant"] == row["name"]
     assert list(tmp_path.iterdir()) == []
 
 
-def test_an_unwritable_traces_folder_is_told_before_anything_is_explored(tmp_path):
+def test_unwritable_trace_folder_is_reported_before_the_search(tmp_path):
     (tmp_path / "afile").write_text("")
-    ran = roamcheck("check", "child-above-parent", "--traces", "afile", cwd=tmp_path)
-    assert ran.returncode == 2
-    one_line(ran, "afile", "name a folder")
+    result = roamcheck("check", "child-above-parent", "--traces", "afile", cwd=tmp_path)
+    assert result.returncode == 2
+    assert_one_line_error(result, "afile", "name a folder")
 
 
-def test_two_scenarios_of_one_name_write_their_traces_beside_each_other(tmp_path):
-    text = bundled()["overlap-queue"]
+def test_scenarios_with_the_same_name_get_separate_trace_files(tmp_path):
+    text = bundled_scenarios()["overlap-queue"]
     for file in ("one.toml", "two.toml"):
         (tmp_path / file).write_text(text)
-    ran = roamcheck("check", "one.toml", "two.toml", "--traces", "t", "--json", "-", cwd=tmp_path)
+    result = roamcheck(
+        "check", "one.toml", "two.toml", "--traces", "t", "--json", "-", cwd=tmp_path
+    )
     paths = {
-        json.loads(line)["properties"]["no-duplicate"]["trace"] for line in ran.stdout.splitlines()
+        json.loads(line)["properties"]["no-duplicate"]["trace"]
+        for line in result.stdout.splitlines()
     }
     assert paths == {
         "t/overlap-queue.mft-pubsub.no-duplicate.jsonl",
@@ -365,23 +370,23 @@ def test_two_scenarios_of_one_name_write_their_traces_beside_each_other(tmp_path
     }
 
 
-def test_output_that_cannot_be_written_is_one_line_and_exit_code_2():
+def test_full_stdout_prints_one_line_and_exits_2():
     with open("/dev/full", "w") as full:
-        ran = subprocess.run(
+        result = subprocess.run(
             [sys.executable, "-m", "roamcheck", "list", "protocols"],
             stdout=full,
             stderr=subprocess.PIPE,
             text=True,
             check=False,
         )
-    assert ran.returncode == 2
-    assert ran.stderr.splitlines() == [
+    assert result.returncode == 2
+    assert result.stderr.splitlines() == [
         "roamcheck: error: standard output cannot be written: No space left on device"
     ]
 
 
 @pytest.mark.parametrize("debug", [True, False])
-def test_a_broken_machine_is_no_counterexample(debug, monkeypatch, capsys):
+def test_os_error_exits_70_and_prints_a_traceback_only_with_debug(debug, monkeypatch, capsys):
     def broken():
         raise OSError(28, "No space left on device")
 
@@ -389,10 +394,10 @@ def test_a_broken_machine_is_no_counterexample(debug, monkeypatch, capsys):
     monkeypatch.setattr(
         sys, "argv", ["roamcheck", "list", "protocols", *(["--debug"] if debug else [])]
     )
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as exited:
         main()
     *stack, line = capsys.readouterr().err.splitlines()
-    assert ended.value.code == 70
+    assert exited.value.code == 70
     assert line.startswith(
         "roamcheck: error: roamcheck itself failed, which says nothing of the protocol: OSError:"
         " [Errno 28] No space left"
@@ -400,20 +405,20 @@ def test_a_broken_machine_is_no_counterexample(debug, monkeypatch, capsys):
     assert any("in broken" in line for line in stack) == debug == bool(stack)
 
 
-def test_a_terminal_without_the_papers_characters_is_shown_their_escapes():
+def test_ascii_terminal_causes_no_encoding_error():
     environment = {**os.environ, "PYTHONIOENCODING": "ascii", "LC_ALL": "C"}
-    called = [sys.executable, "-m", "roamcheck", "check", "child-above-parent", "--json", "-"]
-    ran = subprocess.run(
-        [*called[:-2], "--traces", os.devnull + "-none", "--max-states", "1"],
+    argv = [sys.executable, "-m", "roamcheck", "check", "child-above-parent", "--json", "-"]
+    result = subprocess.run(
+        [*argv[:-2], "--traces", os.devnull + "-none", "--max-states", "1"],
         capture_output=True,
         env=environment,
         check=False,
     )
-    assert ran.returncode in (2, 3)
-    assert b"Traceback" not in ran.stderr
+    assert result.returncode in (2, 3)
+    assert b"Traceback" not in result.stderr
 
 
-def test_json_goes_through_a_link_and_into_a_pipe(tmp_path):
+def test_json_can_be_written_to_a_symlink_or_a_named_pipe(tmp_path):
     (tmp_path / "link.json").symlink_to(tmp_path / "real.json")
     assert roamcheck("list", "protocols", "--json", "link.json", cwd=tmp_path).returncode == 0
     assert (tmp_path / "link.json").is_symlink()
@@ -424,10 +429,10 @@ def test_json_goes_through_a_link_and_into_a_pipe(tmp_path):
     assert len(reader.communicate(timeout=300)[0].splitlines()) == len(KNOWN_PROTOCOLS)
 
 
-@pytest.mark.parametrize("request_to_end", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
+@pytest.mark.parametrize("signum", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 @pytest.mark.integration
-def test_an_interrupt_stops_all_and_leaves_what_was_found(request_to_end, tmp_path):
-    called = [
+def test_interrupt_prints_partial_results_and_skips_remaining_targets(signum, tmp_path):
+    argv = [
         sys.executable,
         "-m",
         "roamcheck",
@@ -438,10 +443,10 @@ def test_an_interrupt_stops_all_and_leaves_what_was_found(request_to_end, tmp_pa
         "--json",
         "-",
     ]
-    # as if standard error were a terminal: it shows progress
+    # FORCE_COLOR enables the progress line, which shows that the search has started.
     environment = {**os.environ, "FORCE_COLOR": "1", "TERM": "xterm", "COLUMNS": "200"}
-    ran = subprocess.Popen(
-        called,
+    result = subprocess.Popen(
+        argv,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
@@ -449,48 +454,48 @@ def test_an_interrupt_stops_all_and_leaves_what_was_found(request_to_end, tmp_pa
         env=environment,
     )
     shown = ""
-    while "states/s" not in shown and (more := ran.stderr.read(1)):
+    while "states/s" not in shown and (more := result.stderr.read(1)):
         shown += more
-    ran.send_signal(request_to_end)
-    out, err = ran.communicate(timeout=300)
-    assert ran.returncode == 130, shown + err
+    result.send_signal(signum)
+    out, err = result.communicate(timeout=300)
+    assert result.returncode == 130, shown + err
     (record,) = map(json.loads, out.splitlines())
     assert (record["scenario"], record["complete"]) == ("peers-f", False)
     assert record["properties"]["well-formed"]["verdict"] == "holds-within"
 
 
 @pytest.mark.parametrize(
-    "words",
+    "args",
     [
         ["list", "mutants"],
         ["scenarios", "show", "figure-1b"],
         ["check", "figure-1b", "--traces", "t"],
     ],
 )
-def test_a_reader_that_has_gone_is_not_taken_for_a_verdict(words, tmp_path):
-    ran = subprocess.Popen(
-        [sys.executable, "-m", "roamcheck", *words],
+def test_closed_pipe_exits_141_silently(args, tmp_path):
+    result = subprocess.Popen(
+        [sys.executable, "-m", "roamcheck", *args],
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         cwd=tmp_path,
     )
-    ran.stdout.close()
-    assert (ran.wait(timeout=300), ran.stderr.read()) == (141, b"")
-    ran.stderr.close()
+    result.stdout.close()
+    assert (result.wait(timeout=300), result.stderr.read()) == (141, b"")
+    result.stderr.close()
 
 
-def test_a_file_keeps_its_mode_and_a_new_one_obeys_the_umask(tmp_path):
+def test_json_file_keeps_its_mode_or_follows_the_umask(tmp_path):
     (tmp_path / "mine.json").touch(mode=0o600)
     for name in ("mine.json", "new.json"):
-        called = [sys.executable, "-m", "roamcheck", "list", "protocols", "--json", name]
-        subprocess.run(called, cwd=tmp_path, umask=0o027, check=True, capture_output=True)
+        argv = [sys.executable, "-m", "roamcheck", "list", "protocols", "--json", name]
+        subprocess.run(argv, cwd=tmp_path, umask=0o027, check=True, capture_output=True)
     assert [(tmp_path / name).stat().st_mode & 0o777 for name in ("mine.json", "new.json")] == [
         0o600,
         0o640,
     ]
 
 
-def test_counts_are_in_the_json_too():
+def test_counts_option_adds_coverage_to_the_json():
     record = json.loads(roamcheck("check", "free-star", "--counts", "--json", "-").stdout)
     assert record["transitions_by_action"]["migrate"] > 0
     assert "TR19 Alg. 4 l.1" in record["guards"]["never_asked"]
@@ -513,14 +518,14 @@ def test_a_trace_of_a_newer_version_is_refused(tmp_path):
         path.read_text(encoding="utf-8").replace('"version": "0.2.0"', '"version": "99.0"'),
         encoding="utf-8",
     )
-    ran = roamcheck("replay", path.name, cwd=tmp_path)
-    assert ran.returncode == 2
-    one_line(ran, "newer version of roamcheck (99.0;", "upgrade roamcheck")
+    result = roamcheck("replay", path.name, cwd=tmp_path)
+    assert result.returncode == 2
+    assert_one_line_error(result, "newer version of roamcheck (99.0;", "upgrade roamcheck")
 
 
-def test_where_nothing_can_be_written_the_default_folder_is_done_without(tmp_path):
+def test_unwritable_default_trace_folder_is_only_a_warning(tmp_path):
     (tmp_path / "roamcheck-traces").write_text("")
-    ran = roamcheck("check", "overlap-queue", "--tell", "none", cwd=tmp_path)
-    assert ran.returncode == 1
-    assert "no traces are written" in ran.stderr
-    assert "no-duplicate" in ran.stdout
+    result = roamcheck("check", "overlap-queue", "--tell", "none", cwd=tmp_path)
+    assert result.returncode == 1
+    assert "no traces are written" in result.stderr
+    assert "no-duplicate" in result.stdout

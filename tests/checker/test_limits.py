@@ -99,14 +99,14 @@ def test_invalid_timeout_is_refused(value, monkeypatch):
         roamcheck.check(network("count"))
 
 
-def test_default_share_applies_to_the_container(tmp_path, monkeypatch):
+def test_default_memory_limit_is_relative_to_the_container_limit(tmp_path, monkeypatch):
     (tmp_path / "memory.max").write_text("1000")
     monkeypatch.setattr(system_memory, "resident", lambda: 700)
     assert system_memory.available(tmp_path) == 50
 
 
 @pytest.mark.parametrize("options", [{}, {"engine": "reference"}, {"debug": True}], ids=str)
-def test_search_stops_at_the_default_share(options, monkeypatch):
+def test_search_stops_at_the_default_memory_limit(options, monkeypatch):
     monkeypatch.setattr(reference, "OFTEN", 0)
     monkeypatch.setattr(system_memory, "resident", lambda: 0.76 * system_memory.total())
     stats = roamcheck.check(counter(), max_states=100, **options).stats

@@ -72,11 +72,11 @@ def test_search_finds_exactly_what_check_finds(name, strategy, tmp_path):
 
 
 @pytest.mark.integration
-def test_search_finds_and_shrinks_the_planted_raft_bug(tmp_path):
+def test_search_finds_and_shrinks_the_seeded_raft_bug(tmp_path):
     system = load(EXAMPLES / "raft.py", params={"durable_vote": False})
-    found = search(system, strategy="swarm")["one_leader"]
-    assert found.trace.length < found.discovery.length
-    found.trace.save(tmp_path / "trace.jsonl")
+    result = search(system, strategy="swarm")["one_leader"]
+    assert result.trace.length < result.discovery.length
+    result.trace.save(tmp_path / "trace.jsonl")
     servers = replay(tmp_path / "trace.jsonl", EXAMPLES / "raft.py").states[-1].nodes.values()
     assert sum(server.is_leader for server in servers) == 2
 

@@ -17,10 +17,10 @@ RECIPES = {  # the command that writes into a folder, and the result's place the
 @pytest.fixture(scope="session")
 def stored(tmp_path_factory):
     @cache
-    def create(what, kind):
-        (command, pattern), folder = RECIPES[what], tmp_path_factory.mktemp(what)
-        done = roamcheck(*command.split(), folder, MODELS[kind])
-        assert done.returncode in (0, 1), done.stderr
+    def create(artifact, kind):
+        (command, pattern), folder = RECIPES[artifact], tmp_path_factory.mktemp(artifact)
+        result = roamcheck(*command.split(), folder, MODELS[kind])
+        assert result.returncode in (0, 1), result.stderr
         return next(folder.glob(pattern)) if pattern else folder
 
     return create

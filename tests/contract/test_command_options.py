@@ -71,7 +71,7 @@ class Form:
     slow: bool = False
 
 
-def both(line, scenario=None, network=None, **shared):
+def forms_for_both_inputs(line, scenario=None, network=None, **shared):
     """Return a form for each kind of input, with its own entries added to the shared ones."""
     for kind, own in (("scenario", scenario or {}), ("network", network or {})):
         entries = {"refused": "set" if kind == "scenario" else SCENARIO_ONLY}
@@ -93,7 +93,7 @@ CONSISTENT = {"--events 2": "publishers", "--kinds client-move": "leaders"}
 NODES = f"{CHECKER}.pubsub.system.ScenarioSystem.node_configs"
 SERVER = "roamcheck.app.explorer.server.serve"
 FORMS = [
-    *both(
+    *forms_for_both_inputs(
         "check MODEL",
         refused=f"enumerate periods {BOUNDS}",
         warned="at-most yes",
@@ -116,14 +116,14 @@ FORMS = [
         warned="tell open",
         reaches={
             **ENUMERATOR,
-            "roamcheck.app.options.question": CONFIG,
+            "roamcheck.app.options.make_config": CONFIG,
             f"{CHECKER}.scenarios.batch.Task": "no-reduction without fingerprint-bits",
             f"{CHECKER}.scenarios.batch.findings": "workers",
         },
         needs={"--radio silent --losses 1": "traces", **CONSISTENT},
         slow=True,
     ),
-    *both(
+    *forms_for_both_inputs(
         "search MODEL --strategy swarm --examples 30",
         needs={"--strategy hypothesis --examples 2 --steps 2": "database no-targets"},
         refused="periods generate guide reach",
@@ -142,7 +142,7 @@ FORMS = [
         values="--seconds 0.000001",
         slow=True,
     ),
-    *both(
+    *forms_for_both_inputs(
         "simulate MODEL --runs 10 --moves 0.02",
         refused="speed periods",
         values="--seconds 0.01",
@@ -167,7 +167,7 @@ FORMS = [
         values="--set period=2",
         slow=True,
     ),
-    *both(
+    *forms_for_both_inputs(
         "sweep MODEL --master none --out out",
         refused=BOUNDS,
         warned="yes",
@@ -197,7 +197,9 @@ FORMS = [
     ),
     Form("replay TRACE", refused="model", values="--model NETWORK"),
     Form("replay TRACE --model MODEL", "network", required="model"),
-    *both("explore MODEL", reaches={SERVER: "protocol world set port"}, refused="model"),
+    *forms_for_both_inputs(
+        "explore MODEL", reaches={SERVER: "protocol world set port"}, refused="model"
+    ),
     Form(
         "explore TRACE",
         refused="protocol world set model",
@@ -212,7 +214,7 @@ FORMS = [
         reaches={SERVER: "port"},
     ),
     # Runs over sockets are not reproducible, so their settings are compared.
-    *both(
+    *forms_for_both_inputs(
         "run MODEL --times 1 --tasks",
         refused="peers",
         reaches={
@@ -221,7 +223,7 @@ FORMS = [
             "roamcheck.app.report.JsonLines": "json",
         },
     ),
-    *both(
+    *forms_for_both_inputs(
         "serve MODEL b1 --peers PEERS",
         required="peers",
         reaches={f"{COMMAND}.serve.Node": "set", NODES: PROTOCOL},
@@ -268,9 +270,9 @@ SLOW_OPTIONS = ("checkpoint", "resume", "enumerate", "generate", "database", "no
 
 
 def command_of(form):
-    name, word = form.line.split()[:2]
+    name, argument = form.line.split()[:2]
     command = commands.get_command(None, name)
-    return getattr(command, "commands", {}).get(word, command)
+    return getattr(command, "commands", {}).get(argument, command)
 
 
 def is_slow(form, name):
@@ -297,7 +299,7 @@ def cases():
 
 
 @pytest.fixture(autouse=True)
-def return_at_once(monkeypatch):
+def disable_blocking(monkeypatch):
     """Keep `explore` and `serve` from waiting for Ctrl-C, and the browser closed."""
     monkeypatch.setattr("webbrowser.open", lambda _: print("browser opened") or True)
     monkeypatch.setattr(f"{COMMAND}.explore.Event", Mock())
@@ -315,13 +317,13 @@ def run(stored, kind, line):
     paths |= {
         name: stored(name.lower(), kind) for name in ("TRACE", "LOGS", "SWEEP") if name in line
     }
-    return roamcheck(*(paths.get(word, word) for word in shlex.split(line)))
+    return roamcheck(*(paths.get(argument, argument) for argument in shlex.split(line)))
 
 
 def output(stored, kind, line):
-    done = run(stored, kind, line)
-    assert done.returncode in (0, 1, 3), done.stderr
-    return f"{done.returncode}\n{done.stdout}\n{done.stderr}"
+    result = run(stored, kind, line)
+    assert result.returncode in (0, 1, 3), result.stderr
+    return f"{result.returncode}\n{result.stdout}\n{result.stderr}"
 
 
 @cache
@@ -335,12 +337,14 @@ def keys_with(name, table):
     return [key for key, names in table.items() if name in names.split()]
 
 
-def assert_refused(done, text):
-    assert (done.returncode, done.stdout, done.stderr.count("\n")) == (2, "", 1), done.stderr
-    assert text in done.stderr
+def assert_refused(result, text):
+    assert (result.returncode, result.stdout, result.stderr.count("\n")) == (2, "", 1), (
+        result.stderr
+    )
+    assert text in result.stderr
 
 
-def test_every_command_has_a_form():
+def test_option_table_covers_every_command():
     top = [commands.get_command(None, name) for name in COMMANDS]
     nested = [sub for command in top for sub in getattr(command, "commands", {}).values()]
     assert {*map(command_of, FORMS)} == {*top, *nested}
@@ -358,9 +362,9 @@ def test_option_is_applied_refused_or_warned_about(stored, form, name, param):
     elif name in form.refused.split():
         assert_refused(call(line + option), f"--{name}")
     elif name in form.warned.split():
-        done = call(line + option)
-        assert f"warning: --{name} has no effect" in done.stderr
-        assert done.returncode == int(baseline(stored, form.kind, line, None)[0])
+        result = call(line + option)
+        assert f"warning: --{name} has no effect" in result.stderr
+        assert result.returncode == int(baseline(stored, form.kind, line, None)[0])
     elif name == "debug" and not param.expose_value:
         with patch.object(command_of(form), "callback", side_effect=KeyError):
             assert "Traceback" in call(line + option).stderr
@@ -436,6 +440,6 @@ def test_conflicting_option_is_refused(stored, line, option):
     ],
 )
 def test_overridden_option_is_warned_about(stored, line, option):
-    done = run(stored, "scenario", f"{line} {option}")
-    assert done.returncode in (0, 1, 3), done.stderr
-    assert re.search(f"warning: .*{option.split()[0]}.* has no effect", done.stderr)
+    result = run(stored, "scenario", f"{line} {option}")
+    assert result.returncode in (0, 1, 3), result.stderr
+    assert re.search(f"warning: .*{option.split()[0]}.* has no effect", result.stderr)

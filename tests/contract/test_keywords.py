@@ -140,7 +140,7 @@ def test_api_refuses_the_keywords_of_other_functions(kind, function):
 
 @pytest.fixture
 def item(request, monkeypatch):
-    """This test's item, without a result cache, so that every claim runs its engine."""
+    """This test's item, without a result cache, so that every assertion runs its engine."""
     monkeypatch.setattr(engines, "RESULTS", pytest.StashKey())
     monkeypatch.setattr(engines, "WARNED", pytest.StashKey())
     monkeypatch.setattr(engines, "MAX_CACHED", 0)

@@ -56,7 +56,7 @@ def edit(kind, path):
         *((f"{command} --property misspelt", 2) for command in ("check", SEARCH, SIMULATE)),
     ],
 )
-def test_json_keys_and_exit_codes_are_equal(line, code):
+def test_scenario_and_network_give_the_same_json_keys_and_exit_code(line, code):
     shapes = []
     for kind, model in MODELS.items():
         actual, record = as_json(line.replace("HOLDING", HOLDING[kind]), model)
@@ -67,7 +67,7 @@ def test_json_keys_and_exit_codes_are_equal(line, code):
     assert shapes[0] == shapes[1]
 
 
-def test_json_keys_of_runs_logs_and_replays_are_equal(stored):
+def test_run_validate_and_replay_give_the_same_json_keys_for_both_inputs(stored):
     arguments = {"link", "move"}  # of the first step's action
     scenario, network = (
         [
@@ -110,7 +110,7 @@ def test_saved_traces_replay(kind, world, line):
 @pytest.mark.parametrize(
     "form", next(p.type.choices for p in replay_command.params if p.name == "form")
 )
-def test_replay_writes_every_form(stored, kind, form):
+def test_replay_exports_every_format(stored, kind, form):
     done = replay(kind, stored("trace", kind), "--to", form)
     assert done.returncode == 0, done.stderr
     assert FORMS[form] in done.stdout

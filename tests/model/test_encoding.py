@@ -44,7 +44,7 @@ from roamcheck.spec.messages import (
 )
 from roamcheck.spec.state import Broker
 from support import naive
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.toys import TwoPhase
 
 NAMES: Any = st.sampled_from(["b1", "s1", "f.1", "e_2"])
@@ -292,7 +292,7 @@ def test_an_order_in_which_a_set_was_filled_does_not_show() -> None:
 
 
 def test_the_states_of_models_have_different_digests() -> None:
-    scenario = question(load_scenario("child-above-parent"))
+    scenario = ideal_config(load_scenario("child-above-parent"))
     for model in (TwoPhase(3).model(), scenario.model()):
         states = naive.explore(model).depth
         assert len({digest(state) for state in states}) == len(states)

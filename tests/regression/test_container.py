@@ -1,7 +1,6 @@
-"""Every command in a place like a container: an installation that cannot be written to, no home, a
-user that nobody knows, and 64 MB of room.
+"""Run every command as in a container: read-only install, no home, unknown user, 64 MB of disk.
 
-The place is made by `unshare` and `mount`, which take root and Linux.
+The environment is built with `unshare` and `mount`, which need Linux and root.
 """
 
 from __future__ import annotations
@@ -17,20 +16,20 @@ from tempfile import mkdtemp
 import pytest
 
 ROAMCHECK = [sys.executable, "-m", "roamcheck"]
-PLACE = """
+SETUP_SCRIPT = """
 set -e
 mount --make-rprivate /
-if [ -n "$CLOSED" ]; then # Python lies where others may not look
-  mkdir -p "$ROOM/python"
-  mount --bind "$PYTHON" "$ROOM/python"
-  mount -t tmpfs -o mode=755 none "$CLOSED"
+if [ -n "$PRIVATE_PARENT" ]; then # Python is below a folder that other users cannot enter
+  mkdir -p "$SCRATCH/python"
+  mount --bind "$PYTHON" "$SCRATCH/python"
+  mount -t tmpfs -o mode=755 none "$PRIVATE_PARENT"
   mkdir -p "$PYTHON"
-  mount --bind "$ROOM/python" "$PYTHON"
+  mount --bind "$SCRATCH/python" "$PYTHON"
 fi
-mkdir -p "$ROOM/tmp"
-mount -t tmpfs -o size=64m,mode=1777 none "$ROOM/tmp"
-cd "$ROOM/tmp"
-PLAIN="env -i PATH=$PATH TMPDIR=$ROOM/tmp"
+mkdir -p "$SCRATCH/tmp"
+mount -t tmpfs -o size=64m,mode=1777 none "$SCRATCH/tmp"
+cd "$SCRATCH/tmp"
+PLAIN="env -i PATH=$PATH TMPDIR=$SCRATCH/tmp"
 exec setpriv --reuid 12345 --regid 12345 --clear-groups $PLAIN sh -c "$1"
 """
 TRACE = "roamcheck-traces/child-above-parent.mft-pubsub.delivered.jsonl"
@@ -50,37 +49,44 @@ COMMANDS = [
 
 
 @pytest.fixture
-def place():
-    """How a script is run there."""
-    room, python = mkdtemp(), Path(sys.base_prefix)
-    os.chmod(room, 0o755)
-    closed = next((str(p) for p in reversed(python.parents) if not p.stat().st_mode & 1), "")
-    known = {**os.environ, "ROOM": room, "PYTHON": str(python), "CLOSED": closed}
+def run_in_container():
+    """Yield a function that runs a shell script in the restricted environment."""
+    scratch, python = mkdtemp(), Path(sys.base_prefix)
+    os.chmod(scratch, 0o755)
+    private_parent = next(
+        (str(p) for p in reversed(python.parents) if not p.stat().st_mode & 1), ""
+    )
+    environment = {
+        **os.environ,
+        "SCRATCH": scratch,
+        "PYTHON": str(python),
+        "PRIVATE_PARENT": private_parent,
+    }
 
     def run(script):
-        words = ["unshare", "--mount", "sh", "-c", PLACE, "sh", script]
-        return subprocess.run(words, env=known, capture_output=True, text=True, check=False)
+        argv = ["unshare", "--mount", "sh", "-c", SETUP_SCRIPT, "sh", script]
+        return subprocess.run(argv, env=environment, capture_output=True, text=True, check=False)
 
     try:
         if run("true").returncode:
-            pytest.skip("no such place can be made here")
+            pytest.skip("cannot create a mount namespace")
         yield run
     finally:
-        rmtree(room)
+        rmtree(scratch)
 
 
-def told(ran):
-    """What was said, without times and how wide they are, and the exit code."""
-    said = re.sub(r"\d+\.\d+|[\d,]+ states/s", "", ran.stdout)
-    return " ".join(said.split()), ran.returncode
+def normalize(process):
+    """Return the output without timings and padding, and the exit code."""
+    text = re.sub(r"\d+\.\d+|[\d,]+ states/s", "", process.stdout)
+    return " ".join(text.split()), process.returncode
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("words", COMMANDS)
-def test_answer_is_the_same_there(words, place, tmp_path):
+@pytest.mark.parametrize("command", COMMANDS)
+def test_command_gives_the_same_output_in_a_container(command, run_in_container, tmp_path):
     roamcheck = " ".join(ROAMCHECK)
-    script = f"{roamcheck} {words.replace('{}', roamcheck)}"
-    here = subprocess.run(script, shell=True, cwd=tmp_path, capture_output=True, text=True)
-    there = place(script)
-    assert told(there) == told(here), there.stderr
-    assert "Traceback" not in there.stderr
+    script = f"{roamcheck} {command.replace('{}', roamcheck)}"
+    on_host = subprocess.run(script, shell=True, cwd=tmp_path, capture_output=True, text=True)
+    in_container = run_in_container(script)
+    assert normalize(in_container) == normalize(on_host), in_container.stderr
+    assert "Traceback" not in in_container.stderr

@@ -17,7 +17,7 @@ from roamcheck.checker.engines.compiled.checkpoint import Checkpoint
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.verdict import Exploration
 from support import local_cluster
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.sweeps import rows, small_jobs, swept
 
 KILLS = 67  # of each kind: 200 together
@@ -28,12 +28,12 @@ def told(found: Exploration) -> tuple[Any, ...]:
 
 
 def tabled(folder: Path) -> Any:
-    model = question(load_scenario("peers-b")).model()
+    model = ideal_config(load_scenario("peers-b")).model()
     return told(compiled.explore(model, checkpoint=Checkpoint(folder, {}, resume=True)))
 
 
 def distributed(folder: Path) -> Any:
-    model = question(load_scenario("free-star")).model()
+    model = ideal_config(load_scenario("free-star")).model()
     return told(local_cluster.explore(model, folder, resume=True))
 
 

@@ -16,14 +16,14 @@ import pytest
 
 from roamcheck import load
 from roamcheck.app.commands.run import execute_runs
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.logs.validation import Conformance, ValidationResult
 from roamcheck.model.scenario import Free
 from roamcheck.server.driver import RunRecord, RunTiming
 from roamcheck.server.processes import start
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
-FIXED = [name for name in bundled() if load_scenario(name).free == Free()]
+FIXED = [name for name in bundled_scenarios() if load_scenario(name).free == Free()]
 
 
 def ran(

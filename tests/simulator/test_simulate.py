@@ -11,7 +11,7 @@ import pytest
 
 from roamcheck import Network, Tell, load, simulate
 from roamcheck.app.simulation import simulate_system
-from roamcheck.checker.files import bundled
+from roamcheck.checker.files import bundled_scenarios
 from roamcheck.simulator.timing import Timing
 from support.commands import roamcheck
 
@@ -115,7 +115,7 @@ def test_moves_come_at_any_time() -> None:
 def test_nothing_goes_wrong_that_check_does_not_find(protocol: str) -> None:
     """With moves close together, so that they meet."""
     seen = set()
-    for name in bundled():
+    for name in bundled_scenarios():
         row = TABLE.get(f"{name} {protocol} printed")
         if row is not None and row["states"] < 3_000:
             system = load(name, protocol=protocol, readings="printed")

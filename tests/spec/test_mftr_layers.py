@@ -19,7 +19,7 @@ from roamcheck.spec.repaired import custody, frames
 from roamcheck.spec.repaired.frames import FRESH, Line, Taken, acknowledged, send, take
 from roamcheck.spec.repaired.state import ArrowBroker, Kept
 from roamcheck.spec.state import Send
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.messages import turned
 
 ONE, TWO, THREE = turned("s1"), turned("s2"), turned("s3")  # type: ignore[arg-type]
@@ -152,7 +152,7 @@ def test_repeats_need_acknowledged_links() -> None:
             "nothing is repeated unless links are acknowledged: add --reading acknowledged-links=on"
         ),
     ):
-        question(load_scenario("free-star"), protocol=REPAIRED, repeats=1)
+        ideal_config(load_scenario("free-star"), protocol=REPAIRED, repeats=1)
 
 
 @pytest.mark.parametrize(
@@ -207,7 +207,7 @@ def test_a_layer_asked_of_a_protocol_that_has_none_is_refused_in_one_line(layer:
         UsageError,
         match=f"reading {layer} is one of mft-pubsub-r alone, not of modular; leave it off",
     ):
-        question(load_scenario("free-star"), protocol="modular", reading={layer: "on"})
+        ideal_config(load_scenario("free-star"), protocol="modular", reading={layer: "on"})
     assert all(
         isinstance(v, Holds)
         for v in asked("broker-migration", layer).verdicts.values()

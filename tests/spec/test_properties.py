@@ -44,7 +44,7 @@ from roamcheck.spec.messages import (
 )
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import OVERLAY, PROTOCOLS
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.messages import turned
 
 SCENARIO = """\
@@ -67,7 +67,7 @@ Edits = dict[str, Edit]
 
 @cache
 def model(protocol: str) -> Model:
-    return question(parse_scenario(SCENARIO, where="settled"), protocol=protocol).model()
+    return ideal_config(parse_scenario(SCENARIO, where="settled"), protocol=protocol).model()
 
 
 def edited(protocol: str, edits: Edits) -> State:

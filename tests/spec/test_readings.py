@@ -42,7 +42,7 @@ from roamcheck.spec.protocols import PROTOCOLS, behaviour
 from roamcheck.spec.readings import PRINTED, READINGS, Readings
 from roamcheck.spec.rules import EndlessStep, Rules
 from roamcheck.spec.state import Broker, Send
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.runs import FAR, TWO, Run
 
 MATCHING: Any = {"e1": frozenset({"f1", "f2"})}
@@ -345,7 +345,7 @@ def who_migrates_when_next_hops_turn_round(readings: Readings) -> Any:
 
     Who has sent BMIG before the next delivery?
     """
-    asked = question(
+    asked = ideal_config(
         load_scenario("merge-reroot"), protocol="modular", reading={"reroot": readings.reroot}
     )
     model = asked.model()

@@ -9,7 +9,7 @@ import pytest
 from roamcheck.checker.files import load_scenario
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import AMENDED, NAMED_SETS, PRINTED, READINGS, ReadingError, Readings
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 
 TABLE = """
 queue: per-entry, per-subscriber•
@@ -72,9 +72,12 @@ def test_only_the_journals_text_prints_a_flush_that_spins() -> None:
     scenario = load_scenario("merge-reroot")
     for named in ("printed", "amended"):
         assert (
-            question(scenario, protocol="mft-pubsub-2023", readings=named).readings.flush == "spin"
+            ideal_config(scenario, protocol="mft-pubsub-2023", readings=named).readings.flush
+            == "spin"
         )
-        assert question(scenario, protocol="mft-pubsub", readings=named).readings.flush == "return"
+        assert (
+            ideal_config(scenario, protocol="mft-pubsub", readings=named).readings.flush == "return"
+        )
 
 
 def test_an_unknown_reading_or_value_is_refused_with_the_choices() -> None:

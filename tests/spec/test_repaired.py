@@ -15,7 +15,7 @@ from roamcheck.model.scenario import Move, Publisher, Scenario
 from roamcheck.spec.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.readings import REPAIRED
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 
 SCENARIOS = (  # one for each ingredient, without which it fails there
     "broker-moves-under-shared-filter",
@@ -100,14 +100,14 @@ def test_its_layers_and_its_invariant_asked_of_another_protocol_are_refused_in_o
         UsageError,
         match="reading custody is one of mft-pubsub-r alone, not of mft-pubsub; leave it off",
     ):
-        question(scenario, protocol="mft-pubsub", reading={"custody": "on"})
+        ideal_config(scenario, protocol="mft-pubsub", reading={"custody": "on"})
     with pytest.raises(
         UsageError,
         match="property arrow is an invariant of mft-pubsub-r alone, not of modular: leave it out",
     ):
-        question(scenario, protocol="modular", properties=("arrow",))
-    assert "arrow" not in question(scenario, protocol="modular").properties
-    assert PROPERTIES["arrow"].name in question(scenario, protocol=REPAIRED).properties
+        ideal_config(scenario, protocol="modular", properties=("arrow",))
+    assert "arrow" not in ideal_config(scenario, protocol="modular").properties
+    assert PROPERTIES["arrow"].name in ideal_config(scenario, protocol=REPAIRED).properties
 
 
 def test_no_event_is_ever_sent_back_where_it_came_from() -> None:
@@ -115,7 +115,7 @@ def test_no_event_is_ever_sent_back_where_it_came_from() -> None:
     from roamcheck.model.interface import Disabled, fire
     from roamcheck.spec.messages import PubFor
 
-    model = question(load_scenario("free-star"), protocol=REPAIRED).model()
+    model = ideal_config(load_scenario("free-star"), protocol=REPAIRED).model()
     names = [spec.name for spec in model.layout.slots]
     seen, pending, events = {model.initial_states[0]}, [model.initial_states[0]], 0
     while pending:

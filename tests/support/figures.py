@@ -24,7 +24,7 @@ from roamcheck.spec.messages import (
     Stamped,
     Timestamp,
 )
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.messages import turned
 
 Item = str | tuple[str, str, Any]
@@ -187,7 +187,7 @@ def follow(figure: str) -> tuple[Model, tuple[int, ...], State]:
     Raises AssertionError where a message delivered is not the one printed.
     """
     scenario, protocol, items = FIGURES[figure]
-    model = question(load_scenario(scenario), protocol=protocol).model()
+    model = ideal_config(load_scenario(scenario), protocol=protocol).model()
     state, steps = model.initial_states[0], []
     # what a BTAB carries: the sender's whole table when it handled the BMIG of the receiver itself
     tables = {}

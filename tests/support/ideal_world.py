@@ -1,9 +1,7 @@
-"""Questions on an ideal network: its counts and shortest runs are
-those that independent explorations found.
-"""
+"""Configurations in the ideal world, for which independent state counts and traces exist."""
 
 from functools import partial
 
-from roamcheck.checker.pubsub.config import make_config as ask
+from roamcheck.checker.pubsub.config import make_config
 
-question = partial(ask, world="ideal")
+ideal_config = partial(make_config, world="ideal")

@@ -8,7 +8,7 @@ from roamcheck.model.interface import Disabled, Model, State, Step, StepKind, fi
 from roamcheck.model.scenario import from_data
 from roamcheck.spec.messages import Pub
 from support.footprints import enabled
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 
 CHAIN = [["b1", "b2"], ["b2", "b3"]]
 FORK = [["b1", "b2"], ["b1", "b3"]]
@@ -56,7 +56,7 @@ class Run:
             "free": free or {},
             "assume": {"world": "ideal", **(assume or {})},
         }
-        asked = question(
+        asked = ideal_config(
             from_data(data, "test"), protocol=protocol, readings=readings, reading=reading
         )
         self.world = asked.world(algorithms)

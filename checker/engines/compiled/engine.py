@@ -11,7 +11,7 @@ from time import monotonic
 
 import numpy as np
 
-from roamcheck.checker.interrupts import held_back
+from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.verdict import (
     BASIC_KINDS,
     NETWORK_KINDS,
@@ -19,8 +19,8 @@ from roamcheck.checker.verdict import (
     Exploration,
     Growth,
     Progress,
-    by_actions,
-    judge,
+    count_by_action,
+    decide_verdicts,
 )
 from roamcheck.model.interface import Model, PropertyKind
 
@@ -87,7 +87,7 @@ def explore(
     cycles, stopped = no_cycles(), None
     try:
         # until the end of a batch, so that what is known fits together
-        with uncollected(), held_back(), search.threads.in_turns():
+        with uncollected(), defer_interrupts(), search.threads.in_turns():
             is_exhausted = False
             with suppress(Enough):
                 tries = reduce and not debug
@@ -200,8 +200,8 @@ def result(
     )
     reductions = () if search.reduction is None else ("partial-order",)
     by_action, verdicts = (
-        by_actions(model, search.fired.tolist()),
-        judge(
+        count_by_action(model, search.fired.tolist()),
+        decide_verdicts(
             model,
             found,
             counts,

@@ -16,7 +16,7 @@ from typing import Any
 
 import numpy as np
 
-from roamcheck.checker.interrupts import heed
+from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.verdict import Progress
 from roamcheck.model.interface import Model
 
@@ -97,7 +97,7 @@ class CompiledSearch(Expanding):
                 raise Enough
             level, self.frontier, deepens = self.frontier, [], True
             for batch in self.batches(level):
-                heed()
+                check_interrupt()
                 if observe is not None and (now := monotonic()) >= due:
                     observe(self.progress(max(0, self.levels[-1] - explored), now))
                     due = monotonic() + OFTEN

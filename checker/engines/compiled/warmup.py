@@ -9,7 +9,7 @@ from io import BytesIO
 
 import numpy as np
 
-from roamcheck.checker.interrupts import held_back
+from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.model.interface import (
     Footprint,
     Layout,
@@ -36,7 +36,7 @@ def load() -> None:
     """Have every loop ready: all are used on a model of two states that lead to each other."""
     search = CompiledSearch(TWO_STATES, None, None, False)
     parts, c = search.visited.parts, search.candidates
-    with compiling(), held_back():  # the compiler may lose an interrupt
+    with compiling(), defer_interrupts():  # the compiler may lose an interrupt
         run(search, None)
         run(CompiledSearch(TWO_STATES, None, None, False, reduce=True), None)
         for part in parts:

@@ -17,15 +17,15 @@ from roamcheck.checker.engines.compiled.search import Enough
 from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.engines.compiled.termination import Cycles, no_cycles
 from roamcheck.checker.extras import install_hint
-from roamcheck.checker.interrupts import held_back
+from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.scratch import scratch
 from roamcheck.checker.verdict import (
-    AGAIN,
+    RECURRENCE_KINDS,
     Counts,
     Exploration,
     Progress,
-    by_actions,
-    judge,
+    count_by_action,
+    decide_verdicts,
 )
 from roamcheck.model.interface import Model
 from roamcheck.spec.errors import (
@@ -73,7 +73,7 @@ def explore(
     from roamcheck.checker.spark.gateway import spark_home
     from roamcheck.checker.spark.session import spark_session
 
-    if again := [of.name for of in model.properties if of.kind in AGAIN]:
+    if again := [of.name for of in model.properties if of.kind in RECURRENCE_KINDS]:
         raise EngineSetupError(
             f"{', '.join(again)}: what comes again and again is judged on one machine; leave"
             " --engine spark out, or ask for another --property"
@@ -87,7 +87,7 @@ def explore(
 
     where = where or Where()
     with ExitStack() as stack:
-        with held_back():  # what speaks to Java tells of an interrupt by a page of its own
+        with defer_interrupts():  # what speaks to Java tells of an interrupt by a page of its own
             if session is None:
                 begun = spark_session(where.master, where.properties, quick=True)
                 session = stack.enter_context(begun)
@@ -118,7 +118,7 @@ def attempt(search: Frontier, observe: Callable[[Progress], None] | None) -> Exp
     stopped: str | None = None
     cycles = no_cycles()
     try:
-        with held_back():
+        with defer_interrupts():
             search.explore(observe)
             cycles = judge_cycles(search)
         complete = True
@@ -151,7 +151,7 @@ def result(
     )
     found = {model.properties[of].name: search.counterexample(of) for of in search.found}
     longer = cycles.liveness.merge_into(found)
-    verdicts = judge(model, found, counts, complete, failed)
+    verdicts = decide_verdicts(model, found, counts, complete, failed)
     unfired = tuple(np.flatnonzero(search.fired == 0).tolist())
     return Exploration(
         counts,
@@ -159,10 +159,10 @@ def result(
         complete,
         interrupted,
         monotonic() - search.began,
-        by_actions(model, search.fired.tolist()),
+        count_by_action(model, search.fired.tolist()),
         unfired,
         failed,
         stopped,
         collision_bound(search.states, 64),
-        longer=longer,
+        not_shortest=longer,
     )

@@ -24,7 +24,7 @@ from roamcheck.checker.engines.compiled.estimate import expected
 from roamcheck.checker.engines.compiled.manifest import CheckpointError
 from roamcheck.checker.engines.compiled.search import Enough
 from roamcheck.checker.engines.compiled.store import StoreError
-from roamcheck.checker.interrupts import heed
+from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.spark.failures import versions
 from roamcheck.checker.verdict import Counterexample, Progress, StepFailed
 from roamcheck.model.interface import Model, PropertyKind, State, fire, state_after
@@ -124,7 +124,7 @@ class Frontier:
                 self.save()
                 self.cluster.watch(tell)  # again where the level takes long
                 tell()
-                heed()
+                check_interrupt()
                 self.absorb(self.cluster.level(self.job()))
             self.save()
         except Damaged as error:

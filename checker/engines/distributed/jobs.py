@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.engines.compiled.store import StoreError
-from roamcheck.checker.interrupts import heed
+from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.spark.failures import failure, versions
 from roamcheck.spec.errors import (
     EngineSetupError,
@@ -120,7 +120,7 @@ class Cluster:
                         try:
                             return running.result(OFTEN)
                         except NotYet:
-                            heed()
+                            check_interrupt()
                             self._observe()
                 except KeyboardInterrupt:
                     with suppress(Exception):

@@ -20,7 +20,7 @@ from importlib.resources import files
 from types import ModuleType
 from typing import Any
 
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.spec.errors import (
@@ -296,7 +296,7 @@ class Hunt:
         """The first kill, or None."""
         below = 0
         for limit in self.sizes:
-            for scenario in bundled():
+            for scenario in bundled_scenarios():
                 for protocol in protocols_of(mutant):
                     late = LATE if protocol in PHOENIX else ()
                     for readings in (*NAMED_SETS, *late) if not self.skip(scenario) else ():

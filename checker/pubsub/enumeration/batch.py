@@ -17,7 +17,7 @@ from multiprocessing.connection import wait
 from typing import Any
 
 from roamcheck.checker.check import check_system
-from roamcheck.checker.interrupts import heed
+from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.pubsub.config import ScenarioConfig
@@ -181,7 +181,7 @@ def findings(scenarios: Iterable[Scenario], task: Task, processes: int = 1) -> I
                 yield from waiting.popleft().result()
         except BaseException:  # what is still waiting is not to be explored first
             pool.shutdown(cancel_futures=True)
-            heed()  # the request to end may have ended the others
+            check_interrupt()  # the request to end may have ended the others
             raise
 
 

@@ -18,7 +18,7 @@ from typing import Any
 
 import z3
 
-from roamcheck.checker.interrupts import heed
+from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.pubsub.solver import Undecided, new_solver
 
 from .space import (
@@ -58,7 +58,7 @@ def decide(solver: z3.Solver, name: str, values: Sequence[Hashable]) -> Choice:
 
 def is_possible(solver: z3.Solver, chosen: Sequence[z3.BoolRef]) -> bool:
     """What is chosen can be completed.  Raises Undecided, KeyboardInterrupt."""
-    heed()
+    check_interrupt()
     answer = solver.check(*chosen)
     if answer == z3.unknown:
         raise Undecided(

@@ -25,7 +25,7 @@ def readings_text(question: ScenarioConfig) -> str:
     )
     return "printed but " + ", ".join(
         f"{name}={value}"
-        for name, value in question.chosen(every=True).items()
+        for name, value in question.reading_values(include_unused=True).items()
         if printed[name] != value
     )
 

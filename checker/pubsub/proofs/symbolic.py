@@ -16,7 +16,7 @@ from typing import Any, Generic, TypeVar, overload
 
 import z3
 
-from roamcheck.checker.interrupts import heed
+from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.pubsub.solver import Undecided, new_solver
 
 T = TypeVar("T")
@@ -227,7 +227,7 @@ class Oracle:
 
     def begin(self) -> None:
         """A new run, along the trail.  Raises Undecided, KeyboardInterrupt."""
-        heed()
+        check_interrupt()
         if self.deadline is not None and time.monotonic() > self.deadline:
             raise Undecided("out of time")
         self._at, self._path = 0, self._start

@@ -11,7 +11,7 @@ from functools import cache
 from types import ModuleType
 
 from roamcheck.checker.check import check_system
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
@@ -92,7 +92,7 @@ def reach(
 @cache
 def in_order() -> tuple[Scenario, ...]:
     """The bundled scenarios: without losses first, few moves first."""
-    known = [load_scenario(name) for name in bundled() if not name.startswith("peers-")]
+    known = [load_scenario(name) for name in bundled_scenarios() if not name.startswith("peers-")]
     return tuple(
         sorted(known, key=lambda s: (s.free.losses > 0, len(s.moves) + len(s.brokers), s.name))
     )

@@ -19,7 +19,7 @@ from typing import Any
 
 import z3
 
-from roamcheck.checker.interrupts import heed
+from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.pubsub.solver import new_solver
 from roamcheck.model.interface import (
     Disabled,
@@ -107,7 +107,7 @@ class Interleavings:
                 met = run
             self.start_from(run)
         while self.runs and tried < solutions and not stop():
-            heed()
+            check_interrupt()
             run, solver, included, place = self.runs[0]
             order = self.ask(solver, included, place)
             if order is None:

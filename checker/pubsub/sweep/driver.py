@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 
-from roamcheck.checker.interrupts import heed, held_back
+from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.verdict import ExitCode
 
 from .folder import EXPLORE, SEARCH, Folder
@@ -46,11 +46,11 @@ class Work:
 def in_this_process(work: Work, names: Sequence[str], tell: Tell) -> None:
     """Do the chunks one after the other."""
     jobs = 0
-    with held_back():
+    with defer_interrupts():
         for number, name in enumerate(names):
             tell(f"{number:,} of {len(names):,} chunks, {jobs:,} jobs")
             jobs += work.chunk(name)
-            heed()
+            check_interrupt()
 
 
 def sweep(work: Work, jobs: Sequence[Job], run: Runner, tell: Callable[[str, str], None]) -> None:

@@ -25,7 +25,7 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcheck.checker.files import FileError, writable
+from roamcheck.checker.files import FileError, require_writable_folder
 from roamcheck.checker.manifests import read_manifest, reject_newer, write_manifest
 from roamcheck.checker.resume import has_archive, reuse_or_archive
 from roamcheck.model import formats
@@ -68,7 +68,7 @@ class Folder:
         }
         stored = self.manifest()
         if stored is None:
-            writable(self.path)
+            require_writable_folder(self.path)
             # After `forget`, an archive and the user's own files may be left.
             is_vacated = has_archive(self.path) and not self.done()
             if self.path.is_dir() and any(self.path.iterdir()) and not is_vacated:

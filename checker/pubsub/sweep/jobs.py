@@ -189,7 +189,7 @@ def question_data(asked: ScenarioConfig) -> dict[str, Any]:
     return {
         "scenario": as_data(asked.scenario),
         "protocol": asked.protocol,
-        "readings": asked.chosen(every=True),
+        "readings": asked.reading_values(include_unused=True),
         "assumptions": header_assumptions(asked.assume),
         "properties": list(asked.properties),
     }

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from roamcheck.checker.files import FileError, bundled, load_scenario
+from roamcheck.checker.files import FileError, bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.random_scenarios import Bounds, draw
 from roamcheck.checker.sampling.search import import_hypothesis_guide
 from roamcheck.model.scenario import Scenario, ScenarioError
@@ -35,7 +35,7 @@ def named(places: Sequence[str]) -> Iterator[Source]:
                 )
             yield from map(loaded, files)
         elif place == BUNDLED and not Path(place).exists():
-            yield from map(loaded, bundled())
+            yield from map(loaded, bundled_scenarios())
         else:
             if not Path(place).exists():
                 load_scenario(place)  # which tells a slip of the pen before the work begins

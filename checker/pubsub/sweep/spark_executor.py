@@ -11,7 +11,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.engines.compiled.warmup import load
-from roamcheck.checker.interrupts import heed, held_back
+from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.spark.failures import agree, failure, versions
 
 from .driver import Runner, Tell, Work
@@ -101,12 +101,12 @@ def wait(session: SparkSession, group: str, action: Any, tell: Tell) -> None:
     thread = InheritableThread(target=act, session=session, daemon=True)
     thread.start()
     try:
-        with held_back():  # what speaks to Java tells of an interrupt by a page of its own
+        with defer_interrupts():  # what speaks to Java tells of an interrupt by a page of its own
             while thread.is_alive():
                 thread.join(OFTEN)
                 with suppress(Exception):  # Java may be gone, which the thread tells
                     tell(progress(session, group))
-                heed()
+                check_interrupt()
     except KeyboardInterrupt:
         with suppress(Exception):
             session.sparkContext.cancelAllJobs()

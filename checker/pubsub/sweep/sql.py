@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.files import FileError
-from roamcheck.checker.interrupts import heed
+from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.spark.failures import failure
 
 from .folder import Folder
@@ -67,7 +67,7 @@ class OnSpark:
             found = [row.asDict(recursive=True) for row in self.session.sql(query).collect()]
         except Exception as error:  # whatever Spark says
             raise self.damage(error) or failure(error) from None
-        heed()
+        check_interrupt()
         return found
 
     def each(self, query: str) -> Iterator[Row]:
@@ -75,7 +75,7 @@ class OnSpark:
         try:
             for row in self.session.sql(query).toLocalIterator():
                 yield row.asDict(recursive=True)
-                heed()
+                check_interrupt()
         except Exception as error:
             raise self.damage(error) or failure(error) from None
 
@@ -122,7 +122,7 @@ class InSqlite:
                 self.database.executemany(
                     insert, ([as_cell(row.get(name)) for name in names] for row in rows)
                 )
-                heed()
+                check_interrupt()
 
     def rows(self, query: str) -> list[Row]:
         """The answer.  Raises KeyboardInterrupt."""
@@ -134,7 +134,7 @@ class InSqlite:
         names = [column[0] for column in found.description]
         for row in found:
             yield {name: self.value(name, cell) for name, cell in zip(names, row, strict=True)}
-            heed()
+            check_interrupt()
 
     def value(self, name: str, cell: Any) -> Any:
         """The value that a cell of an answer stands for."""

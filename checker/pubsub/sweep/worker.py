@@ -93,7 +93,7 @@ def run_job(job: Job, budget: Budget) -> Done:
         options = SamplingOptions(
             budget.strategy,
             examples=budget.examples,
-            longest=budget.longest,
+            max_steps=budget.longest,
             seed=job.seed,
             compare=0,
         )
@@ -165,7 +165,7 @@ def about(job: Job, budget: Budget) -> Row:
         "bounce": assume.bounce,
         "client_links": assume.client_links,
         "radio": str(Radio(assume.radio, losses if assume.radio != "reliable" else 0)),
-        "reading_values": asked.chosen(every=True),
+        "reading_values": asked.reading_values(include_unused=True),
     }
 
 

@@ -28,7 +28,7 @@ from roamcheck.checker.pubsub.enumeration.space import (
     to_scenario,
 )
 from support.commands import roamcheck
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 
 SMALL = ("--enumerate", "--brokers", "3", "--kinds", "migrate")
 
@@ -161,7 +161,7 @@ def test_a_mutant_of_each_algorithm_is_found(mutant: str) -> None:
     chosen = {"readings": readings}
     if readings == "first-broker":
         chosen = {"reading": {"matching": readings}}
-    ask = partial(question, protocol=protocol, **chosen)
+    ask = partial(ideal_config, protocol=protocol, **chosen)
     as_printed, planted = (
         batch.findings(scenarios, batch.Task(ask, name)) for name in (None, mutant)
     )

@@ -1,4 +1,4 @@
-"""`roamcheck check mine.py` and its kin, from the command line."""
+"""`check`, `replay` and `sweep` on Python models, from the command line."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ PHONE = (EXAMPLES / "phone.py").read_text(encoding="utf-8")
 COMMIT = str(EXAMPLES / "two_phase_commit.py")
 
 
-def run(*words: str, cwd: Path) -> subprocess.CompletedProcess[str]:
+def run(*args: str, cwd: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, "-m", "roamcheck", *words],
+        [sys.executable, "-m", "roamcheck", *args],
         capture_output=True,
         text=True,
         cwd=cwd,
@@ -28,7 +28,7 @@ def run(*words: str, cwd: Path) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_a_counterexample_is_told_written_and_replayed(tmp_path: Path) -> None:
+def test_counterexample_is_printed_saved_and_replayed(tmp_path: Path) -> None:
     checked = run("check", CAFE, "--traces", "kept", cwd=tmp_path)
     assert checked.returncode == 1
     assert "   4  s leaves b1 and joins b2\n" in checked.stdout
@@ -42,43 +42,43 @@ def test_a_counterexample_is_told_written_and_replayed(tmp_path: Path) -> None:
     assert run("replay", trace, "--model", "cafe.py", cwd=tmp_path).returncode == 4
 
 
-def test_as_json_with_a_parameter(tmp_path: Path) -> None:
-    found = run("check", COMMIT, "--set", "workers=5", "--json", "-", cwd=tmp_path)
-    told = json.loads(found.stdout)
-    assert (told["states"], told["set"]) == (8832, {"workers": "5"})
-    assert told["properties"]["agree"]["verdict"] == "holds"
+def test_set_parameter_is_applied_and_listed_in_json(tmp_path: Path) -> None:
+    process = run("check", COMMIT, "--set", "workers=5", "--json", "-", cwd=tmp_path)
+    output = json.loads(process.stdout)
+    assert (output["states"], output["set"]) == (8832, {"workers": "5"})
+    assert output["properties"]["agree"]["verdict"] == "holds"
 
 
-def test_every_combination_of_parameters_and_none_twice(tmp_path: Path) -> None:
-    words = ("sweep", str(EXAMPLES / "lossy_link.py"), "--set", "losses=0..2", "--out", "grid")
-    whole = (*words, "--set", "bit=True,False", "--master", "none", "--json", "-")
-    first = run(*whole, cwd=tmp_path)
+def test_sweep_checks_each_combination_once_and_resumes_a_truncated_file(tmp_path: Path) -> None:
+    args = ("sweep", str(EXAMPLES / "lossy_link.py"), "--set", "losses=0..2", "--out", "grid")
+    full_args = (*args, "--set", "bit=True,False", "--master", "none", "--json", "-")
+    first = run(*full_args, cwd=tmp_path)
     records = [json.loads(line) for line in first.stdout.splitlines()]
     assert [record["states"] for record in records] == [13, 13, 34, 60, 55, 177]
     assert first.returncode == 1
     results = tmp_path / "grid" / "grid.jsonl"
-    results.write_text(results.read_text(encoding="utf-8")[:-40], encoding="utf-8")  # a kill
-    again = run(*whole, "--resume", cwd=tmp_path)
+    results.write_text(results.read_text(encoding="utf-8")[:-40], encoding="utf-8")  # truncated
+    again = run(*full_args, "--resume", cwd=tmp_path)
     assert [json.loads(line)["states"] for line in again.stdout.splitlines()] == [
         record["states"] for record in records
     ]
 
 
 @pytest.mark.integration
-def test_a_search_that_was_killed_goes_on(tmp_path: Path) -> None:
-    words = ("check", COMMIT, "--set", "workers=6", "--checkpoint", "kept", "--json", "-")
+def test_killed_search_resumes_from_its_checkpoint(tmp_path: Path) -> None:
+    args = ("check", COMMIT, "--set", "workers=6", "--checkpoint", "kept", "--json", "-")
     with subprocess.Popen(
-        [sys.executable, "-m", "roamcheck", *words], cwd=tmp_path, stdout=subprocess.DEVNULL
+        [sys.executable, "-m", "roamcheck", *args], cwd=tmp_path, stdout=subprocess.DEVNULL
     ) as search:
         while not (tmp_path / "kept" / "checkpoint.json").exists() and search.poll() is None:
             pass
         search.send_signal(signal.SIGKILL)
-    found = run(*words, "--resume", cwd=tmp_path)
-    assert json.loads(found.stdout)["states"] == 50816
+    process = run(*args, "--resume", cwd=tmp_path)
+    assert json.loads(process.stdout)["states"] == 50816
 
 
 @pytest.mark.parametrize(
-    ("text", "words", "message"),
+    ("text", "args", "message"),
     [
         ("def f(:\n", (), "mine.py:1: "),
         ("x = 1\n", (), "has no network: write a function that returns a roamcheck.Network"),
@@ -93,32 +93,36 @@ def test_a_search_that_was_killed_goes_on(tmp_path: Path) -> None:
     ],
 )
 @pytest.mark.integration
-def test_bad_input_is_told_in_words(
-    tmp_path: Path, text: str | None, words: tuple[str, ...], message: str
+def test_bad_model_or_option_exits_2_without_traceback(
+    tmp_path: Path, text: str | None, args: tuple[str, ...], message: str
 ) -> None:
     content = Path(CAFE).read_text(encoding="utf-8") if text is None else text
     (tmp_path / "mine.py").write_text(content, encoding="utf-8")
-    told = run("check", "mine.py", *words, cwd=tmp_path)
-    assert told.returncode == 2
-    assert message in told.stderr
-    assert "Traceback" not in told.stderr
+    output = run("check", "mine.py", *args, cwd=tmp_path)
+    assert output.returncode == 2
+    assert message in output.stderr
+    assert "Traceback" not in output.stderr
 
 
-def test_counts_tell_the_steps_by_kind_and_the_changes_never_seen(tmp_path: Path) -> None:
+def test_counts_lists_transitions_by_action_and_moves_never_taken(tmp_path: Path) -> None:
     text = Path(CAFE).read_text(encoding="utf-8")
     text = text.replace('leaves="b1", joins="b2"', 'leaves="b2", joins="b1"')
     (tmp_path / "cafe.py").write_text(text, encoding="utf-8")
-    told = run("check", "cafe.py", "--counts", cwd=tmp_path).stdout
-    assert "transitions by action: deliver 4, tell 1, walk 0" in told
-    assert "moves never taken: walk(s, b2, b1)\n" in told
+    output = run("check", "cafe.py", "--counts", cwd=tmp_path).stdout
+    assert "transitions by action: deliver 4, tell 1, walk 0" in output
+    assert "moves never taken: walk(s, b2, b1)\n" in output
 
 
 @pytest.mark.parametrize(
-    ("careless", "length"), [("keeps", 10), ("raises", 10), ("remembers", 11), (None, None)]
+    ("disabled_rule", "length"), [("keeps", 10), ("raises", 10), ("remembers", 11), (None, None)]
 )
 @pytest.mark.integration
-def test_aodv_has_a_loop_unless_it_is_careful(careless: str | None, length: int | None) -> None:
-    params = {"crash": careless == "remembers"} | ({careless: False} if careless else {})
+def test_aodv_has_a_routing_loop_only_if_a_sequence_number_rule_is_disabled(
+    disabled_rule: str | None, length: int | None
+) -> None:
+    params = {"crash": disabled_rule == "remembers"} | (
+        {disabled_rule: False} if disabled_rule else {}
+    )
     result = check(load(EXAMPLES / "aodv.py", params=params))
     trace = result["no_loop"].trace
     assert (trace and trace.length) == length

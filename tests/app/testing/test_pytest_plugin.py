@@ -1,6 +1,4 @@
-"""The pytest plugin: what is collected, what a claim says when it
-fails, and that others are left alone.
-"""
+"""The pytest plugin: collection, failure messages, markers, and coexistence with other tests."""
 
 from __future__ import annotations
 
@@ -12,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, load, replay
-from roamcheck.checker.files import bundled
+from roamcheck.checker.files import bundled_scenarios
 from roamcheck.checker.options import SamplingOptions
 from roamcheck.checker.result import PropertyResult, Result
 from roamcheck.checker.stats import Stats
@@ -21,104 +19,102 @@ from roamcheck.checker.verdict import HoldsWithin, Unknown
 pytest_plugins = ["pytester"]
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
-SCENARIO = bundled()["child-above-parent"]
-# which would load Hypothesis anew in every run
+SCENARIO = bundled_scenarios()["child-above-parent"]
+# Hypothesis's plugin would import Hypothesis again in every inner run.
 QUIET = ("-p", "no:cacheprovider", "-p", "no:xdist", "-p", "no:hypothesispytest")
 
 
-def look_at_everything() -> None:
-    """Load all that a claim loads: pytester takes out of the process what a run
-    within it has loaded, and numpy can be loaded once.
-    """
+def preload_modules() -> None:
+    """Import all that the fixture needs: pytester unloads new modules, and numpy cannot reload."""
     traces = check(load("child-above-parent", world="ideal")).traces
     assert all(str(traces[name]) for name in ("no-routing-loop", "eventual-quiescence"))
     for module in ("fixture", "scenario_files"):
         import_module(f"roamcheck.app.testing.{module}")
 
 
-look_at_everything()
+preload_modules()
 
 
 @pytest.fixture
 def scenario(pytester: pytest.Pytester) -> pytest.Pytester:
-    """child-above-parent stands in the folder, as mine.toml, and expects nothing."""
+    """A pytester folder with child-above-parent as mine.toml, without expectations."""
     (pytester.path / "mine.toml").write_text(SCENARIO, encoding="utf-8")
     return pytester
 
 
-def said(result: pytest.RunResult) -> str:
+def stdout_of(result: pytest.RunResult) -> str:
     return result.stdout.str()
 
 
-# ---- what is collected ---------------------------------------------------------------------------
+# ---- collection ----------------------------------------------------------------------------------
 
 
-def test_a_scenario_that_expects_nothing_is_left_alone(scenario):
+def test_scenario_without_expectations_is_not_collected(scenario):
     (scenario.path / "pyproject.toml").write_text('[tool.other]\nformat = "x"\n')
     assert scenario.runpytest_inprocess(*QUIET).ret == pytest.ExitCode.NO_TESTS_COLLECTED
 
 
 @pytest.mark.parametrize(
-    "how", [("--roamcheck",), ("mine.toml",), ("-o", "roamcheck_collect=true")]
+    "args", [("--roamcheck",), ("mine.toml",), ("-o", "roamcheck_collect=true")]
 )
-def test_it_is_collected_when_it_is_asked_for(scenario, how):
-    result = scenario.runpytest_inprocess(*QUIET, "--collect-only", "-q", *how)
-    assert "mine.toml::delivered" in said(result)
-    assert "mine.toml::hop-count-exact" not in said(result), "the papers do not promise it"
-    assert "11 tests collected" in said(result)
+def test_scenario_is_collected_on_request(scenario, args):
+    result = scenario.runpytest_inprocess(*QUIET, "--collect-only", "-q", *args)
+    assert "mine.toml::delivered" in stdout_of(result)
+    assert "mine.toml::hop-count-exact" not in stdout_of(result), "the papers do not promise it"
+    assert "11 tests collected" in stdout_of(result)
 
 
-def test_what_it_expects_decides(scenario):
+def test_expect_table_decides_which_scenario_tests_pass(scenario):
     text = SCENARIO + (
         '\n[expect]\ndelivered = "violated"\nno-routing-loop = { violated-within = 3'
         ' }\nno-duplicate = "violated"\n'
     )
     (scenario.path / "mine.toml").write_text(text, encoding="utf-8")
     result = scenario.runpytest_inprocess(*QUIET, "-rA")
-    passed = set(re.findall(r"^PASSED mine.toml::(\S+)", said(result), re.MULTILINE))
+    passed = set(re.findall(r"^PASSED mine.toml::(\S+)", stdout_of(result), re.MULTILINE))
     assert passed == {"delivered", "well-formed", "one-next-hop", "no-phantom", "timestamp-bound"}
-    assert "no-routing-loop is violated, but not within 3 steps" in said(result)
-    assert "no-duplicate holds, and was expected to be violated" in said(result)
-    assert "routing-converged is violated, and was expected to hold" in said(result)
+    assert "no-routing-loop is violated, but not within 3 steps" in stdout_of(result)
+    assert "no-duplicate holds, and was expected to be violated" in stdout_of(result)
+    assert "routing-converged is violated, and was expected to hold" in stdout_of(result)
 
 
-def test_a_file_may_expect_something_of_several_protocols_and_readings(scenario):
+def test_scenario_may_have_expectations_for_several_protocols_and_readings(scenario):
     expect = (
         '\n[[expect]]\nreadings = "amended"\n[[expect]]\nprotocol = "modular"\nno-duplicate ='
         ' "holds"\n'
     )
     (scenario.path / "mine.toml").write_text(SCENARIO + expect, encoding="utf-8")
     result = scenario.runpytest_inprocess(*QUIET, "-rA", "-k", "no-duplicate or delivered")
-    assert "PASSED mine.toml::delivered[amended]" in said(result)
-    assert "PASSED mine.toml::no-duplicate[modular]" in said(result)
+    assert "PASSED mine.toml::delivered[amended]" in stdout_of(result)
+    assert "PASSED mine.toml::no-duplicate[modular]" in stdout_of(result)
 
 
-def test_a_bad_scenario_is_told_in_one_line(scenario):
+def test_invalid_scenario_is_a_collection_error_without_traceback(scenario):
     text = SCENARIO + '\n[expect]\ndelivered = "hold"\n'
     (scenario.path / "mine.toml").write_text(text, encoding="utf-8")
     result = scenario.runpytest_inprocess(*QUIET)
     assert result.ret == pytest.ExitCode.INTERRUPTED
     assert (
         f'mine.toml:{text.count(chr(10))}: expect.delivered = "hold": no such expectation; write'
-        in said(result)
+        in stdout_of(result)
     )
-    assert "Traceback" not in said(result)
-    assert "app/testing/" not in said(result)
+    assert "Traceback" not in stdout_of(result)
+    assert "app/testing/" not in stdout_of(result)
 
 
-def test_a_scenario_that_the_protocol_does_not_know_is_told_in_one_line(scenario):
+def test_scenario_with_an_unsupported_move_is_a_collection_error(scenario):
     (scenario.path / "mine.toml").write_text(
         SCENARIO + '\n[expect]\nprotocol = "phoenix"\n', encoding="utf-8"
     )
-    assert "mine.toml: nothing can be expected: phoenix does not know migrate" in said(
+    assert "mine.toml: nothing can be expected: phoenix does not know migrate" in stdout_of(
         scenario.runpytest_inprocess(*QUIET)
     )
 
 
-# ---- what a failure says -------------------------------------------------------------------------
+# ---- failure messages ----------------------------------------------------------------------------
 
 
-def test_a_failure_tells_the_counterexample_and_no_stack(pytester):
+def test_failure_shows_the_counterexample_without_traceback(pytester):
     pytester.makepyfile(
         'def test_it(roamcheck):\n    roamcheck("child-above-parent",'
         ' world="ideal").violated("delivered").holds("no-routing-loop")\n'
@@ -137,11 +133,11 @@ def test_a_failure_tells_the_counterexample_and_no_stack(pytester):
             "FAILED *::test_it - *",
         ]
     )
-    assert "def test_it" not in said(result)
-    assert "app/testing/" not in said(result)
+    assert "def test_it" not in stdout_of(result)
+    assert "app/testing/" not in stdout_of(result)
 
 
-def test_traces_are_written_named_and_replay(pytester):
+def test_traces_are_saved_under_the_test_name_and_replay(pytester):
     pytester.makepyfile(
         'def test_it(roamcheck):\n    roamcheck("child-above-parent",'
         ' world="ideal").violated("delivered", within=6).holds("no-routing-loop")\ndef'
@@ -157,19 +153,19 @@ def test_traces_are_written_named_and_replay(pytester):
         for end in ("it.delivered", "it.no-routing-loop", "other.delivered")
     ]
     for name in names:
-        assert str(pytester.path / "kept" / name) in said(result)
+        assert str(pytester.path / "kept" / name) in stdout_of(result)
         assert replay(pytester.path / "kept" / name).length in (4, 6)
-    assert f"trace: {pytester.path / 'kept' / names[1]}" in said(result)
+    assert f"trace: {pytester.path / 'kept' / names[1]}" in stdout_of(result)
 
 
-def test_a_folder_that_cannot_be_written_is_told_in_one_line(pytester):
+def test_unwritable_trace_folder_fails_the_test(pytester):
     pytester.makepyfile(
         'def test_it(roamcheck):\n    roamcheck("child-above-parent").violated("delivered")\n'
     )
     (pytester.path / "kept").write_text("a file")
     result = pytester.runpytest_inprocess(*QUIET, "--roamcheck-traces", "kept")
     result.assert_outcomes(failed=1)
-    assert "cannot be written" in said(result)
+    assert "cannot be written" in stdout_of(result)
 
 
 @pytest.mark.parametrize(
@@ -219,19 +215,19 @@ def test_a_folder_that_cannot_be_written_is_told_in_one_line(pytester):
         ),
     ],
 )
-def test_what_makes_no_sense_is_told_in_one_line(pytester, call, message):
+def test_invalid_fixture_call_fails_without_traceback(pytester, call, message):
     pytester.makepyfile(f"def test_it(roamcheck):\n    {call}\n")
     result = pytester.runpytest_inprocess(*QUIET)
     result.assert_outcomes(failed=1)
-    assert message in said(result)
-    assert "Error" not in said(result)
+    assert message in stdout_of(result)
+    assert "Error" not in stdout_of(result)
 
 
 # ---- the marker ----------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
-    ("given", "passes"),
+    ("marker_args", "passes"),
     [
         ('"child-above-parent"', False),
         ('"child-above-parent", readings="amended"', True),
@@ -265,27 +261,27 @@ def test_what_makes_no_sense_is_told_in_one_line(pytester, call, message):
         ("", False),
     ],
 )
-def test_a_marker_expects(pytester, given, passes):
+def test_marker_expectations_decide_the_outcome(pytester, marker_args, passes):
     pytester.makepyfile(
-        f"import pytest\n\n@pytest.mark.roamcheck({given})\ndef test_it():\n    pass\n"
+        f"import pytest\n\n@pytest.mark.roamcheck({marker_args})\ndef test_it():\n    pass\n"
     )
     result = pytester.runpytest_inprocess(*QUIET, "--strict-markers")
     result.assert_outcomes(passed=int(passes), failed=int(not passes))
 
 
-def test_a_marker_that_takes_reading_for_readings_is_told_in_one_line(pytester):
+def test_marker_with_reading_instead_of_readings_gets_a_hint(pytester):
     pytester.makepyfile(
         "import pytest\n"
         "@pytest.mark.roamcheck('child-above-parent', reading='amended')\n"
         "def test_it(): ..."
     )
-    told = said(pytester.runpytest_inprocess(*QUIET)).splitlines()
+    lines = stdout_of(pytester.runpytest_inprocess(*QUIET)).splitlines()
     message = "reading takes {name: value}, got 'amended'; a named set goes into readings"
-    assert message in told
-    assert not [line for line in told if "Error" in line]
+    assert message in lines
+    assert not [line for line in lines if "Error" in line]
 
 
-def test_a_marker_asks_and_the_body_looks(pytester):
+def test_marker_supplies_defaults_to_both_fixtures(pytester):
     pytester.makepyfile("""
         import unittest, pytest
         pytestmark = pytest.mark.roamcheck("child-above-parent", protocol="modular")
@@ -309,33 +305,33 @@ def test_a_marker_asks_and_the_body_looks(pytester):
     pytester.runpytest_inprocess(*QUIET).assert_outcomes(passed=3, failed=1)
 
 
-def test_an_answer_without_a_marker_is_refused(pytester):
+def test_roamcheck_answer_fixture_requires_a_marker(pytester):
     pytester.makepyfile("def test_it(roamcheck_answer):\n    pass\n")
-    assert "this test has no such marker" in said(pytester.runpytest_inprocess(*QUIET))
+    assert "this test has no such marker" in stdout_of(pytester.runpytest_inprocess(*QUIET))
 
 
-# ---- a protocol of one's own ---------------------------------------------------------------------
+# ---- user-defined networks -----------------------------------------------------------------------
 
 
 @pytest.mark.integration
-def test_the_examples_do_what_they_say(pytester):
+def test_example_tests_pass(pytester):
     for path in EXAMPLES.glob("*.py"):
         (pytester.path / path.name).write_text(path.read_text(encoding="utf-8"), encoding="utf-8")
     pytester.runpytest_subprocess(*QUIET).assert_outcomes(passed=22)
 
 
 CAFE = (EXAMPLES / "cafe.py").read_text(encoding="utf-8")
-ASKS = """
+IMPORTS = """
 import pytest
 from roamcheck import Network
 from cafe import cafe
 """
 
 
-def test_a_marker_takes_a_network_and_a_forgotten_claim_fails(pytester):
+def test_marker_accepts_a_network_and_a_missing_assertion_fails(pytester):
     pytester.makepyfile(cafe=CAFE)
     pytester.makepyfile(
-        ASKS
+        IMPORTS
         + """
 @pytest.mark.roamcheck(cafe(), violated="once", within=5, holds="arrives")
 def test_marked(): ...
@@ -349,29 +345,29 @@ def test_no_such_step(roamcheck):
     )
     result = pytester.runpytest_subprocess(*QUIET)
     result.assert_outcomes(passed=1, failed=2)
-    assert "test_forgotten calls roamcheck and claims nothing" in said(result)
-    assert "deliver(b1, s) cannot happen; these can: tell(b1, news), walk(s, b1, b2)" in said(
+    assert "test_forgotten calls roamcheck and claims nothing" in stdout_of(result)
+    assert "deliver(b1, s) cannot happen; these can: tell(b1, news), walk(s, b1, b2)" in stdout_of(
         result
     )
 
 
 @pytest.mark.integration
-def test_a_counterexample_that_was_kept_is_replayed_first(pytester):
+def test_saved_counterexample_is_replayed_before_searching(pytester):
     pytester.makepyfile(cafe=CAFE)
-    pytester.makepyfile(ASKS + "def test_it(roamcheck):\n    roamcheck(cafe()).holds('once')\n")
+    pytester.makepyfile(IMPORTS + "def test_it(roamcheck):\n    roamcheck(cafe()).holds('once')\n")
     traces = ("--roamcheck-traces", "kept")
     first = pytester.runpytest_subprocess(*QUIET, *traces)
     again = pytester.runpytest_subprocess(*QUIET, *traces)
-    assert "once is violated, and was expected to hold" in said(first)
-    assert "once is still violated, by the run that was kept" in said(again)
+    assert "once is violated, and was expected to hold" in stdout_of(first)
+    assert "once is still violated, by the run that was kept" in stdout_of(again)
     pytester.makepyfile(cafe=CAFE.replace("(*self.got, event)", "(*{*self.got, event},)"))
     pytester.runpytest_subprocess(*QUIET, *traces).assert_outcomes(passed=1)
 
 
-# ---- among others --------------------------------------------------------------------------------
+# ---- imports, xdist and the search engine --------------------------------------------------------
 
 
-def test_nothing_is_loaded_where_nothing_is_asked(scenario):
+def test_unused_plugin_imports_no_heavy_modules(scenario):
     scenario.makepyfile("""
         import sys
         def test_it():
@@ -385,7 +381,7 @@ def test_nothing_is_loaded_where_nothing_is_asked(scenario):
 
 
 @pytest.mark.integration
-def test_workers_of_xdist_say_the_same(scenario):
+def test_xdist_workers_report_failures_and_traces(scenario):
     (scenario.path / "mine.toml").write_text(
         SCENARIO + '\n[expect]\ndelivered = "violated"\n', encoding="utf-8"
     )
@@ -394,12 +390,12 @@ def test_workers_of_xdist_say_the_same(scenario):
         "-p", "no:cacheprovider", "-p", "no:hypothesispytest", *options
     )
     result.assert_outcomes(passed=1, failed=1)
-    assert "eventual-delivery is violated, and was expected to hold" in said(result)
-    assert f"{scenario.path / 'kept' / 'mine.toml-delivered.jsonl'}" in said(result)
+    assert "eventual-delivery is violated, and was expected to hold" in stdout_of(result)
+    assert f"{scenario.path / 'kept' / 'mine.toml-delivered.jsonl'}" in stdout_of(result)
 
 
 @pytest.mark.integration
-def test_the_engine_search_is_used(pytester):
+def test_search_engine_finds_a_violation(pytester):
     pytester.makepyfile(
         'def test_it(roamcheck):\n    roamcheck("child-above-parent").violated("no-routing-loop")\n'
     )
@@ -414,7 +410,7 @@ def test_the_engine_search_is_used(pytester):
     pytester.runpytest_inprocess(*QUIET, *options).assert_outcomes(passed=1)
 
 
-def test_the_engine_search_without_hypothesis(pytester, monkeypatch):
+def test_search_engine_without_hypothesis_prints_an_install_hint(pytester, monkeypatch):
     monkeypatch.setitem(sys.modules, "roamcheck.checker.sampling.hypothesis_guide", None)
     monkeypatch.delattr("roamcheck.checker.sampling.hypothesis_guide", raising=False)
     pytester.makepyfile(
@@ -422,10 +418,10 @@ def test_the_engine_search_without_hypothesis(pytester, monkeypatch):
     )
     result = pytester.runpytest_inprocess(*QUIET, "--roamcheck-engine", "search")
     result.assert_outcomes(failed=1)
-    assert "pip install '.[guides]'" in said(result)
+    assert "pip install '.[guides]'" in stdout_of(result)
 
 
-def test_what_the_engine_search_has_not_refuted_is_said_to_be_unproved(pytester, monkeypatch):
+def test_summary_counts_assertions_that_passed_by_sampling_only(pytester, monkeypatch):
     verdicts = {
         "delivered": HoldsWithin("9 runs"),
         "eventual-delivery": Unknown("not violated in 9 runs"),
@@ -444,5 +440,5 @@ def test_what_the_engine_search_has_not_refuted_is_said_to_be_unproved(pytester,
     result.assert_outcomes(passed=1)
     assert (
         "roamcheck: 2 claims that a property holds: no violation was found by the engine search,"
-        " which proves nothing" in said(result)
+        " which proves nothing" in stdout_of(result)
     )

@@ -17,7 +17,7 @@ from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled import memory, workers
 from roamcheck.checker.liveness import properties
 from roamcheck.checker.verdict import (
-    EVERY_RUN,
+    LIVENESS_KINDS,
     Exploration,
     Holds,
     Reachable,
@@ -139,7 +139,7 @@ def test_nothing_is_known_where_no_run_begins(engine: Any) -> None:
 @given(models(), st.integers(0, 20))
 def test_a_reduction_keeps_what_is_at_rest_and_every_verdict(model: Model, few: int) -> None:
     """Also where some states were explored before it is tried."""
-    of_states = tuple(of for of in model.properties if of.kind not in EVERY_RUN)
+    of_states = tuple(of for of in model.properties if of.kind not in LIVENESS_KINDS)
     asked = replace(
         model, properties=tuple(replace(of, violation_persists=False) for of in of_states)
     )

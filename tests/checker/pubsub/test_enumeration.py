@@ -42,7 +42,7 @@ from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.scenario import parse_scenario, to_toml
 from roamcheck.spec.violation import Violation
 from support import brute_force
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 
 # what takes long to begin is shared by its tests
 pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("enumeration")]
@@ -147,7 +147,7 @@ def test_what_is_said_to_fire_fires_and_nothing_else(bounds: Bounds) -> None:
     """
     said = []
     for c in islice(brute_force.labelled(bounds.sizes[0], bounds), 0, 60_000, 199):
-        model = question(to_scenario(c), properties=("well-formed",)).model()
+        model = ideal_config(to_scenario(c), properties=("well-formed",)).model()
         fired = Predicate(
             model.budget,
             lambda values, spent=model.spent: (

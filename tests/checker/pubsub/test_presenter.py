@@ -11,7 +11,7 @@ import pytest
 
 from roamcheck import check, load, replay
 from roamcheck.app.commands.interactive_replay import Session
-from roamcheck.checker.files import bundled
+from roamcheck.checker.files import bundled_scenarios
 from roamcheck.checker.pubsub.config import KNOWN_READINGS
 from roamcheck.checker.pubsub.presenter.trace import executed_lines
 from roamcheck.checker.traces import export
@@ -180,7 +180,7 @@ def test_mermaid_gives_odd_names_an_alias():
 
 def recorded_with(names, scenario):
     """The shortest routing loop of a scenario whose brokers bear other names."""
-    text = bundled()[scenario]
+    text = bundled_scenarios()[scenario]
     for old, new in names.items():
         text = text.replace(f'"{old}"', f'"{new}"')
     renamed = parse_scenario(

@@ -21,12 +21,12 @@ from roamcheck.checker.pubsub.reach.interleavings import Interleavings
 from roamcheck.checker.pubsub.reach.search import ARISES, CANNOT, NOT_FOUND, reach
 from roamcheck.checker.pubsub.trace_format import loads
 from roamcheck.model.interface import Disabled, fire
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.recordings import replay_parsed
 
 
 def asked(scenario: str) -> ScenarioConfig:
-    return question(load_scenario(scenario))
+    return ideal_config(load_scenario(scenario))
 
 
 def nearest(q: ScenarioConfig, text: str) -> int | None:

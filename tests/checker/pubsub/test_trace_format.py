@@ -16,7 +16,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck import check
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.trace_format import (
     ARGUMENTS,
@@ -33,7 +33,7 @@ from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.model.interface import StepKind
 from roamcheck.spec.errors import ReplayMismatch
 from roamcheck.spec.protocols import PROTOCOLS
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.profiles import examples
 
 CASES: dict[str, tuple[str, dict[str, Any]]] = {
@@ -54,7 +54,7 @@ CASES: dict[str, tuple[str, dict[str, Any]]] = {
 def traces(case: str) -> dict[str, ScenarioRecording]:
     """The counterexamples of a case, by property."""
     name, options = CASES[case]
-    asked = question(load_scenario(name), **options)
+    asked = ideal_config(load_scenario(name), **options)
     result = check(scenario_system(asked), engine="reference")
     return {name: record(asked, trace) for name, trace in result.traces.items()}
 
@@ -142,7 +142,7 @@ def test_what_a_trace_says() -> None:
 
 
 def test_a_run_may_be_recorded_for_its_own_sake() -> None:
-    asked = question(load_scenario("figure-1a"))
+    asked = ideal_config(load_scenario("figure-1a"))
     system, model = scenario_system(asked), asked.model()
     first = next(index for index, step in enumerate(model.steps) if step.action == "link-down")
     trace = record(asked, build_trace(system, model, Execution((first,)), engine="by hand", seed=7))
@@ -158,7 +158,7 @@ def test_a_run_may_be_recorded_for_its_own_sake() -> None:
 
 
 def test_only_runs_of_the_model_are_recorded() -> None:
-    asked = question(load_scenario("figure-1a"))
+    asked = ideal_config(load_scenario("figure-1a"))
     model = asked.model()
     with pytest.raises(ReplayMismatch, match=r"step 1, deliver.* cannot fire: .* is not empty"):
         build_trace(scenario_system(asked), model, Execution((0,)), engine="by hand")
@@ -167,7 +167,7 @@ def test_only_runs_of_the_model_are_recorded() -> None:
 def test_every_kind_of_step_has_a_place_in_the_format() -> None:
     """A step with arguments that ARGUMENTS does not list could be recorded and never read."""
     seen = set()
-    for name in bundled():
+    for name in bundled_scenarios():
         scenario = load_scenario(name)
         if scenario.overlay is not None:
             scenario = replace(scenario, overlay=replace(scenario.overlay, lost=1))
@@ -184,7 +184,7 @@ def test_every_kind_of_step_has_a_place_in_the_format() -> None:
             ("mft-pubsub", {}, instant),
             ("mft-pubsub-r", layer, {}),
         ):
-            asked = question(
+            asked = ideal_config(
                 scenario,
                 protocol=protocol,
                 reading=reading,
@@ -472,7 +472,7 @@ def test_a_mutated_trace_is_read_or_refused(text: str) -> None:
 
 
 def test_a_property_needs_its_breach() -> None:
-    asked = question(load_scenario("figure-1a"))
+    asked = ideal_config(load_scenario("figure-1a"))
     with pytest.raises(ReplayMismatch, match="delivered holds at its end"):
         build_trace(
             scenario_system(asked), asked.model(), Execution(), "delivered", engine="by hand"
@@ -482,7 +482,7 @@ def test_a_property_needs_its_breach() -> None:
 def test_protocols_of_all_documents_are_recorded() -> None:
     scenario = load_scenario("client-migration")
     for name in PROTOCOLS:
-        asked = question(scenario, protocol=name)
+        asked = ideal_config(scenario, protocol=name)
         if asked.why_not_applicable() is None:
             trace = build_trace(
                 scenario_system(asked), asked.model(), Execution(), engine="by hand"

@@ -50,7 +50,7 @@ from roamcheck.spec.errors import (
     UsageError,
 )
 from support.commands import roamcheck
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.toys import (
     Rm,
     Tm,
@@ -124,7 +124,7 @@ def test_what_is_looked_up_is_the_graph_of_the_reference_explorer(model: Model) 
 
 
 def test_properties_are_asked_of_what_has_changed_as_of_all() -> None:
-    world = question(load_scenario("hunt-overlap-queue")).world()
+    world = ideal_config(load_scenario("hunt-overlap-queue")).world()
     model = build(world)
     sampler = searched(model, "random", examples=40)
     for node in list(sampler.graph.nodes.values()):
@@ -135,7 +135,7 @@ def test_properties_are_asked_of_what_has_changed_as_of_all() -> None:
 
 def test_what_is_asked_by_look_up_is_what_the_predicates_say() -> None:
     """Several of them are one function, of different brokers."""
-    model = question(load_scenario("moves-to-a-joining-broker")).model()
+    model = ideal_config(load_scenario("moves-to-a-joining-broker")).model()
     graph, wrong = Graph(model), set()
     found = [graph.initial()]
     for node in found:
@@ -381,7 +381,7 @@ def test_measures_are_of_the_protocol_and_zero_where_all_has_settled() -> None:
         protocol: [
             of.name
             for of in measures(
-                question(load_scenario("subscribe-then-unsubscribe"), protocol=protocol).world()
+                ideal_config(load_scenario("subscribe-then-unsubscribe"), protocol=protocol).world()
             )
         ]
         for protocol in ("simple-routing", "modular", "mft-pubsub")
@@ -389,7 +389,7 @@ def test_measures_are_of_the_protocol_and_zero_where_all_has_settled() -> None:
     assert named["simple-routing"] == []
     assert named["modular"] == ["staleness", "disagreement", "queued"]
     assert named["mft-pubsub"] == ["staleness", "disagreement", "hop-count-error", "queued"]
-    world = question(load_scenario("hunt-far-move")).world()
+    world = ideal_config(load_scenario("hunt-far-move")).world()
     graph = Graph(build(world), measures(world))
     start = graph.initial()
     assert graph.measured(start) == [0, 0, 0, 0]

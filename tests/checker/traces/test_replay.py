@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck import check, load
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.presenter.trace import executed_lines
 from roamcheck.checker.pubsub.trace_format import (
@@ -29,7 +29,7 @@ from roamcheck.model.interface import Model, StepContext, StepKind, fire
 from roamcheck.model.scenario import as_data, from_data
 from roamcheck.spec.errors import ReplayMismatch
 from roamcheck.spec.violation import Violation
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.profiles import examples
 from support.recordings import replay_parsed
 
@@ -382,7 +382,7 @@ def test_a_turn_that_starves_a_channel_is_no_turn() -> None:
     data: Any = as_data(lasso().header.scenario)
     data["events"]["e2"] = data["events"]["e1"]
     data["moves"].append({"id": "t2-0", "do": "publish", "event": "e2", "after": ["t1-0"]})
-    asked = question(from_data(data, "t"), properties=(FOR_EVER,))
+    asked = ideal_config(from_data(data, "t"), properties=(FOR_EVER,))
     model = asked.model()
     index = {str(step): number for number, step in enumerate(model.steps)}
     names = [str(step) for step in lasso().steps]
@@ -396,8 +396,8 @@ def test_a_turn_that_starves_a_channel_is_no_turn() -> None:
 
 def test_the_name_of_a_step_is_its_own() -> None:
     """The replayer finds a step by its name, so no model may have two of one name."""
-    for name in bundled():
-        model = question(
+    for name in bundled_scenarios():
+        model = ideal_config(
             load_scenario(name),
             protocol="mft-pubsub",
             assumptions={"bounce": "later", "radio": "detected"},

@@ -11,11 +11,11 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.spec.protocols import PROTOCOLS
 from support.footprints import check_walk, walk
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.independence import (
     Dependent,
     Unordered,
@@ -101,7 +101,7 @@ NONE_COMMUTE = {  # every broker may hand something to each subscriber at once, 
 @cache
 def model_of(case: str) -> Model:
     scenario, options = CASES[case]
-    return question(load_scenario(scenario), **options).model()
+    return ideal_config(load_scenario(scenario), **options).model()
 
 
 @cache
@@ -409,8 +409,8 @@ def test_a_step_that_is_only_disabled_for_now_is_found_out() -> None:
 def test_every_promise_is_kept_in_every_bundled_scenario(
     protocol: str, assumptions: dict[str, str]
 ) -> None:
-    for name in bundled():
-        asked = question(
+    for name in bundled_scenarios():
+        asked = ideal_config(
             load_scenario(name),
             protocol=protocol,
             assumptions=assumptions,

@@ -16,7 +16,7 @@ from roamcheck.checker.verdict import Violated
 from roamcheck.model.scenario import as_data, from_data
 from roamcheck.spec.messages import Pub
 from roamcheck.spec.protocols import PROTOCOLS
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.runs import Run
 
 APART = {"notice": "apart"}
@@ -85,9 +85,9 @@ def test_the_neighbours_of_a_broker_that_crashes_notice_one_by_one() -> None:
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_engines_agree_for_every_protocol(protocol: str) -> None:
-    asked = question(load_scenario("link-lost-and-found"), protocol=protocol, assumptions=APART)
+    asked = ideal_config(load_scenario("link-lost-and-found"), protocol=protocol, assumptions=APART)
     if asked.why_not_applicable() is not None:
-        asked = question(
+        asked = ideal_config(
             load_scenario("shared-filter-unsubscribe"), protocol=protocol, assumptions=APART
         )
     model = asked.model()
@@ -116,7 +116,7 @@ def test_engines_agree_for_every_protocol(protocol: str) -> None:
 )
 def test_the_repaired_protocol_holds(scenario: str) -> None:
     found = compiled.explore(
-        question(load_scenario(scenario), protocol="mft-pubsub-r", assumptions=APART).model()
+        ideal_config(load_scenario(scenario), protocol="mft-pubsub-r", assumptions=APART).model()
     )
     assert found.complete
     assert {name for name, verdict in found.verdicts.items() if isinstance(verdict, Violated)} <= {

@@ -13,14 +13,14 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.checker.files import load_scenario
-from roamcheck.checker.pubsub.config import unknown_moves
+from roamcheck.checker.pubsub.config import unsupported_moves
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.interface import Model, State, StepKind, fire
 from roamcheck.model.pubsub.build import spent
 from roamcheck.spec.messages import Filters, Mig, Rep, Sub, Uns
 from roamcheck.spec.protocols import PROTOCOLS
 from support.footprints import enabled, walk
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.runs import E1, E2, S1_AT_B3, Run, merging
 
 # ---- the start -----------------------------------------------------------------------------------
@@ -541,8 +541,8 @@ def test_a_scenario_with_a_move_that_the_protocol_does_not_know_is_not_applicabl
 ):
     moves, free = asked
     data = Run(moves=moves, free=free).world.scenario
-    assert unknown_moves(data, PROTOCOLS[protocol]) == unknown
-    why = question(data, protocol=protocol).why_not_applicable()
+    assert unsupported_moves(data, PROTOCOLS[protocol]) == unknown
+    why = ideal_config(data, protocol=protocol).why_not_applicable()
     assert why == (f"{protocol} does not know {', '.join(unknown)}" if unknown else None)
 
 
@@ -650,7 +650,7 @@ WALKS = [
 
 @cache
 def walked(scenario: str, links: str) -> tuple[Any, Model, tuple[State, ...]]:
-    asked = question(
+    asked = ideal_config(
         load_scenario(scenario), assumptions={"client-links": links, "bounce": "later"}
     )
     model = asked.model()

@@ -27,7 +27,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.model.scenario import Move
 from support.footprints import Cheat, check_step, check_walk, enabled, name_of, walk
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 
 # scenario, options, actions that must be seen to fire
 CASES: dict[str, tuple[str, dict[str, Any], set[str]]] = {
@@ -166,7 +166,7 @@ ACTIONS = {
 
 def model_of(case: str) -> Model:
     scenario, options, _ = CASES[case]
-    return question(load_scenario(scenario), **options).model()
+    return ideal_config(load_scenario(scenario), **options).model()
 
 
 @pytest.mark.parametrize("case", CASES)
@@ -272,7 +272,7 @@ def sort_of(model: Model, slot: Slot) -> str:
 def test_every_combination_of_slots_that_a_step_appends_to_is_declared(case: str) -> None:
     scenario, more, options, expected = RARE[case]
     loaded = load_scenario(scenario)
-    model = question(replace(loaded, moves=(*loaded.moves, *more)), **options).model()
+    model = ideal_config(replace(loaded, moves=(*loaded.moves, *more)), **options).model()
     states = within_reach(model, 2000)
     known, sorts = set[tuple[str, tuple[Slot, ...]]](), set[tuple[str, str]]()
     for state in states:

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from roamcheck import Result, check, load
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.enumeration.generator import enumerate_scenarios
 from roamcheck.checker.pubsub.enumeration.space import BY_MESSAGES, Bounds, Size, to_scenario
@@ -307,7 +307,7 @@ def test_all_networks_of_brokers_that_hear_each_other_are_enumerated() -> None:
 def test_what_makes_no_sense_on_such_an_overlay_is_refused(
     change: tuple[str, str], said: str
 ) -> None:
-    text = bundled()["restless-ring"]
+    text = bundled_scenarios()["restless-ring"]
     assert change[0] in text
     with pytest.raises(ScenarioError, match=said):
         parse_scenario(text.replace(*change), where="x")
@@ -351,7 +351,7 @@ def test_each_addition_to_the_overlay_is_needed() -> None:
 
 def test_nothing_arrives_over_a_link_that_has_fallen_since_neighbours_parted() -> None:
     """b3 has turned from b1 to b2; then b1 and b3 hear each other no longer."""
-    text = bundled()["restless-ring"]
+    text = bundled_scenarios()["restless-ring"]
     text = text.replace('["b2", "b3"]]\n\n[over', '["b1", "b3"]]\n\n[over')
     text += 'old-link = "numbered"\n'
     text = text.replace("[readings]", CUT + "[readings]")

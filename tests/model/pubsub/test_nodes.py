@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.files import bundled, load_scenario
+from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.model.interface import Model, StepKind, fire
 from roamcheck.model.pubsub.build import build
@@ -20,7 +20,7 @@ from roamcheck.spec.node import Place
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.pubsub import BrokerNode, family
 from support.footprints import enabled, walk
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 
 
 def test_a_broker_runs_outside_the_checker() -> None:
@@ -64,13 +64,13 @@ def noted(world: World) -> Iterator[list[str]]:
 def asked(name: str, protocol: str) -> ScenarioConfig:
     """The scenario, with clients that talk through channels."""
     options = {"client-links": "queued"}
-    return question(load_scenario(name), protocol=protocol, assumptions=options, world="real")
+    return ideal_config(load_scenario(name), protocol=protocol, assumptions=options, world="real")
 
 
 @pytest.mark.parametrize("protocol", ["modular", "mft-pubsub", "mft-pubsub-r"])
 @pytest.mark.integration
 def test_a_protocol_step_changes_one_node_and_a_move_only_has_nodes_react(protocol: str) -> None:
-    for name in bundled():
+    for name in bundled_scenarios():
         of = asked(name, protocol)
         if of.why_not_applicable() is None:
             world = of.world()

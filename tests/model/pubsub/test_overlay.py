@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from roamcheck.model.interface import Disabled, Model, fire
 from roamcheck.model.pubsub.overlay import Overlay, link
 from roamcheck.model.scenario import from_data
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.profiles import examples
 
 FOREST = examples(60)
@@ -60,7 +60,7 @@ def roaming_model() -> Model:
             "volatile-crashes": 1,
         },
     }
-    return question(from_data(data, "roaming"), protocol="modular").model()
+    return ideal_config(from_data(data, "roaming"), protocol="modular").model()
 
 
 @FOREST

@@ -14,7 +14,7 @@ from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.vacuity import explored
+from roamcheck.checker.vacuity import explore_with_vacuity
 from roamcheck.checker.verdict import Exploration, Holds, Unknown, Violated
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.scenario import from_data
@@ -290,6 +290,6 @@ def test_a_property_that_nothing_tested_says_so() -> None:
 def test_what_is_asked_in_no_state_is_not_said_to_hold() -> None:
     """The ball flies for ever, so that nothing is quiescent."""
     quiet = Property("quiet", PropertyKind.QUIESCENT, (Predicate((0,), lambda _: None),))
-    assert explored(reference.explore, ping_pong(quiet)).verdicts["quiet"] == Unknown(
+    assert explore_with_vacuity(reference.explore, ping_pong(quiet)).verdicts["quiet"] == Unknown(
         "it was asked in no state: no run comes to rest"
     )

@@ -29,7 +29,7 @@ from roamcheck.model.interface import (
     StepKind,
 )
 from support import random_models
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.profiles import examples
 from support.toys import never, ping_pong
 
@@ -75,7 +75,7 @@ def test_random_models(model: Model, reduce: bool, chance: object) -> None:
 
 @pytest.mark.parametrize("workers", [1, 2])
 def test_hardly_an_edge_of_a_real_network_has_to_be_looked_at(workers: int) -> None:
-    search = explored(question(load_scenario("peers-b")).model(), workers=workers)
+    search = explored(ideal_config(load_scenario("peers-b")).model(), workers=workers)
     known = cycle_candidates.returning(search)
     assert known is not None
     assert 0 < 20 * len(known.source) < len(search.edges)
@@ -85,7 +85,7 @@ def test_hardly_an_edge_of_a_real_network_has_to_be_looked_at(workers: int) -> N
 def test_where_no_slot_comes_back_no_edge_has_to_be_looked_at(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    search = explored(question(load_scenario("hot-and-cold")).model())
+    search = explored(ideal_config(load_scenario("hot-and-cold")).model())
     monkeypatch.setattr(cycle_candidates, "pick", None)
     known = cycle_candidates.returning(search)
     assert known is not None
@@ -132,7 +132,7 @@ def told(found: Exploration) -> tuple[object, ...]:
 @pytest.mark.parametrize("name", ["ping-pong", "whistle", "peers-b"])
 def test_too_many_edges_are_trimmed_instead(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     model = (
-        question(load_scenario(name)).model()
+        ideal_config(load_scenario(name)).model()
         if name == "peers-b"
         else ping_pong(ENDLESS, whistle=name == "whistle")
     )

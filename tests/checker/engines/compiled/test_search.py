@@ -39,7 +39,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.spec.violation import Violation
 from support import random_models
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.profiles import examples
 from support.toys import TwoPhase, arrived, counter, crane, lossy_channel, never, ping_pong
 
@@ -113,7 +113,7 @@ def test_random_models(
 
 
 def test_a_scenario_that_fills_several_batches() -> None:
-    model = question(load_scenario("hunt-child-above-parent")).model()
+    model = ideal_config(load_scenario("hunt-child-above-parent")).model()
     defined = told(reference.explore(model))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(memory, "BATCH", 1 << 7)
@@ -202,7 +202,7 @@ def test_an_interrupt_leaves_the_beginning_of_the_whole(
         time.sleep(0.002)
         return settle(*given)
 
-    model = question(load_scenario("peers-b")).model()
+    model = ideal_config(load_scenario("peers-b")).model()
     whole, part = (
         CompiledSearch(model, None, None, False),
         CompiledSearch(model, None, None, False, threads),
@@ -211,7 +211,7 @@ def test_an_interrupt_leaves_the_beginning_of_the_whole(
     monkeypatch.setattr(search, "settle", settle_slowly)
     monkeypatch.setattr(memory, "BATCH", 1 << 6)
     part.memory = memory.Memory(None, threads)
-    monkeypatch.setattr(search, "heed", heed_once)
+    monkeypatch.setattr(search, "check_interrupt", heed_once)
     with pytest.raises(KeyboardInterrupt):
         run(part, None)
     states, explored, edges = part.states, len(part.degree), len(part.edges)
@@ -341,7 +341,7 @@ def test_what_is_put_together_is_asked_all_that_it_touches() -> None:
 
 
 def test_a_reduction_leaves_most_of_a_real_network_out() -> None:
-    model = question(load_scenario("peers-b")).model()
+    model = ideal_config(load_scenario("peers-b")).model()
     whole, reduced = compiled.explore(model), compiled.explore(model, reduce=True)
     assert reduced.counts.quiescent == whole.counts.quiescent == 146
     assert 4 * reduced.counts.states < whole.counts.states

@@ -39,11 +39,11 @@ from roamcheck.model.interface import (
     StepKind,
 )
 from support import random_models
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.profiles import examples
 from support.toys import counter, lossy_channel, never, ping_pong
 
-PEERS = question(load_scenario("peers-b")).model()
+PEERS = ideal_config(load_scenario("peers-b")).model()
 
 
 def told(found: Exploration) -> tuple[Any, ...]:
@@ -57,7 +57,7 @@ def told(found: Exploration) -> tuple[Any, ...]:
         found.steps_by_action,
         found.unfired,
         found.reductions,
-        found.longer,
+        found.not_shortest,
     )
 
 
@@ -362,7 +362,7 @@ class Forgetful:
 
 
 def test_debug_mode_finds_a_step_that_is_not_pure() -> None:
-    model = question(load_scenario("figure-1b")).model()
+    model = ideal_config(load_scenario("figure-1b")).model()
     number = next(
         k
         for k, step in enumerate(model.steps)
@@ -394,5 +394,9 @@ def test_a_claim_that_raises_ends_the_search_and_is_named() -> None:
 
 def test_debug_mode_finds_nothing_where_nothing_is() -> None:
     endless = never("endless", 0, lambda value: False, PropertyKind.RUN)
-    for model in (question(load_scenario("figure-1b")).model(), ping_pong(endless), counter(30)):
+    for model in (
+        ideal_config(load_scenario("figure-1b")).model(),
+        ping_pong(endless),
+        counter(30),
+    ):
         assert told(compiled.explore(model, debug=True)) == told(compiled.explore(model))

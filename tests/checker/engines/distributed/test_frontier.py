@@ -40,7 +40,7 @@ from roamcheck.checker.verdict import Exploration, HoldsWithin, Unknown, Violate
 from roamcheck.model.interface import Layout, Model, Predicate, Property, PropertyKind, SlotSpec
 from roamcheck.spec.violation import Violation
 from support import random_models
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.local_cluster import PlainCluster, explore
 from support.profiles import examples
 from support.toys import (
@@ -83,7 +83,7 @@ TOYS = {
 
 
 def scenario(name: str, protocol: str = "mft-pubsub") -> Model:
-    return question(load_scenario(name), protocol=protocol).model()
+    return ideal_config(load_scenario(name), protocol=protocol).model()
 
 
 def told(found: Exploration) -> tuple[Any, ...]:
@@ -189,7 +189,7 @@ def test_scenarios(name: str, protocol: str, tmp_path: Path) -> None:
 )
 def test_the_table(key: str, tmp_path: Path) -> None:
     name, protocol, readings = key.split()
-    model = question(load_scenario(name), protocol=protocol, readings=readings).model()
+    model = ideal_config(load_scenario(name), protocol=protocol, readings=readings).model()
     assert told(explore(model, tmp_path, 2)) == told(compiled.explore(model))
 
 

@@ -9,14 +9,14 @@ from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.guards import GuardCoverage, guards, never
 from roamcheck.model.scenario import parse_scenario
 from roamcheck.spec.protocols import PROTOCOLS
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 
 
 def ask(scenario: str, protocol: str) -> ScenarioConfig:
     text = (resources.files("roamcheck.model") / "scenarios" / f"{scenario}.toml").read_text(
         encoding="utf-8"
     )
-    return question(parse_scenario(text, where=scenario), protocol=protocol)
+    return ideal_config(parse_scenario(text, where=scenario), protocol=protocol)
 
 
 def covered(scenario: str, protocol: str) -> tuple[GuardCoverage, tuple[str, ...], tuple[str, ...]]:

@@ -32,13 +32,13 @@ from roamcheck.model.interface import (
     fire,
 )
 from roamcheck.spec.protocols import ALGORITHMS, PROTOCOLS
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 
 
 @cache
 def run(scenario: str, protocol: str, name: str) -> tuple[Model, tuple[tuple[Step, State], ...]]:
     """The counterexample of a property: its steps, each with the state in which it is taken."""
-    model = question(load_scenario(scenario), protocol=protocol).model()
+    model = ideal_config(load_scenario(scenario), protocol=protocol).model()
     verdict = explore(model).verdicts[name]
     assert isinstance(verdict, Violated)
     state, taken = model.initial_states[0], []

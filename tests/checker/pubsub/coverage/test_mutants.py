@@ -13,7 +13,7 @@ import pytest
 
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.files import bundled
+from roamcheck.checker.files import bundled_scenarios
 from roamcheck.checker.pubsub.coverage.guards import guards
 from roamcheck.checker.pubsub.coverage.instrumentation import Printed, source, tags
 from roamcheck.checker.pubsub.coverage.mutants import (
@@ -232,4 +232,4 @@ def test_an_equivalent_one_has_the_same_graph(name: str, key: str) -> None:
 
 def test_the_graphs_of_all_scenarios_are_compared() -> None:
     too_large = {"peers-f"}
-    assert {key.split()[0] for key in TABLE} | too_large == set(bundled())
+    assert {key.split()[0] for key in TABLE} | too_large == set(bundled_scenarios())

@@ -32,7 +32,7 @@ from roamcheck.spec.readings import NAMED_SETS
 from roamcheck.spec.repaired.arrow import arrow
 from roamcheck.spec.repaired.state import HOST, JOINER, ArrowBroker
 from support import naive
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 
 pytestmark = pytest.mark.integration
 
@@ -107,7 +107,7 @@ def test_a_mutant_is_found(mutant):
 )
 def test_every_state_of_a_run_meets_what_strengthens_it(name):
     """What is assumed of a link is no more than what comes about."""
-    asked = question(load_scenario(name), protocol="mft-pubsub-r")
+    asked = ideal_config(load_scenario(name), protocol="mft-pubsub-r")
     world, links, seen = asked.world(), 0, naive.explore(asked.model())
     for state in seen.depth:
         for (u, v), there in world.channel.items():

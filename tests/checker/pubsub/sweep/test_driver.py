@@ -44,7 +44,7 @@ from roamcheck.checker.pubsub.trace_format import loads
 from roamcheck.spec.errors import (
     UsageError,
 )
-from support.ideal_world import question
+from support.ideal_world import ideal_config
 from support.recordings import replay_parsed
 from support.sweeps import AXES, BUDGET, rows, small_jobs, swept
 
@@ -481,9 +481,9 @@ def enumerated_with(bounds: tuple[str, ...]) -> list[str]:
 
 
 def _text(name: str) -> str:
-    from roamcheck.checker.files import bundled
+    from roamcheck.checker.files import bundled_scenarios
 
-    return bundled()[name]
+    return bundled_scenarios()[name]
 
 
 @pytest.mark.parametrize(
@@ -636,6 +636,6 @@ def test_a_sweep_of_one_protocol_has_its_readings_and_radios_side_by_side(
 
 def test_questions_of_one_property_are_those_of_check() -> None:
     (job,) = questions(named(["child-above-parent"]), Axes(properties=("delivered",)))
-    assert job.question == question(
+    assert job.question == ideal_config(
         load_scenario("child-above-parent"), properties=("delivered",), world="real"
     )

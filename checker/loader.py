@@ -224,7 +224,7 @@ def load_recording(path: str, target: Target | None = None) -> tuple[System, Rec
     family = str(read_header(text).get("format")).partition("/")[0]
     if family != formats.NETWORK_TRACE.partition("/")[0]:
         scenario = trace_format.loads(text, path)
-        return system_for_scenario_trace(path, scenario.header.question(), target), scenario
+        return system_for_scenario_trace(path, scenario.header.config(), target), scenario
     recording = network_format.loads(text, path)
     if not isinstance(target, NetworkSystem) and not is_python(target):
         raise UsageError(

@@ -1,5 +1,7 @@
-"""What can still come of a state: whether a property can be breached after it, and whether a run
-can still end well.
+"""Look ahead from a state: can a property still be violated, and can it still be satisfied?
+
+A bounded breadth-first search answers both. `explore` marks each next step with the result, and
+trace pages use it to find the step after which a violation is unavoidable.
 """
 
 from __future__ import annotations
@@ -20,112 +22,118 @@ from .engines import auto
 from .sampling.lazy_graph import Graph, Node, Raised
 from .sampling.monitor import final_cycle
 
-MOST = 3_000  # states that are looked at for one answer
-ASKED = (
+MAX_STATES = 3_000  # per look-ahead
+SUPPORTED_KINDS = (
     PropertyKind.EVERY_STATE,
     PropertyKind.QUIESCENT,
     PropertyKind.RUN,
     PropertyKind.EVENTUALLY_ALWAYS,
 )
-LIVENESS = (PropertyKind.RUN, PropertyKind.EVENTUALLY_ALWAYS)
+LIVENESS_KINDS = (PropertyKind.RUN, PropertyKind.EVENTUALLY_ALWAYS)
 
 
 @dataclass(frozen=True, slots=True)
-class Fate:
-    """Of all runs that go on from a state."""
+class Outlook:
+    """A summary of all executions that continue from a state."""
 
-    nearest: int | None  # steps to the nearest breach; None: there is none
-    ends_well: bool  # one of them comes to rest without a breach, or goes on for ever without one
+    violation_distance: int | None  # steps to the nearest violation, or None if there is none
+    can_succeed: bool  # some execution becomes quiescent or cycles without a violation
     has_cycle: bool = False
-    is_bounded: bool = False  # some of them leave the state constraint
+    is_bounded: bool = False  # some execution leaves the state constraint
 
     @property
-    def name(self) -> str:
-        """In a word or two."""
-        if self.nearest is None:
+    def label(self) -> str:
+        """The mark that `explore` shows beside a step."""
+        if self.violation_distance is None:
             return "no failure within bounds" if self.is_bounded else "safe"
-        return "can fail" if self.ends_well else "must fail"
+        return "can fail" if self.can_succeed else "must fail"
 
 
-class Endings:
-    """Answers for the states of one model."""
+class Lookahead:
+    """Computes the outlook of one property from any state of a model."""
 
     def __init__(
-        self, model: Model, of: Property, most: int = MOST, graph: Graph | None = None
+        self, model: Model, prop: Property, max_states: int = MAX_STATES, graph: Graph | None = None
     ) -> None:
         self.graph = Graph(model) if graph is None else graph  # may be shared by properties
-        self.model, self.property, self.most = model, of, most
+        self.model, self.property, self.max_states = model, prop, max_states
 
-    def rests(self, node: Node) -> bool:
-        """Nothing is left to do but moves; where the end is asked about, not even these."""
-        is_final = self.property.kind in LIVENESS
+    def is_end_state(self, node: Node) -> bool:
+        """Return whether the state is quiescent or, for a liveness property, terminal."""
+        is_final = self.property.kind in LIVENESS_KINDS
         return self.graph.is_terminal(node) if is_final else self.graph.is_quiescent(node)
 
-    def breach(self, node: Node) -> Violation | None:
-        """What is wrong in a state, if the property is asked there."""
-        if self.property.kind is not PropertyKind.EVERY_STATE and not self.rests(node):
+    def violation_in(self, node: Node) -> Violation | None:
+        """Return the violation in a state, or None if the property holds or is not checked
+        there.
+        """
+        if self.property.kind is not PropertyKind.EVERY_STATE and not self.is_end_state(node):
             return None
         return self.graph.breach(self.property.predicates, node.row)
 
-    def after(self, state: State) -> Fate | None:
-        """What can come of a state; None where there is too much to look at."""
-        fate = self.look(state, set())
-        if fate is None or fate.nearest is not None:
-            return fate
-        if not fate.has_cycle or self.property.kind not in LIVENESS:
-            return fate
+    def outlook_from(self, state: State) -> Outlook | None:
+        """Return the outlook from a state, or None if the bounded search cannot decide it."""
+        outlook = self.try_explore(state, set())
+        if outlook is None or outlook.violation_distance is not None:
+            return outlook
+        if not outlook.has_cycle or self.property.kind not in LIVENESS_KINDS:
+            return outlook
         # Whether a cycle is a counterexample depends on fairness, which the checker decides.
         model = replace(self.model, initial_states=(state,), properties=(self.property,))
         verdict = auto.explore(model).verdicts[self.property.name]
         if isinstance(verdict, Violated):
-            return replace(fate, nearest=verdict.counterexample.length)
-        return fate if isinstance(verdict, Holds) else None
+            return replace(outlook, violation_distance=verdict.counterexample.length)
+        return outlook if isinstance(verdict, Holds) else None
 
-    def look(self, state: State, lost: set[Node]) -> Fate | None:
+    def try_explore(self, state: State, doomed: set[Node]) -> Outlook | None:
         """As `explore`, but None if a handler raises or the model has too few branches."""
         try:
-            return self.explore(state, lost)
+            return self.explore(state, doomed)
         except (Raised, RebuildModel):
             return None
 
-    def explore(self, state: State, lost: set[Node]) -> Fate | None:
-        """The same, but for what lies behind `lost`: no run that passes there ends well."""
+    def explore(self, state: State, doomed: set[Node]) -> Outlook | None:
+        """Search breadth first from `state`. Return None if that exceeds `max_states`.
+
+        The search skips `doomed`, the states from which no execution succeeds, and extends that
+        set.
+        """
         start = self.graph.of(state)
-        if self.property.kind not in ASKED:
+        if self.property.kind not in SUPPORTED_KINDS:
             return None
-        everywhere = self.property.kind is PropertyKind.EVERY_STATE
-        distance, queue, nearest, well = {start: 0}, [start], None, False
-        ways: dict[Node, list[Node]] = {}
+        is_invariant = self.property.kind is PropertyKind.EVERY_STATE
+        distance, queue, nearest, can_succeed = {start: 0}, [start], None, False
+        successors: dict[Node, list[Node]] = {}
         is_bounded = False
-        for node in queue:  # which grows meanwhile
+        for node in queue:  # the queue grows during the loop
             if not self.graph.is_within(node):
-                well = is_bounded = True  # what follows is unknown
+                can_succeed = is_bounded = True  # what follows is unknown
                 continue
-            rests, wrong = self.rests(node), self.breach(node) is not None
-            if wrong and nearest is None:
+            is_end, is_violated = self.is_end_state(node), self.violation_in(node) is not None
+            if is_violated and nearest is None:
                 nearest = distance[node]
-            well = well or (rests and not wrong)
-            if wrong and everywhere:
+            can_succeed = can_succeed or (is_end and not is_violated)
+            if is_violated and is_invariant:
                 continue
             targets = dict(self.graph.out(node))
-            ways[node] = [targets[step] for step in self.graph.enabled(node)]
-            for after in ways[node]:
-                if after not in distance and after not in lost:
-                    distance[after] = distance[node] + 1
-                    queue.append(after)
-            if len(queue) > self.most:
+            successors[node] = [targets[step] for step in self.graph.enabled(node)]
+            for successor in successors[node]:
+                if successor not in distance and successor not in doomed:
+                    distance[successor] = distance[node] + 1
+                    queue.append(successor)
+            if len(queue) > self.max_states:
                 return None
-        has_cycle = goes_round(ways)
-        if has_cycle and not well and self.property.kind is not PropertyKind.RUN:
-            well = self.can_cycle_well(ways)
-        if not well:
-            lost |= distance.keys()
-        return Fate(nearest, well, has_cycle, is_bounded)
+        has_cycle = is_cyclic(successors)
+        if has_cycle and not can_succeed and self.property.kind is not PropertyKind.RUN:
+            can_succeed = self.has_satisfying_cycle(successors)
+        if not can_succeed:
+            doomed |= distance.keys()
+        return Outlook(nearest, can_succeed, has_cycle, is_bounded)
 
-    def can_cycle_well(self, successors: Mapping[Node, Sequence[Node]]) -> bool:
+    def has_satisfying_cycle(self, successors: Mapping[Node, Sequence[Node]]) -> bool:
         """Return whether some cycle satisfies the property. Unfair self-loops do not count."""
         prop, graph = self.property, self.graph
-        return goes_round(
+        return is_cyclic(
             {
                 node: targets if final_cycle(graph, node) else [t for t in targets if t is not node]
                 for node, targets in successors.items()
@@ -133,21 +141,27 @@ class Endings:
             }
         )
 
-    def decisive(self, states: Sequence[State]) -> int | None:
-        """The step of a run after which no run ends well any more.
+    def point_of_no_return(self, states: Sequence[State]) -> int | None:
+        """Return the number of the first step after which a violation is unavoidable.
 
-        None where a later move may still mend it, or where there is too much to look at.
+        Return None if a later move can still repair the last state, or the search exceeds its
+        limit.
         """
-        lost: set[Node] = set()
+        doomed: set[Node] = set()
         for number in range(len(states) - 1, -1, -1):
-            fate = self.look(states[number], lost)
-            if fate is None or fate.ends_well:
-                return number + 1 if fate and number < len(states) - 1 else None
+            outlook = self.try_explore(states[number], doomed)
+            if outlook is None or outlook.can_succeed:
+                return number + 1 if outlook and number < len(states) - 1 else None
         return None
 
 
-def goes_round(ways: Mapping[Node, Sequence[Node]]) -> bool:
-    """Some run need never end."""
+def is_cyclic(successors: Mapping[Node, Sequence[Node]]) -> bool:
+    """Return whether the graph, restricted to the keys of `successors`, has a cycle."""
     graph: nx.DiGraph[Node] = nx.DiGraph()
-    graph.add_edges_from((node, after) for node in ways for after in ways[node] if after in ways)
+    graph.add_edges_from(
+        (node, successor)
+        for node in successors
+        for successor in successors[node]
+        if successor in successors
+    )
     return not nx.is_directed_acyclic_graph(graph)

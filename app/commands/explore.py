@@ -51,9 +51,9 @@ def explore(
     no_browser: bool,
     json_to: str | None,
 ) -> None:
-    """Show a run in the browser, and choose what happens next.  Ctrl-C ends it.
+    """Step through a model in the browser, choosing each next step. Press Ctrl-C to stop.
 
-    The page is served to this machine alone.  Exit code: 0, or 2 for bad input.
+    The page is served on localhost only. Exit code: 0, or 2 for bad input.
     """
     from roamcheck.app.explorer.server import serve
 
@@ -76,17 +76,17 @@ def explore(
             result = api.check(system, max_states=limit, reduce=False, progress=progress)
     click.get_current_context().with_resource(system.imports())
     try:
-        server, there = serve(result, port, trace)
+        server, address = serve(result, port, trace)
     except OSError as error:
         raise UsageError(f"port {port}: {error.strerror}; leave out --port") from None
     lines = report.JsonLines(json_to)
-    lines.add({"address": there})
+    lines.add({"address": address})
     lines.close()
     if not lines.quiet:
-        report.say(f"{system.name}: {there}\nCtrl-C ends it.", flush=True)
+        report.say(f"{system.name}: {address}\nCtrl-C ends it.", flush=True)
     if not no_browser:
-        webbrowser.open(there)
-    # In a thread of its own: what comes in the middle of an answer would be lost there.
+        webbrowser.open(address)
+    # Serve in another thread: the server would swallow a Ctrl-C that arrives during a request.
     Thread(target=server.serve_forever, daemon=True).start()
     with suppress(KeyboardInterrupt):
         Event().wait()

@@ -8,7 +8,13 @@ from functools import partial
 
 from roamcheck.checker.failures import INDENT
 from roamcheck.checker.system import System
-from roamcheck.checker.traces.replay import Execution, build_trace, enabled, path_in, why_disabled
+from roamcheck.checker.traces.replay import (
+    Execution,
+    build_trace,
+    enabled_steps,
+    path_in,
+    why_disabled,
+)
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.model.interface import Model, State, Step
 
@@ -58,7 +64,10 @@ class Session:
             case "s" | "state":
                 return self.show(argument)
             case "e" | "enabled":
-                return "\n".join(map(str, enabled(model, self.state))) or "nothing can happen here"
+                return (
+                    "\n".join(map(str, enabled_steps(model, self.state)))
+                    or "nothing can happen here"
+                )
             case "w" | "why":
                 return self.why(argument)
             case "t" | "take":
@@ -116,7 +125,7 @@ class Session:
     def take(self, name: str) -> str:
         """Replace the rest of the trace with the step `name`."""
         model = self.trace.model
-        for step in enabled(model, self.state):
+        for step in enabled_steps(model, self.state):
             if is_named(step, name):
                 kept = [s.index for s in self.trace.steps[: self.position] if s.error is None]
                 path = Execution((*kept, model.steps.index(step)), self.trace.initial_index)

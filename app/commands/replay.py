@@ -1,4 +1,4 @@
-"""`roamcheck replay`: read a trace, re-execute it, and show it in the form that is asked for."""
+"""`roamcheck replay`: read a trace, re-execute it, and print it in the requested format."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ from roamcheck.spec.messages import describe
 
 from .interactive_replay import Session
 
-FORMS = {"mermaid": export.mermaid, "itf": export.itf}
-PAGES = ("html", "svg", "shiviz")
+EXPORTERS = {"mermaid": export.mermaid, "itf": export.itf}
+PAGE_FORMATS = ("html", "svg", "shiviz")
 
 
 @click.command("replay", epilog="Example: roamcheck replay traces/figure-3.jsonl --open")
@@ -50,7 +50,7 @@ PAGES = ("html", "svg", "shiviz")
 @click.option(
     "--to",
     "form",
-    type=click.Choice(["text", *PAGES, *FORMS]),
+    type=click.Choice(["text", *PAGE_FORMATS, *EXPORTERS]),
     default="text",
     help="The form to tell it in; html is a page that needs nothing else, svg its chart.",
 )
@@ -115,11 +115,11 @@ def validate_options(step: int | None, interactive: bool, form: str, is_json: bo
 
 def open_page(trace: Trace, path: Path) -> None:
     """Write the trace's page beside its file, and open it."""
-    from roamcheck.app.explorer import export as forms
+    from roamcheck.app.explorer import export as page_export
 
     try:
         with report.redirect_model_output():
-            report.warn(f"note: the page is {forms.open_page(trace, path)}")
+            report.warn(f"note: the page is {page_export.open_page(trace, path)}")
     except FileError as error:
         report.warn(f"error: {error}")
 
@@ -139,25 +139,25 @@ def print_recording(
     lines.close()
     if header.loop is not None:
         text.append(f"recorded cycle: steps {header.loop + 1}–{header.length}")
-    if header.breach is not None:
-        text.append(f"recorded violation of {header.property}, not reproduced: {header.breach}")
+    if header.violation is not None:
+        text.append(f"recorded violation of {header.property}, not reproduced: {header.violation}")
     if not lines.quiet:
         # With --to, standard output is reserved for the requested format.
         (report.say if form == "text" else report.warn)("\n".join(text))
 
 
 def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
-    if form in PAGES:
-        from roamcheck.app.explorer import export as forms
+    if form in PAGE_FORMATS:
+        from roamcheck.app.explorer import export as page_export
 
         with report.redirect_model_output():
-            text = forms.render(trace, form, path)
-    elif form in FORMS:
-        text = FORMS[form](trace)
+            text = page_export.render(trace, form, path)
+    elif form in EXPORTERS:
+        text = EXPORTERS[form](trace)
     else:
         summary = f"{trace.property or 'a run'}, {trace.length} steps, recorded by {trace.engine}"
         report.paragraphs([*trace.system.heading(), f"{summary}; every step has been replayed"])
-        text = str(trace) if step is None else export.one_step(trace, step)
+        text = str(trace) if step is None else export.format_step(trace, step)
     report.say(text)
 
 
@@ -173,6 +173,6 @@ def interact(session: Session) -> None:
         except UnicodeDecodeError:
             report.say("that is no text; h lists the commands")
             continue
-        answer = session.execute(line)
-        if answer:
-            report.say(answer)
+        response = session.execute(line)
+        if response:
+            report.say(response)

@@ -8,12 +8,12 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 
 from roamcheck.checker.html import escape
-from roamcheck.checker.traces.fates import FATES, GONE, LOST, RETURNED, TAKEN
+from roamcheck.checker.traces.fates import DELIVERED, DROPPED, FATE_TEXTS, LOST, RETURNED
 
-from .view import Arrow, Picture, Row, cut
+from .view import Arrow, Row, TraceView, truncate
 
 Point = tuple[float, float]
-ENDS = {LOST: "lost", GONE: "gone", RETURNED: "comes back"}
+ENDS = {LOST: "lost", DROPPED: "gone", RETURNED: "comes back"}
 LETTER = 3.1  # half the width of a letter, in pixels
 
 
@@ -30,12 +30,12 @@ def cross(x: float, y: float) -> str:
 class Chart:
     """Draws; `pitch` is the distance between two lines of life."""
 
-    def __init__(self, picture: Picture, pitch: int) -> None:
-        self.picture, self.last = picture, picture.last
+    def __init__(self, view: TraceView, pitch: int) -> None:
+        self.picture, self.last = view, view.last
         self.row = row_height(self.last)
-        self.x = {name: pitch * n + pitch // 2 + 6 for n, name in enumerate(picture.lanes)}
-        self.width = pitch * len(picture.lanes) + 12
-        self.height = self.row * (self.last + 2 + len(picture.ahead))
+        self.x = {name: pitch * n + pitch // 2 + 6 for n, name in enumerate(view.lanes)}
+        self.width = pitch * len(view.lanes) + 12
+        self.height = self.row * (self.last + 2 + len(view.next_rows))
         # by row: the boxes in which something is drawn that nothing may cover
         self.taken: dict[int, list[tuple[float, float, float, float]]] = defaultdict(list)
         self.before: list[int] = []  # by message, see `fellows`
@@ -82,7 +82,7 @@ class Chart:
 
     def lives(self) -> list[str]:
         """A line for each node, and a frame around what repeats."""
-        ahead, loop = len(self.picture.ahead), self.picture.loop
+        ahead, loop = len(self.picture.next_rows), self.picture.loop
         end = self.y(self.last + ahead + bool(ahead)) + self.row / 2
         drawn = [
             f'<line class="life" x1="{x}" x2="{x}" y1="0" y2="{end:.0f}"/>' for x in self.x.values()
@@ -96,23 +96,23 @@ class Chart:
     def moves(self) -> list[str]:
         """What takes no message stands on the line of who does it."""
         first = self.last + 2
-        coming = enumerate(self.picture.ahead, first)
+        coming = enumerate(self.picture.next_rows, first)
         rows = [*enumerate(self.picture.rows), *coming]
         return [self.move(number, row, number >= first) for number, row in rows if number]
 
     def move(self, number: int, row: Row, ahead: bool) -> str:
         """One of them."""
         y = self.y(number)
-        if row.falls is not None:
-            a, b = (self.x[end] for end in row.falls)
+        if row.link is not None:
+            a, b = (self.x[end] for end in row.link)
             x, at = self.first_free([((a + b) / 2, y)], 26)
             word = f'<text class="bad" x="{x:.0f}" y="{at - 9:.0f}">link falls</text>'
             return f'<path class="fell" d="M{a} {y}H{b}"/>{cross(x, at)}{word}'
-        if not row.moved or row.who not in self.x:
+        if not row.is_local or row.actor not in self.x:
             return ""
-        text = cut(row.brief.removeprefix(f"{row.who} "), 30)
+        text = truncate(row.brief.removeprefix(f"{row.actor} "), 30)
         half = LETTER * len(text) + 8
-        middle = min(max(self.x[row.who], half + 2), self.width - half - 2)
+        middle = min(max(self.x[row.actor], half + 2), self.width - half - 2)
         x, _ = self.first_free([(middle, y)], half, 11)
         box = f'x="{x - half:.0f}" y="{y - 10:.0f}" width="{2 * half:.0f}" height="20" rx="10"'
         word = f'<text x="{x:.0f}" y="{y + 4:.0f}">{escape(text)}</text>'
@@ -122,7 +122,9 @@ class Chart:
         """The arrows, and their names, which are drawn above them."""
         # what the breach is about comes last, and so stands on top
         self.before = fellows(self.picture.arrows)
-        order = sorted(enumerate(self.picture.arrows), key=lambda item: (item[1].about, item[0]))
+        order = sorted(
+            enumerate(self.picture.arrows), key=lambda item: (item[1].is_highlighted, item[0])
+        )
         tips = {number: self.tip(arrow) for number, arrow in order}
         drawn = [self.arrow(number, arrow, tips[number]) for number, arrow in order]
         return [line for line, _ in drawn], [word for _, word in drawn]
@@ -131,29 +133,33 @@ class Chart:
         """Where an arrow ends."""
         m = arrow.message
         x1, x2 = self.x[m.sender], self.x[m.receiver]
-        if m.fate == TAKEN and m.ended is not None:
+        if m.fate == DELIVERED and m.ended_at is not None:
             side = 1 if x2 > x1 else -1
-            self.take(x2 - 8 * side, self.y(m.ended), 6, 4)  # its head
-            return x2 - 3 * side, self.y(m.ended)
-        if m.ended is None:
+            self.take(x2 - 8 * side, self.y(m.ended_at), 6, 4)  # its head
+            return x2 - 3 * side, self.y(m.ended_at)
+        if m.ended_at is None:
             return x1 + (x2 - x1) * 0.7, self.y(self.last + 0.45)
-        parts, level = (0.5, 0.4, 0.6, 0.3, 0.7, 0.2), self.y(m.ended)
+        parts, level = (0.5, 0.4, 0.6, 0.3, 0.7, 0.2), self.y(m.ended_at)
         places = [(x1 + (x2 - x1) * part, level + up) for up in (0, -19) for part in parts]
         return self.first_free(places, 8)
 
     def arrow(self, number: int, arrow: Arrow, tip: Point) -> tuple[str, str]:
         """An arrow and its name."""
         m, (x2, y2), more, word = arrow.message, tip, "", arrow.short
-        x1, y1 = self.x[m.sender], self.y(m.sent) + 4 * min(3, self.before[number])
-        head = f' marker-end="url(#{"A" if arrow.about else "a"})"' if m.fate == TAKEN else ""
+        x1, y1 = self.x[m.sender], self.y(m.sent_at) + 4 * min(3, self.before[number])
+        head = (
+            f' marker-end="url(#{"A" if arrow.is_highlighted else "a"})"'
+            if m.fate == DELIVERED
+            else ""
+        )
         if m.fate in ENDS:
             more, word = cross(x2, y2), f"{word} {ENDS[m.fate]}"
-        if m.back is not None:
+        if m.returned_at is not None:
             side = 1 if x2 > x1 else -1
-            back = f"M{x2 - 8 * side:.0f} {y2:.0f}L{x1 + 4 * side} {self.y(m.back) + 5:.0f}"
+            back = f"M{x2 - 8 * side:.0f} {y2:.0f}L{x1 + 4 * side} {self.y(m.returned_at) + 5:.0f}"
             more += f'<path class="back" d="{back}" marker-end="url(#b)"/>'
         kind = f'class="{self.kind(arrow)}" data-m="{number}"'
-        title = f"{m.sender} → {m.receiver}: {cut(arrow.full, 300)} {FATES[m.fate]}"
+        title = f"{m.sender} → {m.receiver}: {truncate(arrow.full, 300)} {FATE_TEXTS[m.fate]}"
         hit = f'<path class="hit" d="M{x1} {y1:.0f}L{x2:.0f} {y2:.0f}"/>'
         line = f'<line x1="{x1}" y1="{y1:.0f}" x2="{x2:.0f}" y2="{y2:.0f}"{head}/>'
         x, y = self.beside((x1, y1), tip, LETTER * len(word) + 2)
@@ -166,12 +172,12 @@ class Chart:
     def kind(self, arrow: Arrow) -> str:
         """Its classes: what it is about, and what became of it."""
         m = arrow.message
-        about = "m about" if arrow.about else "m"
-        if m.ended is None:
+        about = "m about" if arrow.is_highlighted else "m"
+        if m.ended_at is None:
             return f"{about} open"
-        if m.ended > self.last:
+        if m.ended_at > self.last:
             return f"{about} ahead"
-        return about if m.fate == TAKEN else f"{about} bad"
+        return about if m.fate == DELIVERED else f"{about} bad"
 
     def beside(self, start: Point, tip: Point, half: float) -> Point:
         """Where the name of an arrow covers nothing: beside a steep one, else above or below."""
@@ -186,9 +192,9 @@ class Chart:
 
     def lacking(self) -> list[str]:
         """Who is left without an event."""
-        if self.picture.lacking is None:
+        if self.picture.missing_event is None:
             return []
-        who, what = self.picture.lacking
+        who, what = self.picture.missing_event
         x, y = self.x[who], self.y(self.last) + self.row / 2 + 8
         return [cross(x, y), f'<text class="bad" x="{x}" y="{y + 20:.0f}">no {escape(what)}</text>']
 
@@ -198,14 +204,14 @@ def fellows(arrows: Sequence[Arrow]) -> list[int]:
     seen: Counter[tuple[str, int]] = Counter()
     found = []
     for arrow in arrows:
-        key = arrow.message.sender, arrow.message.sent
+        key = arrow.message.sender, arrow.message.sent_at
         found.append(seen[key])
         seen[key] += 1
     return found
 
 
 SIZES = (("a", 9), ("A", 11), ("b", 8), ("h", 9), ("w", 9))
-ARROWS = "".join(
+MARKERS = "".join(
     f'<marker id="{name}" viewBox="0 0 10 10" refX="9" refY="5" markerWidth="{size}"'
     f' markerHeight="{size}" orient="auto" markerUnits="userSpaceOnUse">'
     f'<path class="{name}" d="M0 1L10 5L0 9z"/></marker>'

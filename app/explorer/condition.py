@@ -1,5 +1,7 @@
-"""A condition that somebody types: names of nodes, their fields, comparisons, `and`, `or`, `not`,
-`in` and `len`.  Nothing else can be named or called.
+"""Evaluate the conditions typed into the explorer's search box.
+
+A small AST interpreter allows only node names, fields, indexing, comparisons, `and`, `or`, `not`,
+`in` and `len`, so a condition cannot run code:
 
     len(s.got) > 1 and "news" in b1.kept
 """
@@ -23,96 +25,96 @@ COMPARISONS: Mapping[type[ast.cmpop], Callable[[Any, Any], Any]] = {
     ast.LtE: operator.le,
     ast.Gt: operator.gt,
     ast.GtE: operator.ge,
-    ast.In: lambda one, other: one in other,
-    ast.NotIn: lambda one, other: one not in other,
+    ast.In: lambda item, container: item in container,
+    ast.NotIn: lambda item, container: item not in container,
 }
-LONGEST = 500  # characters
+MAX_LENGTH = 500  # characters
 
 
 class ConditionError(UsageError):
-    """No condition; one line that says why."""
+    """An invalid condition, with a one-line reason."""
 
 
-def an_example(nodes: Mapping[str, Any]) -> str:
-    """A condition that somebody could ask here."""
+def example_condition(nodes: Mapping[str, Any]) -> str:
+    """Return a sample condition over these nodes, or "" if none has a field."""
     for name, node in nodes.items():
         if name.isidentifier() and is_dataclass(node) and fields(node):
             field = fields(node)[-1].name
-            found = getattr(node, field)
-            if isinstance(found, tuple | frozenset):
+            current = getattr(node, field)
+            if isinstance(current, tuple | frozenset):
                 return f"len({name}.{field}) > 1"
-            return f"{name}.{field} == {found!r}"
+            return f"{name}.{field} == {current!r}"
     return ""
 
 
 def parse(text: str, nodes: Mapping[str, Any]) -> Callable[[Mapping[str, Any]], bool]:
-    """The condition as a function of the nodes by name.
+    """Compile a condition into a predicate over the nodes by name.
 
-    `nodes` is a state to try it on.  Raises ConditionError.
+    It is evaluated once on `nodes` to detect mistakes. Raises ConditionError.
     """
-    if not text.strip() or len(text) > LONGEST:
-        raise ConditionError(f"write a condition, such as {an_example(nodes)}")
+    if not text.strip() or len(text) > MAX_LENGTH:
+        raise ConditionError(f"write a condition, such as {example_condition(nodes)}")
     try:
         tree = ast.parse(text.strip(), mode="eval").body
     except (SyntaxError, ValueError, RecursionError, MemoryError):
         raise ConditionError(f"{text.strip()!r} cannot be read as a condition") from None
-    value(tree, nodes)
+    evaluate(tree, nodes)
 
-    def holds(now: Mapping[str, Any]) -> bool:
+    def holds(current_nodes: Mapping[str, Any]) -> bool:
         try:
-            return bool(value(tree, now))
-        except ConditionError:  # a field that is something else by now
+            return bool(evaluate(tree, current_nodes))
+        except ConditionError:  # a field has another type or length in this state
             return False
 
     return holds
 
 
-def value(tree: ast.expr, nodes: Mapping[str, Any]) -> Any:
-    """What an expression comes to.  Raises ConditionError."""
+def evaluate(tree: ast.expr, nodes: Mapping[str, Any]) -> Any:
+    """Return the value of an expression. Raises ConditionError."""
     match tree:
-        case ast.Constant(found) if isinstance(found, str | int | float | None):
-            return found
+        case ast.Constant(result) if isinstance(result, str | int | float | None):
+            return result
         case ast.Name(name) if name in nodes:
             return nodes[name]
         case ast.Name(name):
             raise ConditionError(f"there is no node {name!r}, only {', '.join(nodes)}")
         case ast.Tuple(items) | ast.List(items):
-            return tuple(value(item, nodes) for item in items)
-        case ast.Attribute(of, name):
-            return field_of(value(of, nodes), name)
-        case ast.Subscript(of, at):
-            return part_of(value(of, nodes), value(at, nodes))
-        case ast.UnaryOp(ast.Not(), of):
-            return not value(of, nodes)
+            return tuple(evaluate(item, nodes) for item in items)
+        case ast.Attribute(operand, name):
+            return get_field(evaluate(operand, nodes), name)
+        case ast.Subscript(operand, index):
+            return get_item(evaluate(operand, nodes), evaluate(index, nodes))
+        case ast.UnaryOp(ast.Not(), operand):
+            return not evaluate(operand, nodes)
         case ast.UnaryOp(ast.USub(), ast.Constant(int(number))):
             return -number
         case ast.BoolOp(ast.And(), parts):
-            return all(value(part, nodes) for part in parts)
+            return all(evaluate(part, nodes) for part in parts)
         case ast.BoolOp(ast.Or(), parts):
-            return any(value(part, nodes) for part in parts)
+            return any(evaluate(part, nodes) for part in parts)
         case ast.Compare(first, comparisons, others):
-            return compared(first, comparisons, others, nodes)
-        case ast.Call(ast.Name("len"), [of], []):
-            found = value(of, nodes)
-            if not isinstance(found, tuple | frozenset | str):
-                raise ConditionError(f"{found} has no length")
-            return len(found)
+            return evaluate_comparison(first, comparisons, others, nodes)
+        case ast.Call(ast.Name("len"), [operand], []):
+            result = evaluate(operand, nodes)
+            if not isinstance(result, tuple | frozenset | str):
+                raise ConditionError(f"{result} has no length")
+            return len(result)
     raise ConditionError(
         f"{ast.unparse(tree)!r}: only names, fields, comparisons, and, or, not, in and len"
     )
 
 
-def compared(
+def evaluate_comparison(
     first: ast.expr, comparisons: list[ast.cmpop], others: list[ast.expr], nodes: Mapping[str, Any]
 ) -> bool:
-    """1 < n < 3"""
-    left = value(first, nodes)
-    for how, other in zip(comparisons, others, strict=True):
-        right = value(other, nodes)
-        if type(how) not in COMPARISONS:
+    """Evaluate a possibly chained comparison, such as `1 < n < 3`."""
+    left = evaluate(first, nodes)
+    for comparison, other in zip(comparisons, others, strict=True):
+        right = evaluate(other, nodes)
+        if type(comparison) not in COMPARISONS:
             raise ConditionError("`is` compares objects: write ==")
         try:
-            if not COMPARISONS[type(how)](left, right):
+            if not COMPARISONS[type(comparison)](left, right):
                 return False
         except TypeError:
             raise ConditionError(f"{left!r} and {right!r} cannot be compared so") from None
@@ -120,19 +122,18 @@ def compared(
     return True
 
 
-def field_of(of: Any, name: str) -> Any:
-    """A field of a node, or of what is in one."""
-    known = [field.name for field in fields(of)] if is_dataclass(of) else []
+def get_field(record: Any, name: str) -> Any:
+    """Return a declared field. Other attributes are not accessible."""
+    known = [field.name for field in fields(record)] if is_dataclass(record) else []
     if name not in known:
-        there = f"there are {', '.join(known)}" if known else "it has none"
-        raise ConditionError(f"no field is called {name!r}; {there}")
-    return getattr(of, name)
+        hint = f"there are {', '.join(known)}" if known else "it has none"
+        raise ConditionError(f"no field is called {name!r}; {hint}")
+    return getattr(record, name)
 
 
-def part_of(of: Any, at: Any) -> Any:
-    """One of several."""
-    if not isinstance(of, tuple | str) or not isinstance(at, int):
+def get_item(sequence: Any, index: Any) -> Any:
+    if not isinstance(sequence, tuple | str) or not isinstance(index, int):
         raise ConditionError("only what is in order has a part with a number")
-    if not -len(of) <= at < len(of):
-        raise ConditionError(f"there is no part {at} of {len(of)}")
-    return of[at]
+    if not -len(sequence) <= index < len(sequence):
+        raise ConditionError(f"there is no part {index} of {len(sequence)}")
+    return sequence[index]

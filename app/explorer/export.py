@@ -12,28 +12,28 @@ from roamcheck.checker.traces.presenter import NodePresenter
 from roamcheck.checker.traces.trace import Trace, TraceStep
 
 from . import network_view, page, pubsub_view, shiviz
-from .view import Picture
+from .view import TraceView
 
-# Each presenter has a graphical counterpart: a picture, and the commands that reproduce a trace.
-PICTURES = {NodePresenter: network_view.picture, PubSubPresenter: pubsub_view.picture}
+# By presenter: how to build a trace's view, and the commands that reproduce the trace.
+VIEW_BUILDERS = {NodePresenter: network_view.build_view, PubSubPresenter: pubsub_view.build_view}
 COMMANDS = {NodePresenter: network_view.commands, PubSubPresenter: pubsub_view.commands}
 
 
-def picture_of(trace: Trace, ahead: Sequence[TraceStep] | None = None) -> Picture:
+def view_of(trace: Trace, next_steps: Sequence[TraceStep] | None = None) -> TraceView:
     """Return what a page shows of a trace, and of the steps that may follow it."""
     with trace.system.imports():
-        return PICTURES[type(trace.system.presenter)](trace, ahead)
+        return VIEW_BUILDERS[type(trace.system.presenter)](trace, next_steps)
 
 
 def render(trace: Trace, form: str, path: Path) -> str:
     """Return the trace, which is stored at `path`, as "html", "svg" or "shiviz"."""
-    picture = picture_of(trace)
+    view = view_of(trace)
     if form == "svg":
-        return page.svg(picture)
+        return page.svg(view)
     if form == "shiviz":
-        return shiviz.log(picture)
+        return shiviz.log(view)
     commands = COMMANDS[type(trace.system.presenter)](trace, path.name)
-    return page.of_trace(picture, path.name, read_text(str(path)), commands)
+    return page.render_trace(view, path.name, read_text(str(path)), commands)
 
 
 def open_page(trace: Trace, path: Path) -> Path:

@@ -1,4 +1,4 @@
-"""A picture of a run of a network of one's own: nodes as they are, and what the question says."""
+"""Build the `TraceView` of a user-defined network."""
 
 from __future__ import annotations
 
@@ -8,15 +8,25 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck.checker.failures import user_frames
-from roamcheck.checker.outlook import Endings
+from roamcheck.checker.outlook import Lookahead
 from roamcheck.checker.traces import fates
-from roamcheck.checker.traces.changes import show
-from roamcheck.checker.traces.presenter import different
+from roamcheck.checker.traces.changes import display_value
+from roamcheck.checker.traces.presenter import diff_values
 from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.model.interface import PropertyKind, State
 from roamcheck.spec.node import Place, method_of
 
-from .view import Arrow, Net, Picture, Row, Table, as_items, cut, lanes, taking_part
+from .view import (
+    Arrow,
+    Row,
+    Table,
+    Topology,
+    TraceView,
+    active_nodes,
+    as_items,
+    choose_lanes,
+    truncate,
+)
 
 WHO = {"deliver": "to", "deliver again later": "to", "return": "to", "tell": "to"}  # else who, node
 
@@ -27,25 +37,27 @@ def commands(trace: Trace, file_name: str) -> list[str]:
     return [f"roamcheck replay {file_name} --model {model.name if model.is_absolute() else model}"]
 
 
-def picture(trace: Trace, ahead: Sequence[TraceStep] | None = None) -> Picture:
+def build_view(trace: Trace, ahead: Sequence[TraceStep] | None = None) -> TraceView:
     """Return the picture of a trace, and of the steps `ahead` that may follow it."""
     model, steps, states, property = trace.model, trace.steps, trace.vectors, trace.property
     slots = [spec.name for spec in model.layout.slots]
     nodes = trace.system.presenter.nodes(model, states[0])
     messages = trace.system.presenter.messages(trace)
-    arriving(messages, ahead or ())
+    extend_to_next_steps(messages, ahead or ())
     arrows = tuple(arrow(message) for message in messages)
     rows = (Row("The start", "The start"), *(row(done, nodes) for done in steps))
     coming = tuple(row(done, nodes) for done in ahead or ())
     named = nodes.keys() & dict(trace.violation.values if trace.violation else ())
-    busy = taking_part(arrows, (*rows, *coming), named)
+    busy = active_nodes(arrows, (*rows, *coming), named)
     of = next((of for of in model.properties if of.name == property), None)
     loop = trace.loop_start
-    decides = None if of is None or loop is not None else Endings(model, of).decisive(states)
+    decides = (
+        None if of is None or loop is not None else Lookahead(model, of).point_of_no_return(states)
+    )
     sentence, detail, end = judged(trace, of.kind if of else PropertyKind.EVERY_STATE)
     if decides is not None and decides < len(rows):
-        detail += "." * bool(detail) + f" Step {decides} decides it: {rows[decides].say}."
-    return Picture(
+        detail += "." * bool(detail) + f" Step {decides} decides it: {rows[decides].headline}."
+    return TraceView(
         title=" · ".join(filter(None, (model.name, property))),
         sentence=sentence,
         detail=detail.strip(),
@@ -55,13 +67,13 @@ def picture(trace: Trace, ahead: Sequence[TraceStep] | None = None) -> Picture:
         arrows=arrows,
         kinds=dict.fromkeys(nodes, "node"),
         order=tuple(nodes),
-        lanes=lanes(tuple(nodes), busy, ahead is not None),
-        nets=tuple(net(slots, state) for state in states),
+        lanes=choose_lanes(tuple(nodes), busy, ahead is not None),
+        topologies=tuple(net(slots, state) for state in states),
         tables=tuple(tables(slots, state) for state in states),
-        wrong=trace.violation is not None and not trace.is_witness,
+        is_failure=trace.violation is not None and not trace.is_witness,
         loop=loop,
-        decides=decides,
-        ahead=coming,
+        point_of_no_return=decides,
+        next_rows=coming,
     )
 
 
@@ -70,7 +82,7 @@ def judged(trace: Trace, scope: PropertyKind) -> tuple[str, str, str]:
     if trace.violation is None or trace.property is None:
         return "", "", "The end"
     name, said = trace.property.replace("_", " "), trace.violation.conjunct
-    values = "; ".join(f"{name} = {cut(value, 200)}" for name, value in trace.violation.values)
+    values = "; ".join(f"{name} = {truncate(value, 200)}" for name, value in trace.violation.values)
     if said.startswith("the run "):  # it ends here, or goes on for ever
         said, values = name, f"In the end {said}"
     said = said or name
@@ -86,7 +98,9 @@ def judged(trace: Trace, scope: PropertyKind) -> tuple[str, str, str]:
     return f"Violated: {said}.", values, end
 
 
-def arriving(messages: Sequence[fates.Message], ahead: Sequence[TraceStep]) -> None:
+def extend_to_next_steps(
+    messages: Sequence[fates.TrackedMessage], ahead: Sequence[TraceStep]
+) -> None:
     """What may arrive next has an arrow that ends where it would."""
     for done in ahead:
         given = dict(done.step.arguments)
@@ -94,23 +108,26 @@ def arriving(messages: Sequence[fates.Message], ahead: Sequence[TraceStep]) -> N
             continue
         for message in messages:
             way = given["from"], given["to"]
-            same = (message.sender, message.receiver) == way and message.word == done.message
-            if message.ended is None and same:
+            same = (message.sender, message.receiver) == way and message.payload == done.message
+            if message.ended_at is None and same:
                 lost = done.step.action == "lose"
-                message.ended, message.fate = done.number, fates.LOST if lost else fates.TAKEN
+                message.ended_at, message.fate = (
+                    done.number,
+                    fates.LOST if lost else fates.DELIVERED,
+                )
                 break
 
 
 def row(done: TraceStep, nodes: Mapping[str, Any]) -> Row:
     """A step in words, and what it changed in the nodes."""
     said = str(done)
-    said = said.replace(show(done.message), plain(done.message))
+    said = said.replace(display_value(done.message), plain(done.message))
     given = dict(done.step.arguments)
     who = given.get(WHO.get(done.step.action, "")) or given.get("who") or given.get("node")
     told = [
         f"{name}: {what}"
         for name, (old, new) in changed(nodes, done).items()
-        for what in different(old, new)
+        for what in diff_values(old, new)
     ]
     told += map(str.strip, user_frames(done.error)) if done.error else ()
     brief = said
@@ -119,7 +136,13 @@ def row(done: TraceStep, nodes: Mapping[str, Any]) -> Row:
     if done.step.action == "notice":
         brief = f"{given['node']} misses {given['of']}"
     moved = done.step.action not in (*fates.DELIVERIES, "return", "lose")
-    return Row(cut(said, 300), cut(brief, 80), who, moved, told=tuple(cut(t, 400) for t in told))
+    return Row(
+        truncate(said, 300),
+        truncate(brief, 80),
+        who,
+        moved,
+        changes=tuple(truncate(t, 400) for t in told),
+    )
 
 
 def changed(nodes: Mapping[str, Any], done: TraceStep) -> dict[str, tuple[Any, Any]]:
@@ -128,15 +151,17 @@ def changed(nodes: Mapping[str, Any], done: TraceStep) -> dict[str, tuple[Any, A
     return {name: (old, new) for name, old, new in pairs if old != new}
 
 
-def arrow(message: fates.Message) -> Arrow:
+def arrow(message: fates.TrackedMessage) -> Arrow:
     """A message by its first words."""
-    word = message.word
+    word = message.payload
     if is_dataclass(word) and not isinstance(word, type):
         rows = [(field.name, as_items(getattr(word, field.name))) for field in fields(word)]
         values = [str(getattr(word, field.name)) for field in fields(word)]
-        return Arrow(message, cut(" ".join([type(word).__name__, *values]), 18), str(word), rows)
+        return Arrow(
+            message, truncate(" ".join([type(word).__name__, *values]), 18), str(word), rows
+        )
     short = " ".join(map(plain, word)) if type(word) is tuple else str(word)
-    return Arrow(message, cut(short, 18), plain(word), [("", as_items(word))])
+    return Arrow(message, truncate(short, 18), plain(word), [("", as_items(word))])
 
 
 def plain(word: Any) -> str:
@@ -144,7 +169,7 @@ def plain(word: Any) -> str:
     return f"({', '.join(map(plain, word))})" if type(word) is tuple else str(word)
 
 
-def net(slots: Sequence[str], state: State) -> Net:
+def net(slots: Sequence[str], state: State) -> Topology:
     """Links as either end knows them."""
     places = {
         name: value
@@ -158,7 +183,7 @@ def net(slots: Sequence[str], state: State) -> Net:
         if v != u and v in places
     }
     down = tuple(name for name, place in places.items() if not place.up)
-    return Net(tuple(sorted(links)), down=down)
+    return Topology(tuple(sorted(links)), crashed=down)
 
 
 def is_witness(node: Any) -> bool:

@@ -1,4 +1,4 @@
-"""A run as one page: a single file without a server, a network or a library."""
+"""Render a `TraceView` as one self-contained HTML file that needs no server or library."""
 
 from __future__ import annotations
 
@@ -12,178 +12,186 @@ from typing import Any
 
 from roamcheck.checker.html import escape
 from roamcheck.checker.text import escape_controls
-from roamcheck.checker.traces.fates import FATES
+from roamcheck.checker.traces.fates import FATE_TEXTS
 
-from .chart import ARROWS, Chart, row_height
-from .view import Net, Picture
+from .chart import MARKERS, Chart, row_height
+from .view import Topology, TraceView
 
-HERE = files(__package__)
+ASSETS = files(__package__)
 LEGEND = (
     "✕ is where a message ends that never arrives. Arrow keys step through; click a node for its"
     " state, a message for its fields."
 )
 
 
-def of_trace(picture: Picture, name: str, trace: str, commands: Sequence[str]) -> str:
-    """The page of a recorded run; `trace` is the text of its file, and is in the page."""
+def render_trace(view: TraceView, name: str, trace: str, commands: Sequence[str]) -> str:
+    """Return the page of a stored trace. `trace`, the file's text, is embedded for download."""
     data = base64.b64encode(trace.encode()).decode()
     link = f'<a download="{escape(name)}" href="data:application/jsonl;base64,{data}">'
-    said = "".join(f"<code>{words(command)}</code>" for command in commands)
-    end = f'<p class="end {"bad" * picture.wrong}">{escape(picture.end)}</p>'
-    side = f'<p class="over">Run it again: {link}save the trace</a>, then</p>{said}'
-    return filled(picture, side, end)
+    markup = "".join(f"<code>{render_command(command)}</code>" for command in commands)
+    end = f'<p class="end {"bad" * view.is_failure}">{escape(view.end)}</p>'
+    side = f'<p class="over">Run it again: {link}save the trace</a>, then</p>{markup}'
+    return render_page(view, side, end)
 
 
-def words(command: str) -> str:
-    """A command that breaks between its words."""
+def render_command(command: str) -> str:
+    """Return a command as HTML that wraps between arguments."""
     return " ".join(f"<span>{escape(word)}</span>" for word in command.split())
 
 
-def svg(picture: Picture) -> str:
-    """The chart alone, for a paper: with the names above it, and the style within."""
-    chart = Chart(picture, 104)
-    heads = "".join(
+def svg(view: TraceView) -> str:
+    """Return the chart as a standalone SVG file, with node names and styles."""
+    chart = Chart(view, 104)
+    names = "".join(
         f'<text x="{x}" y="16" font-weight="650">{escape(name)}</text>'
         for name, x in chart.x.items()
     )
-    lowered = chart.svg().replace("<svg", '<svg y="24"', 1)
+    body = chart.svg().replace("<svg", '<svg y="24"', 1)
     size = f'width="{chart.width}" height="{chart.height + 24}"'
-    top = f'<svg xmlns="http://www.w3.org/2000/svg" {size}><style>{style()}</style>'
-    paper = '<rect width="100%" height="100%" style="fill:var(--paper)"/>'
-    return f"{top}{paper}<defs>{ARROWS}</defs>{heads}{lowered}</svg>"
+    top = f'<svg xmlns="http://www.w3.org/2000/svg" {size}><style>{stylesheet()}</style>'
+    background = '<rect width="100%" height="100%" style="fill:var(--paper)"/>'
+    return f"{top}{background}<defs>{MARKERS}</defs>{names}{body}</svg>"
 
 
-def style() -> str:
-    """The look of the page."""
-    return (HERE / "page.css").read_text(encoding="utf-8")
+def stylesheet() -> str:
+    return (ASSETS / "page.css").read_text(encoding="utf-8")
 
 
-# ---- the frame -----------------------------------------------------------------------------------
+# ---- the template --------------------------------------------------------------------------------
 
 
-def filled(picture: Picture, side: str, end: str, setting: str | None = None) -> str:
-    """The frame with all that is in it.  `side`, `end` and `setting` are HTML already."""
-    lanes, last = len(picture.lanes), picture.last
+def render_page(view: TraceView, side: str, end: str, setting: str | None = None) -> str:
+    """Fill in the page template. `side`, `end` and `setting` are already HTML."""
+    lanes, last = len(view.lanes), view.last
     wide = 104 if lanes <= 5 else 72 if lanes <= 7 else 64
     narrow = max(60, min(100, 348 // max(1, lanes)))
-    thick = f"Thick lines carry {picture.subject}. " if picture.subject else ""
-    if picture.decides is not None:
-        thick = f"◆ After this step all that can still come goes wrong. {thick}"
+    legend = f"Thick lines carry {view.subject}. " if view.subject else ""
+    if view.point_of_no_return is not None:
+        legend = f"◆ After this step all that can still come goes wrong. {legend}"
     sizes = f"--lanes:{lanes};--wide:{wide}px;--narrow:{narrow}px;--row:{row_height(last)}px"
-    sizes += f";--ahead:{len(picture.ahead)}"
+    sizes += f";--ahead:{len(view.next_rows)}"
     parts = {
-        "TITLE": escape(picture.title),
-        "SENTENCE": escape(picture.sentence or picture.title),
-        "DETAIL": escape(picture.detail),
-        "SETTING": escape(picture.setting) if setting is None else setting,
-        "BAD": "bad" * picture.wrong,
+        "TITLE": escape(view.title),
+        "SENTENCE": escape(view.sentence or view.title),
+        "DETAIL": escape(view.detail),
+        "SETTING": escape(view.setting) if setting is None else setting,
+        "BAD": "bad" * view.is_failure,
         "SIDE": side,
         "END": end,
-        "HEADS": "".join(heads(picture)),
-        "IDLE": escape(idle(picture)),
-        "STEPS": "".join(steps(picture)),
-        "WIDE": Chart(picture, wide).svg(),
-        "NARROW": Chart(picture, narrow).svg(),
+        "HEADS": "".join(lane_headers(view)),
+        "IDLE": escape(idle_nodes_note(view)),
+        "STEPS": "".join(step_items(view)),
+        "WIDE": Chart(view, wide).svg(),
+        "NARROW": Chart(view, narrow).svg(),
         "SIZES": sizes,
         "BROAD": "broad" * (lanes > 7),
         "LAST": str(last),
-        "LEGEND": escape(thick + LEGEND),
-        "DATA": as_json(known(picture)),
-        "STYLE": style(),
-        "SCRIPT": (HERE / "page.js").read_text(encoding="utf-8"),
-        "ARROWS": f"<defs>{ARROWS}</defs>",
+        "LEGEND": escape(legend + LEGEND),
+        "DATA": script_safe_json(script_data(view)),
+        "STYLE": stylesheet(),
+        "SCRIPT": (ASSETS / "page.js").read_text(encoding="utf-8"),
+        "ARROWS": f"<defs>{MARKERS}</defs>",
     }
-    frame = (HERE / "page.html").read_text(encoding="utf-8")
-    # in one pass: what is filled in is not looked at again
-    return re.sub(r"\{\{(\w+)\}\}", lambda name: parts[name[1]], frame)
+    template = (ASSETS / "page.html").read_text(encoding="utf-8")
+    # Substitute in one pass, so that placeholders in the user's text are not expanded.
+    return re.sub(r"\{\{(\w+)\}\}", lambda name: parts[name[1]], template)
 
 
-def heads(picture: Picture) -> Iterator[str]:
-    """The names above the chart."""
-    most = 13 if len(picture.lanes) <= 5 else 8
-    for name in picture.lanes:
-        kind, half = picture.kinds[name], most // 2
-        shown = name if len(name) <= most else f"{name[:half]}…{name[-half + 1 :]}"
-        said = f'data-node="{html.escape(name)}" title="{escape(name)}"'
-        yield f'<button class="{kind}" {said}>{escape(shown)}</button>'
+def lane_headers(view: TraceView) -> Iterator[str]:
+    """Yield the button above each lifeline."""
+    limit = 13 if len(view.lanes) <= 5 else 8
+    for name in view.lanes:
+        kind, half = view.kinds[name], limit // 2
+        label = name if len(name) <= limit else f"{name[:half]}…{name[-half + 1 :]}"
+        markup = f'data-node="{html.escape(name)}" title="{escape(name)}"'
+        yield f'<button class="{kind}" {markup}>{escape(label)}</button>'
 
 
-def idle(picture: Picture) -> str:
-    """Who has no line in the chart."""
-    names = [name for name in picture.kinds if name not in picture.lanes]
+def idle_nodes_note(view: TraceView) -> str:
+    """Return a note that names the nodes without a lifeline."""
+    names = [name for name in view.kinds if name not in view.lanes]
     if not names:
         return ""
-    who = ", ".join(names) if len(names) < 3 else f"{len(names)} others"
-    return f"{who} take{'s' * (len(names) == 1)} no part"
+    listed = ", ".join(names) if len(names) < 3 else f"{len(names)} others"
+    return f"{listed} take{'s' * (len(names) == 1)} no part"
 
 
-def steps(picture: Picture) -> Iterator[str]:
-    """A line for each step, which chooses it."""
-    for number, row in enumerate(picture.rows):
-        mark = " <i>◆ decides it</i>" if number == picture.decides else ""
-        said = f"<b>{number or ''}</b><span><em>{escape(row.brief)}</em>{mark}</span>"
-        yield f'<li><button data-step="{number}">{said}</button></li>'
+def step_items(view: TraceView) -> Iterator[str]:
+    """Yield a clickable list item for each step."""
+    for number, row in enumerate(view.rows):
+        mark = " <i>◆ decides it</i>" if number == view.point_of_no_return else ""
+        markup = f"<b>{number or ''}</b><span><em>{escape(row.brief)}</em>{mark}</span>"
+        yield f'<li><button data-step="{number}">{markup}</button></li>'
 
 
-# ---- what the script knows -----------------------------------------------------------------------
+# ---- data for page.js ----------------------------------------------------------------------------
 
 
-def as_json(data: Any) -> str:
-    """Data that ends no script, whatever it holds."""
+def script_safe_json(data: Any) -> str:
+    """Return JSON that cannot close the <script> element that contains it."""
     text = json.dumps(data, ensure_ascii=False, separators=(",", ":"))
     return escape_controls(text).replace("<", "\\u003c")
 
 
-def known(picture: Picture) -> dict[str, Any]:
-    """All that the script of the page knows.  States and networks are given where they change."""
-    steps, before, net = [], dict[str, Any](), dict[str, Any]()
-    for row, tables, shown in zip(picture.rows, picture.tables, picture.nets, strict=True):
-        now, there = dict(tables), as_data(shown)
+def script_data(view: TraceView) -> dict[str, Any]:
+    """Return the data for page.js. Node states and topologies are included only when they
+    change.
+    """
+    steps, previous_tables, previous_net = [], dict[str, Any](), dict[str, Any]()
+    for row, tables, topology in zip(view.rows, view.tables, view.topologies, strict=True):
+        current_tables, current_net = dict(tables), topology_data(topology)
         steps.append(
             {
-                "say": row.say,
-                "told": row.told,
-                "ran": row.ran,
-                "lines": row.lines,
-                "did": row.who,
-                "moved": row.moved,
-                "state": {name: table for name, table in now.items() if before.get(name) != table},
-                "net": {key: value for key, value in there.items() if net.get(key) != value},
+                "say": row.headline,
+                "told": row.changes,
+                "ran": row.code_keys,
+                "lines": row.code_summary,
+                "did": row.actor,
+                "moved": row.is_local,
+                "state": {
+                    name: table
+                    for name, table in current_tables.items()
+                    if previous_tables.get(name) != table
+                },
+                "net": {
+                    key: value
+                    for key, value in current_net.items()
+                    if previous_net.get(key) != value
+                },
             }
         )
-        before, net = now, there
+        previous_tables, previous_net = current_tables, current_net
     return {
         "steps": steps,
-        "code": picture.code,
-        "loop": picture.loop,
-        "order": picture.order,
-        "subscribers": picture.subscribers,
-        "kind": picture.kinds,
-        "about": picture.whose,
+        "code": view.code,
+        "loop": view.loop,
+        "order": view.order,
+        "subscribers": view.subscribers,
+        "kind": view.kinds,
+        "about": view.selected_subscriber,
         "messages": [
             [
                 m.sender,
                 m.receiver,
                 arrow.short,
-                m.sent,
-                m.ended,
-                FATES[m.fate],
-                m.back,
-                arrow.about,
+                m.sent_at,
+                m.ended_at,
+                FATE_TEXTS[m.fate],
+                m.returned_at,
+                arrow.is_highlighted,
                 [[name, ", ".join(items) or "–"] for name, items in arrow.fields],
             ]
-            for arrow in picture.arrows
+            for arrow in view.arrows
             for m in (arrow.message,)
         ],
     }
 
 
-def as_data(net: Net) -> dict[str, Any]:
-    """The network, as the script reads it."""
+def topology_data(topology: Topology) -> dict[str, Any]:
     return {
-        "links": net.links,
-        "follows": net.follows,
-        "at": net.at,
-        "hops": net.hops,
-        "down": net.down,
+        "links": topology.links,
+        "follows": topology.follows,
+        "at": topology.attachments,
+        "hops": topology.hops,
+        "down": topology.crashed,
     }

@@ -1,4 +1,4 @@
-"""A picture of a trace of the papers' publish/subscribe protocols."""
+"""Build the `TraceView` of a trace of the published publish/subscribe protocols."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any, cast
 
 from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.files import bundled_scenarios, load_scenario
-from roamcheck.checker.outlook import Endings
+from roamcheck.checker.outlook import Lookahead
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.instrumentation import source
 from roamcheck.checker.pubsub.coverage.line_tags import claimed, executed
@@ -28,11 +28,11 @@ from roamcheck.spec.messages import KINDS, describe, hops
 from roamcheck.spec.protocols import OVERLAY
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .network_view import arriving
-from .view import Arrow, Net, Picture, Row, Table, cut, lanes, taking_part
+from .network_view import extend_to_next_steps
+from .view import Arrow, Row, Table, Topology, TraceView, active_nodes, choose_lanes, truncate
 
-LOCAL = {Broker: "broker", Subscriber: "subscriber", Publisher: "publisher"}
-CHANGES = (  # a change in the papers' notation, and in words after the name of whose it is
+NODE_KINDS = {Broker: "broker", Subscriber: "subscriber", Publisher: "publisher"}
+CHANGE_REWRITES = (  # from the papers' notation to a phrase that follows the node's name
     (r"R \(\S+, (\S+) → (\S+), \1\)", r"now reaches \1 through \2, no longer directly"),
     (r"R \(\S+, (\S+) → (\S+), \2\)", r"now reaches \2 directly, no longer through \1"),
     (r"R \((\S+), (\S+) → (\S+), (\S+)\)", r"now reaches \4 through \3, no longer through \2"),
@@ -46,7 +46,7 @@ CHANGES = (  # a change in the papers' notation, and in words after the name of 
     (r"received (\S+)", r"receives \1"),
     (r"t \d+ → (\d+)", r"sends its no. \1"),
 )
-BRIEFLY = (  # a step in words, and beside the chart, where an arrow says the rest
+BRIEF_REWRITES = (  # from a headline to its short form beside the chart
     (r"(\S+ takes .*) from \S+", r"\1"),
     (r"the radio loses (.*) from \S+ to \S+", r"the radio loses \1"),
     (r"(\S+ joins \S+), .*", r"\1"),
@@ -58,259 +58,286 @@ BRIEFLY = (  # a step in words, and beside the chart, where an arrow says the re
     (r"(\S+) notices that its link to (\S+) has fallen", r"\1 misses \2"),
     (r"(\S+) learns that (.*) was not delivered to \S+", r"\1 gets \2 back"),
 )
-SAID = r"N|C|publishers|P\(|greets"  # by the network or by a message, and therefore not again
+REDUNDANT_CHANGES = r"N|C|publishers|P\(|greets"  # already shown by the topology or an arrow
 
 
-def picture(found: Trace, ahead: Sequence[TraceStep] | None = None) -> Picture:
-    """The run of a trace; or one that may go on, with the steps `ahead`."""
-    config, messages = config_of(found), found.system.presenter.messages(found)
-    arriving(messages, ahead or ())
-    states = [found.vectors[0], *(done.after for done in found.steps)]
-    subject = explanations.subject(found)
-    arrows = tuple(arrow(message, subject) for message in messages)
+def build_view(trace: Trace, next_steps: Sequence[TraceStep] | None = None) -> TraceView:
+    """Return the view of a trace, and of the `next_steps` that may follow it."""
+    config, messages = config_of(trace), trace.system.presenter.messages(trace)
+    extend_to_next_steps(messages, next_steps or ())
+    states = [trace.vectors[0], *(step.after for step in trace.steps)]
+    subject = explanations.violation_subject(trace)
+    arrows = tuple(build_arrow(message, subject) for message in messages)
     code: dict[str, str] = {}
-    rows = (Row("The start", "The start"), *(row(done, code) for done in found.steps))
-    coming = tuple(row(done, code) for done in ahead or ())
-    local = {v.me: v for v in found.vectors[0] if isinstance(v, tuple(LOCAL))}  # type: ignore[attr-defined]
-    order = in_order(cast(Overlay, found.vectors[0][0]))
-    alone = config.protocol == OVERLAY  # the brokers are nothing but members of it
-    values = dict(found.violation.values) if found.violation else {}
+    rows = (Row("The start", "The start"), *(build_row(step, code) for step in trace.steps))
+    next_rows = tuple(build_row(step, code) for step in next_steps or ())
+    nodes = {v.me: v for v in trace.vectors[0] if isinstance(v, tuple(NODE_KINDS))}  # type: ignore[attr-defined]
+    order = broker_order(cast(Overlay, trace.vectors[0][0]))
+    is_overlay_only = config.protocol == OVERLAY  # brokers then have no pub/sub state
+    values = dict(trace.violation.values) if trace.violation else {}
     named = {word for text in values.values() for word in re.findall(r"[\w-]+", text)}
-    busy = taking_part(arrows, (*rows, *coming), named & local.keys())
-    sides = [
-        [n for n, v in local.items() if isinstance(v, kind)] for kind in (Publisher, Subscriber)
+    active = active_nodes(arrows, (*rows, *next_rows), named & nodes.keys())
+    clients = [
+        [n for n, v in nodes.items() if isinstance(v, kind)] for kind in (Publisher, Subscriber)
     ]
-    told, decides = explanations.breach(found, messages), decisive(found, states)
-    detail = told.detail
-    if decides is not None:
-        named_there = f"in step {decides}" in detail
-        detail += " That decides it." if named_there else f" Step {decides} decides it: "
-        detail += "" if named_there else f"{rows[decides].say}."
+    explanation, critical_step = (
+        explanations.explain_violation(trace, messages),
+        point_of_no_return(trace, states),
+    )
+    detail = explanation.detail
+    if critical_step is not None:
+        is_mentioned = f"in step {critical_step}" in detail
+        detail += " That decides it." if is_mentioned else f" Step {critical_step} decides it: "
+        detail += "" if is_mentioned else f"{rows[critical_step].headline}."
         detail += " Until then it could still have ended well."
-    lacks = "received" in values and "event" in values and found.property != "no-duplicate"
-    return Picture(
-        title=" · ".join(filter(None, (config.scenario.name, config.protocol, found.property))),
-        sentence=told.sentence,
+    is_event_missing = (
+        "received" in values and "event" in values and trace.property != "no-duplicate"
+    )
+    return TraceView(
+        title=" · ".join(filter(None, (config.scenario.name, config.protocol, trace.property))),
+        sentence=explanation.sentence,
         detail=detail,
         setting=f"Setting: {config.scenario.title}"
-        if found.violation and config.scenario.title
+        if trace.violation and config.scenario.title
         else "",
-        end=ending(found),
+        end=end_caption(trace),
         rows=rows,
         arrows=arrows,
         kinds=dict.fromkeys(order, "broker")
-        if alone
-        else {n: next(k for of, k in LOCAL.items() if isinstance(v, of)) for n, v in local.items()},
+        if is_overlay_only
+        else {
+            n: next(k for node_type, k in NODE_KINDS.items() if isinstance(v, node_type))
+            for n, v in nodes.items()
+        },
         order=tuple(order),
-        lanes=lanes((*sides[0], *order, *sides[1]), busy, ahead is not None),
-        nets=tuple(map(net, states)),
-        tables=tuple(map(tables, states)),
-        wrong=found.violation is not None,
-        loop=found.loop_start,
-        decides=decides,
-        lacking=(values["subscriber"], values["event"]) if lacks else None,
+        lanes=choose_lanes((*clients[0], *order, *clients[1]), active, next_steps is not None),
+        topologies=tuple(map(build_topology, states)),
+        tables=tuple(map(node_tables, states)),
+        is_failure=trace.violation is not None,
+        loop=trace.loop_start,
+        point_of_no_return=critical_step,
+        missing_event=(values["subscriber"], values["event"]) if is_event_missing else None,
         subject=subject,
-        whose=whose(found, messages, sides[1]),
-        subscribers=tuple(sides[1]),
+        selected_subscriber=relevant_subscriber(trace, messages, clients[1]),
+        subscribers=tuple(clients[1]),
         code=code,
-        ahead=coming,
+        next_rows=next_rows,
     )
 
 
-def decisive(found: Trace, states: Sequence[State]) -> int | None:
-    """The step after which no run ends well any more."""
-    of = next((of for of in found.model.properties if of.name == found.property), None)
-    return None if of is None else Endings(found.model, of).decisive(states)
+def point_of_no_return(trace: Trace, states: Sequence[State]) -> int | None:
+    """Return the first step after which the violation is unavoidable, if it is known."""
+    prop = next((prop for prop in trace.model.properties if prop.name == trace.property), None)
+    return None if prop is None else Lookahead(trace.model, prop).point_of_no_return(states)
 
 
-def ending(found: Trace) -> str:
-    """What comes after the last step."""
-    config = config_of(found)
-    if found.property is None:
+def end_caption(trace: Trace) -> str:
+    """Return the caption below the last step."""
+    config = config_of(trace)
+    if trace.property is None:
         return "The end"
-    if found.loop_start is not None:
-        return f"↻ and again from step {found.loop_start + 1} on"
-    if found.property == NO_EXCEPTION:
+    if trace.loop_start is not None:
+        return f"↻ and again from step {trace.loop_start + 1} on"
+    if trace.property == NO_EXCEPTION:
         return "✗ It has gone wrong."
-    of = next(of for of in found.model.properties if of.name == found.property)
-    if of.kind in (PropertyKind.RECURRENT, PropertyKind.STABILIZATION):
+    prop = next(prop for prop in trace.model.properties if prop.name == trace.property)
+    if prop.kind in (PropertyKind.RECURRENT, PropertyKind.STABILIZATION):
         return "↻ and so on, period after period"
-    if of.kind is PropertyKind.EVERY_STATE:
+    if prop.kind is PropertyKind.EVERY_STATE:
         return "✗ It has gone wrong."
     return f"✗ Nothing more will happen{' in this period' * (config.scenario.overlay is not None)}."
 
 
-def whose(found: Trace, messages: list[fates.Message], subscribers: list[str]) -> str | None:
-    """The subscriber whose next hops are worth looking at."""
-    wrong = dict(found.violation.values) if found.violation else {}
-    turning = [getattr(m.word, "subscriber", None) for m in messages if m.fate == fates.TAKEN]
-    moved = [v for done in found.steps for k, v in done.step.arguments if k == "subscriber"]
-    loops = turning[-1:] if found.loop_start is not None else []
-    wanted = [wrong.get("subscriber"), *loops, *moved, *subscribers]
-    return next((s for s in wanted if s in subscribers), None)
+def relevant_subscriber(
+    trace: Trace, messages: list[fates.TrackedMessage], subscribers: list[str]
+) -> str | None:
+    """Return the subscriber whose routes the page shows first."""
+    values = dict(trace.violation.values) if trace.violation else {}
+    delivered_for = [
+        getattr(m.payload, "subscriber", None) for m in messages if m.fate == fates.DELIVERED
+    ]
+    moved = [v for step in trace.steps for k, v in step.step.arguments if k == "subscriber"]
+    in_cycle = delivered_for[-1:] if trace.loop_start is not None else []
+    candidates = [values.get("subscriber"), *in_cycle, *moved, *subscribers]
+    return next((s for s in candidates if s in subscribers), None)
 
 
-def commands(found: Trace, trace: str) -> list[str]:
-    """What runs this run again; and, of a bundled scenario, what finds the breach anew: with each
-    option in which it differs from the file.
+def commands(found: Trace, file_name: str) -> list[str]:
+    """Return the `replay` command and, for a bundled scenario, the `check` that finds the trace.
+
+    The `check` command has a flag for each option that differs from the scenario's file.
     """
-    config, again = config_of(found), [f"roamcheck replay {trace}"]
+    config, replay = config_of(found), [f"roamcheck replay {file_name}"]
     if found.property is None or config.scenario.name not in bundled_scenarios():
-        return again
+        return replay
     file, free = load_scenario(config.scenario.name), config.scenario.free
     if replace(file, free=replace(file.free, losses=free.losses, repeats=free.repeats)) != (
         config.scenario
     ):
-        return again  # another scenario of the same name
-    plain = make_config(file, protocol=config.protocol, world=config.assume.world)
-    usual, readings = (
-        plain.readings.as_dict(config.protocol),
+        return replay  # another scenario of the same name
+    defaults = make_config(file, protocol=config.protocol, world=config.assume.world)
+    default_readings, readings = (
+        defaults.readings.as_dict(config.protocol),
         config.readings.as_dict(config.protocol),
     )
     options = [f"--protocol {config.protocol}"] * (config.protocol != file.protocol)
     options += [f"--world {config.assume.world}"] * (config.assume.world != "real")
-    assumed, taken = asdict(plain.assume), asdict(config.assume)
-    if taken["notice"] == BROKERS_APART:  # no flag selects it
-        taken["notice"] = "apart"
+    assumed, actual = asdict(defaults.assume), asdict(config.assume)
+    if actual["notice"] == BROKERS_APART:  # no flag selects it
+        actual["notice"] = "apart"
     options += [
-        f"--{name.replace('_', '-')} {taken[name]}"
+        f"--{name.replace('_', '-')} {actual[name]}"
         for name in ("in_flight", "bounce", "client_links", "radio", "notice")
-        if taken[name] != assumed[name]
+        if actual[name] != assumed[name]
     ]
     options += [
         f"--{name} {getattr(free, name)}"
         for name in ("losses", "repeats")
         if getattr(free, name) != getattr(file.free, name)
     ]
-    options += [f"--reading {k}={v}" for k, v in readings.items() if v != usual[k]]
-    asked = ["roamcheck check", config.scenario.name, *options, "--property", found.property]
-    return [*again, " ".join(asked)]
+    options += [f"--reading {k}={v}" for k, v in readings.items() if v != default_readings[k]]
+    check = ["roamcheck check", config.scenario.name, *options, "--property", found.property]
+    return [*replay, " ".join(check)]
 
 
 # ---- steps and messages --------------------------------------------------------------------------
 
 
-def row(done: TraceStep, code: dict[str, str]) -> Row:
-    """A step in words; the text of the printed lines that ran goes into `code`."""
-    arguments, said = dict(done.step.arguments), str(done)
-    if done.message is not None:
-        said = said.replace(describe(done.message), short(done.message))
-    said = said.replace(" migrates to ", " moves to ")
-    # a timer is that of a link's end
-    whose = ("broker", "subscriber", "publisher", "from")
-    who = next((arguments[key] for key in whose if key in arguments), None)
-    takes = done.message is not None or done.step.action in ("hear", "miss", "delay")
-    falls = tuple(arguments["link"].split("–")) if "link" in arguments else None
-    ran = lines_run(done, code) if done.error is None else ()
+def build_row(step: TraceStep, code: dict[str, str]) -> Row:
+    """Return a step's row, and add the source of the pseudocode lines that it executes to
+    `code`.
+    """
+    arguments, headline = dict(step.step.arguments), str(step)
+    if step.message is not None:
+        headline = headline.replace(describe(step.message), short_label(step.message))
+    headline = headline.replace(" migrates to ", " moves to ")
+    # A retransmission timer belongs to the sending end of its link.
+    actor_keys = ("broker", "subscriber", "publisher", "from")
+    actor = next((arguments[key] for key in actor_keys if key in arguments), None)
+    consumes_message = step.message is not None or step.step.action in ("hear", "miss", "delay")
+    link = tuple(arguments["link"].split("–")) if "link" in arguments else None
+    code_keys = collect_code_lines(step, code) if step.error is None else ()
     return Row(
-        say=said,
-        brief=reworded(said, BRIEFLY),
-        who=arguments["to"] if takes else who,
-        moved=not takes,
-        falls=cast("tuple[str, str] | None", falls),
-        told=together([text for change in done.changes if (text := told(change))]),
-        ran=ran,
-        lines=describe_lines(executed_lines(done)),
+        headline=headline,
+        brief=rewrite(headline, BRIEF_REWRITES),
+        actor=arguments["to"] if consumes_message else actor,
+        is_local=not consumes_message,
+        link=cast("tuple[str, str] | None", link),
+        changes=merge_route_changes(
+            [text for change in step.changes if (text := describe_change(change))]
+        ),
+        code_keys=code_keys,
+        code_summary=describe_lines(executed_lines(step)),
     )
 
 
-def lines_run(done: TraceStep, code: dict[str, str]) -> tuple[str, ...]:
-    """The printed lines that ran, algorithm by algorithm as they were entered."""
-    ran: dict[str, set[int]] = {}
-    for module, line in executed(done.step, done.before):
+def collect_code_lines(step: TraceStep, code: dict[str, str]) -> tuple[str, ...]:
+    """Add the executed pseudocode lines to `code`, and return their keys, grouped by algorithm."""
+    by_algorithm: dict[str, set[int]] = {}
+    for module, line in executed(step.step, step.before):
         for printed in claimed(module).get(line, ())[:1]:
             algorithm = f"{printed.paper} Alg. {printed.number}"
-            ran.setdefault(algorithm, set()).add(printed.first)
+            by_algorithm.setdefault(algorithm, set()).add(printed.first)
             text = re.sub(r"\s*# l\..*", "", source(module).split("\n")[line - 1])[4:]
             code.setdefault(f"{algorithm}:{printed.first}", text)
-    return tuple(f"{algorithm}:{n}" for algorithm, lines in ran.items() for n in sorted(lines))
+    return tuple(
+        f"{algorithm}:{n}" for algorithm, lines in by_algorithm.items() for n in sorted(lines)
+    )
 
 
-def short(message: Any) -> str:
-    """What stands on an arrow: the kind of message, and what it is about."""
+def short_label(message: Any) -> str:
+    """Return an arrow's label: the kind of message and its subject, such as "PUB e1"."""
     value = getattr(message, "message", message)
-    about = (getattr(value, name, None) for name in ("event", "filter", "subscriber"))
-    said = [name for name in about if name][:1]
-    if not said:
+    candidates = (getattr(value, name, None) for name in ("event", "filter", "subscriber"))
+    subjects = [name for name in candidates if name][:1]
+    if not subjects:
         listed = getattr(value, "children", ()) or getattr(value, "others", ())
         listed = listed or getattr(value, "turned", ())
-        said = [item[0] for item in listed]
-    text = " ".join([KINDS.get(type(value), cut(str(value), 14)), *said[:2]])
-    return f"{text}…" if len(said) > 2 else text
+        subjects = [item[0] for item in listed]
+    text = " ".join([KINDS.get(type(value), truncate(str(value), 14)), *subjects[:2]])
+    return f"{text}…" if len(subjects) > 2 else text
 
 
-def arrow(message: fates.Message, subject: str) -> Arrow:
-    """A message with all its fields."""
-    told_as = {
+def build_arrow(message: fates.TrackedMessage, subject: str) -> Arrow:
+    """Return a message's arrow, highlighted if the message mentions `subject`."""
+    field_labels = {
         "t": "number · t",
         "h": "hops so far · h",
         "children": "comes along · C",
         "others": "looks for · O",
         "previous": "was at",
     }
-    value, rows = message.word, list[tuple[str, list[str]]]()
+    value, rows = message.payload, list[tuple[str, list[str]]]()
     full = describe(value) if type(value) in KINDS else str(value)
     for field in fields(value) if is_dataclass(value) and not isinstance(value, type) else ():
         item = getattr(value, field.name)
         parts = item if isinstance(item, tuple) else (item,)
-        items = [str(tuple(one)) if isinstance(one, tuple) else str(one) for one in parts]
-        rows.append((told_as.get(field.name, field.name), items))
-    about = bool(subject) and subject in re.findall(r"[\w-]+", full)
-    return Arrow(message, short(value), full, rows, about)
+        items = [str(tuple(part)) if isinstance(part, tuple) else str(part) for part in parts]
+        rows.append((field_labels.get(field.name, field.name), items))
+    is_highlighted = bool(subject) and subject in re.findall(r"[\w-]+", full)
+    return Arrow(message, short_label(value), full, rows, is_highlighted)
 
 
-def told(change: Change) -> str | None:
-    """A change in words; None for what the picture or a message says already."""
-    slot, what = change.slot, change.what
-    if slot == "(environment)" or "→" in slot or re.match(SAID, what):
+def describe_change(change: Change) -> str | None:
+    """Return a change as a sentence, or None if the drawing already shows it."""
+    slot, description = change.slot, change.description
+    if slot == "(environment)" or "→" in slot or re.match(REDUNDANT_CHANGES, description):
         return None
-    return what if slot == "(overlay)" else f"{slot} {reworded(what, CHANGES)}"
+    return description if slot == "(overlay)" else f"{slot} {rewrite(description, CHANGE_REWRITES)}"
 
 
-def reworded(text: str, table: tuple[tuple[str, str], ...]) -> str:
-    """By the first pattern of the table that fits all of it."""
-    fits = (re.sub(pattern, words, text) for pattern, words in table if re.fullmatch(pattern, text))
-    return next(fits, text)
+def rewrite(text: str, rules: tuple[tuple[str, str], ...]) -> str:
+    """Apply the first rule whose pattern matches the whole text."""
+    results = (
+        re.sub(pattern, replacement, text)
+        for pattern, replacement in rules
+        if re.fullmatch(pattern, text)
+    )
+    return next(results, text)
 
 
-def together(words: list[str]) -> tuple[str, ...]:
-    """What a broker does alike for several subscribers is said once."""
-    alike: dict[tuple[str, str], list[str]] = defaultdict(list)
-    for said in words:
-        found = re.fullmatch(r"(\S+ now reaches )(\S+)( through \S+, no longer through \S+)", said)
-        who, one, rest = found.groups() if found else (said, "", "")
-        alike[who, rest].append(one)
+def merge_route_changes(sentences: list[str]) -> tuple[str, ...]:
+    """Merge sentences that report the same route change for different subscribers."""
+    groups: dict[tuple[str, str], list[str]] = defaultdict(list)
+    for sentence in sentences:
+        match = re.fullmatch(
+            r"(\S+ now reaches )(\S+)( through \S+, no longer through \S+)", sentence
+        )
+        prefix, subscriber, rest = match.groups() if match else (sentence, "", "")
+        groups[prefix, rest].append(subscriber)
     return tuple(
-        who + ", ".join(dict.fromkeys(several)) + rest for (who, rest), several in alike.items()
+        prefix + ", ".join(dict.fromkeys(subscribers)) + rest
+        for (prefix, rest), subscribers in groups.items()
     )
 
 
 # ---- the network ---------------------------------------------------------------------------------
 
 
-def in_order(overlay: Overlay) -> list[str]:
-    """Brokers as they stand side by side: each amid those that follow it."""
-    below: dict[str | None, list[str]] = defaultdict(list)
+def broker_order(overlay: Overlay) -> list[str]:
+    """Return the brokers from left to right, by an in-order traversal of the overlay tree."""
+    children: dict[str | None, list[str]] = defaultdict(list)
     for broker, _ in overlay.parents:
-        below[overlay.follows(broker)].append(broker)
+        children[overlay.follows(broker)].append(broker)
 
     def walk(broker: str) -> list[str]:
-        half = len(below[broker]) // 2
-        left, right = below[broker][:half], below[broker][half:]
+        half = len(children[broker]) // 2
+        left, right = children[broker][:half], children[broker][half:]
         return [*(n for b in left for n in walk(b)), broker, *(n for b in right for n in walk(b))]
 
-    found = [name for top in below[None] for name in walk(top)]
-    return [*found, *(b for b, _ in overlay.parents if b not in found)]  # who follows in a ring
+    ordered = [name for root in children[None] for name in walk(root)]
+    # brokers on a cycle have no root
+    return [*ordered, *(b for b, _ in overlay.parents if b not in ordered)]
 
 
-def net(state: State) -> Net:
-    """The overlay, who is where, and the next hops."""
+def build_topology(state: State) -> Topology:
+    """Return the overlay, the clients' locations and the next hops in a state."""
     overlay = cast(Overlay, state[0])
     clients = [value for value in state if isinstance(value, Subscriber | Publisher)]
-    return Net(
+    return Topology(
         links=tuple(overlay.links),
         follows={b: overlay.follows(b) for b, _ in overlay.parents},
-        at={client.me: client.broker if client.attached else None for client in clients},
+        attachments={client.me: client.broker if client.attached else None for client in clients},
         hops={
             value.me: {s: list(value.next_hops(s)) for s in value.known() if s}
             for value in state
@@ -319,23 +346,27 @@ def net(state: State) -> Net:
     )
 
 
-def tables(state: State) -> dict[str, Table]:
-    """Each local state: what is in it, in words and in the papers' letter."""
-    found = {v.me: table(v) for v in state if isinstance(v, tuple(LOCAL))}  # type: ignore[attr-defined]
-    for i in state[0].members if isinstance(state[0], Heartbeats) else ():
-        hop = i.hop or "nobody"
-        known: Table = [("its leader", [i.leader]), ("next hop", [hop])]
-        found[i.me] = [*known, ("missed rounds", [str(i.missed)]), *found.get(i.me, [])]
-    return found
+def node_tables(state: State) -> dict[str, Table]:
+    """Return the state of each node as a table."""
+    by_node = {v.me: node_table(v) for v in state if isinstance(v, tuple(NODE_KINDS))}  # type: ignore[attr-defined]
+    for member in state[0].members if isinstance(state[0], Heartbeats) else ():
+        hop = member.hop or "nobody"
+        overlay_rows: Table = [("its leader", [member.leader]), ("next hop", [hop])]
+        by_node[member.me] = [
+            *overlay_rows,
+            ("missed rounds", [str(member.missed)]),
+            *by_node.get(member.me, []),
+        ]
+    return by_node
 
 
-def table(value: Any) -> Table:
-    """One of them."""
+def node_table(value: Any) -> Table:
+    """Return a node's fields, labelled in words and with the papers' symbols."""
     if isinstance(value, Publisher):
-        return [("at", [where(value)]), ("has published", list(value.published))]
+        return [("at", [client_location(value)]), ("has published", list(value.published))]
     if isinstance(value, Subscriber):
         return [
-            ("at", [where(value)]),
+            ("at", [client_location(value)]),
             ("wants", list(value.wants)),
             ("should get", list(value.owed)),
             ("has got", list(value.received)),
@@ -348,10 +379,12 @@ def table(value: Any) -> Table:
         ("newest news · T", [f"{s}: no. {t.t}, {hops(t.h)} hops" for s, t in value.timestamps]),
         ("keeps · Q", [f"{e} for {s}" for s, events in value.queues for e in events]),
     ]
-    more = [name for name in ("directions", "greeted", "custody") if hasattr(value, name)]
-    return [*rows, *((name, [str(item) for item in getattr(value, name) or ()]) for name in more)]
+    extra_fields = [name for name in ("directions", "greeted", "custody") if hasattr(value, name)]
+    return [
+        *rows,
+        *((name, [str(item) for item in getattr(value, name) or ()]) for name in extra_fields),
+    ]
 
 
-def where(client: Subscriber | Publisher) -> str:
-    """Where a client is."""
+def client_location(client: Subscriber | Publisher) -> str:
     return str(client.broker) if client.attached else "nowhere"

@@ -22,7 +22,7 @@ import bottle
 from roamcheck.checker.check import failure_of
 from roamcheck.checker.engines import auto
 from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.outlook import ASKED, LIVENESS, Endings
+from roamcheck.checker.outlook import LIVENESS_KINDS, SUPPORTED_KINDS, Lookahead
 from roamcheck.checker.result import Result
 from roamcheck.checker.sampling.lazy_graph import Graph
 from roamcheck.checker.system import T
@@ -47,13 +47,13 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.violation import Violation
 
 from . import page
-from .condition import ConditionError, an_example, parse
-from .export import picture_of
-from .view import Picture, Row
+from .condition import ConditionError, example_condition, parse
+from .export import view_of
+from .view import Row, TraceView
 
-LOOK = 200_000  # steps that are tried to tell what can come of one, so that a page is soon there
-FAR = 200_000  # to find a state of which a condition holds
-MANY = 40  # steps that are listed
+LOOKAHEAD_BUDGET = 200_000  # transitions tried per next step, so that pages load quickly
+MAX_SEARCH_STATES = 200_000  # when searching for a condition
+MAX_NEXT_STEPS = 40
 HEADERS = {
     "Content-Security-Policy": (
         "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src data:;"
@@ -84,90 +84,107 @@ class Explorer:
             self.step_ids.setdefault((step.action, step.arguments), len(self.step_ids))
             for step in model.steps
         ]
-        self.ways = {name: path_in(model, trace) for name, trace in self.traces.items()}
+        self.counterexamples = {name: path_in(model, trace) for name, trace in self.traces.items()}
         self.graph = Graph(self.model)
-        look = max(200, LOOK // max(1, len(self.model.steps)))  # states
-        self.asked = {
-            of.name: Endings(self.model, of, look, self.graph)
-            for of in self.model.properties
-            if of.kind in ASKED and of.predicates
+        max_states = max(200, LOOKAHEAD_BUDGET // max(1, len(self.model.steps)))  # states
+        self.lookaheads = {
+            prop.name: Lookahead(self.model, prop, max_states, self.graph)
+            for prop in self.model.properties
+            if prop.kind in SUPPORTED_KINDS and prop.predicates
         }
 
-    def respond(self, render: Callable[[Execution, str], T], address: Execution, of: str) -> T:
-        """Call `render` for the run in an address. Rebuild the model if it needs more branches."""
+    def respond(
+        self, render: Callable[[Execution, str], T], address: Execution, selected: str
+    ) -> T:
+        """Call `render` for the path in an address. Rebuild the model if it needs more branches."""
 
         def attempt(model: Model) -> T:
             if model is not self.model:
                 self.load(model)
             indices = {step_id: index for index, step_id in enumerate(self.ids)}
             steps = tuple(indices.get(step_id, -1) for step_id in address.steps)
-            return render(Execution(steps, address.initial), of)
+            return render(Execution(steps, address.initial), selected)
 
         with self.lock:
             with suppress(RebuildModel):
                 return attempt(self.model)
             return self.system.with_model(attempt)
 
-    def query(self, run: Execution, of: str) -> dict[str, object]:
-        steps = ".".join(str(self.ids[index]) for index in run.steps)
-        return {"from": run.initial, "run": steps, "of": of}
+    def query(self, path: Execution, selected: str) -> dict[str, object]:
+        """Return the URL parameters that encode a path and the selected property."""
+        steps = ".".join(str(self.ids[index]) for index in path.steps)
+        return {"from": path.initial, "run": steps, "of": selected}
 
-    def address(self, run: Execution, of: str, page: str = "") -> str:
-        """Where a state is shown."""
-        return f"{self.root}{page}?" + urlencode(self.query(run, of))
+    def address(self, path: Execution, selected: str, page: str = "") -> str:
+        """Return the URL of the state at the end of `path`."""
+        return f"{self.root}{page}?" + urlencode(self.query(path, selected))
 
-    def link(self, run: Execution, of: str, text: str, page: str = "") -> str:
-        """A link there."""
-        return f'<a href="{escape(self.address(run, of, page))}">{escape(text)}</a>'
+    def link(self, path: Execution, selected: str, text: str, page: str = "") -> str:
+        """Return an HTML link to the state at the end of `path`."""
+        return f'<a href="{escape(self.address(path, selected, page))}">{escape(text)}</a>'
 
     # ---- the page of a state ---------------------------------------------------------------------
 
-    def page(self, run: Execution, of: str, said: str = "") -> str:
-        """The run so far, and what can come next."""
-        of = of if of in (*self.ways, *self.asked) else next(iter([*self.ways, *self.asked]), "")
-        trace = self.trace(run, of)
+    def page(self, path: Execution, selected: str, error: str = "") -> str:
+        """Return the page that shows the execution `path` and the steps enabled after it."""
+        selected = (
+            selected
+            if selected in (*self.counterexamples, *self.lookaheads)
+            else next(iter([*self.counterexamples, *self.lookaheads]), "")
+        )
+        trace = self.trace(path, selected)
         states, state = trace.vectors, trace.vectors[-1]
-        ahead = [*self.ahead(trace)][:MANY]
-        shown = picture_of(trace, ahead)
+        successors = [*self.successor_steps(trace)][:MAX_NEXT_STEPS]
+        view = view_of(trace, successors)
         # No later step undoes the violation of a safety property.
-        has_failed = of in self.broken(states) and self.asked[of].property.kind not in LIVENESS
-        fates = {
-            s.index: "must fail" if s.error or has_failed else self.fate(s.after, of) for s in ahead
+        has_failed = (
+            selected in self.first_violations(states)
+            and self.lookaheads[selected].property.kind not in LIVENESS_KINDS
+        )
+        marks = {
+            s.index: "must fail" if s.error or has_failed else self.outlook_label(s.after, selected)
+            for s in successors
         }
         if trace.violation is None:
-            shown = self.headed(shown, run, of, list(fates.values()))
-            shown = self.broken_before(shown, states)
-        again = states.index(state)
-        if trace.violation is None and again < len(run.steps):
-            round = f"This is the state after step {again} again, and it can go round for ever."
-            come = f"After {len(run.steps)} steps, the run has come round."
-            shown = replace(shown, sentence=come, detail=round, loop=again, wrong=False)
-        return page.filled(
-            shown,
-            self.side(run, of, said, states),
-            self.next_steps(run, state, of, shown.ahead, fates),
-            self.links(run, of),
+            view = self.with_progress_headline(view, path, selected, list(marks.values()))
+            view = self.with_earlier_violation(view, states)
+        first_visit = states.index(state)
+        if trace.violation is None and first_visit < len(path.steps):
+            detail = (
+                f"This is the state after step {first_visit} again, and it can go round for ever."
+            )
+            sentence = f"After {len(path.steps)} steps, the run has come round."
+            view = replace(
+                view, sentence=sentence, detail=detail, loop=first_visit, is_failure=False
+            )
+        return page.render_page(
+            view,
+            self.render_sidebar(path, selected, error, states),
+            self.render_next_steps(path, state, selected, view.next_rows, marks),
+            self.render_navigation(path, selected),
         )
 
-    def trace(self, run: Execution, preferred: str = "") -> Trace:
+    def trace(self, path: Execution, preferred: str = "") -> Trace:
         """Return the trace with the violation that it shows, trying property `preferred` first."""
-        is_known = all(0 <= index < len(self.model.steps) for index in run.steps)
-        if not is_known or not 0 <= run.initial < len(self.model.initial_states):
+        is_known = all(0 <= index < len(self.model.steps) for index in path.steps)
+        if not is_known or not 0 <= path.initial < len(self.model.initial_states):
             raise UsageError("the model has no such step or initial state")
-        trace = build_trace(self.system, self.model, run, engine="explore")
+        trace = build_trace(self.system, self.model, path, engine="explore")
         if any(step.error for step in trace.steps[:-1]):
             raise UsageError("no step can follow an exception")
-        for name in dict.fromkeys([NO_EXCEPTION, preferred, *self.ways, *self.asked]):
-            if self.ways.get(name) == run:
+        for name in dict.fromkeys(
+            [NO_EXCEPTION, preferred, *self.counterexamples, *self.lookaheads]
+        ):
+            if self.counterexamples.get(name) == path:
                 known = self.traces[name]
                 with suppress(ReplayMismatch):
                     return with_violation(trace, name, known.loop_start, known.violation)
-            if name in (NO_EXCEPTION, *self.asked):
+            if name in (NO_EXCEPTION, *self.lookaheads):
                 with suppress(ReplayMismatch):
                     return with_violation(trace, name, None, None)
         return trace
 
-    def ahead(self, trace: Trace) -> Iterator[TraceStep]:
+    def successor_steps(self, trace: Trace) -> Iterator[TraceStep]:
         """Yield the steps that can follow the trace, numbered as rows of the chart."""
         state, has_failed = trace.vectors[-1], trace.steps and trace.steps[-1].error
         indices = [] if has_failed else self.graph.enabled(self.graph.of(state))
@@ -179,146 +196,162 @@ class Explorer:
     def nodes(self, state: State) -> dict[str, Any]:
         return self.system.presenter.nodes(self.model, state)
 
-    def fate(self, after: State, of: str) -> str:
-        """What can come of a step, in a word or two; nothing where that is too much to tell."""
-        fate = self.asked[of].after(after) if of in self.asked else None
-        return "" if fate is None else fate.name
-
-    def headed(self, shown: Picture, run: Execution, of: str, fates: list[str]) -> Picture:
-        """With what there is to say where nothing is wrong."""
-        steps, risky = len(run.steps), sum(fate.endswith("fail") for fate in fates)
-        begin = "At the start" if not steps else f"After {steps} step{'s' * (steps > 1)}"
-        can = f"{len(fates)} step{'s' * (len(fates) != 1)} can come next"
-        detail = f"{can}; after {risky} of them “{of}” can still break." if risky else f"{can}."
-        detail = detail if fates else "Nothing more can happen."
-        return replace(shown, sentence=f"{begin}, nothing is wrong.", detail=detail, wrong=False)
-
-    def next_steps(
-        self,
-        run: Execution,
-        state: State,
-        of: str,
-        ahead: Sequence[Row],
-        fates: Mapping[int, str],
-    ) -> str:
-        """A line for each step that can be taken; and what cannot, and why."""
-        lines = []
-        for index, row in zip(fates, ahead, strict=True):
-            there = escape(self.address(Execution((*run.steps, index), run.initial), of))
-            mark = {"must fail": "bad", "safe": "safe"}.get(fates[index], "")
-            said = escape(row.brief)
-            fate = f' <i class="{mark}">{fates[index]}</i>'
-            lines.append(
-                f'<li><a href="{there}"><b>+</b><span><em>{said}</em>{fate}</span></a></li>'
-            )
-        head = "What can come next" if lines else "Nothing more can happen"
-        no = "".join(f"<li>{escape(line)}</li>" for line in self.refused(state))
-        folded = (
-            f'<details class="no"><summary>What cannot, and why</summary><ul>{no}</ul></details>'
+    def outlook_label(self, state: State, selected: str) -> str:
+        """Return a mark such as "can fail" for a state, or "" if the look-ahead is inconclusive."""
+        outlook = (
+            self.lookaheads[selected].outlook_from(state) if selected in self.lookaheads else None
         )
-        steps = f'<p class="next">{head}</p><ol class="coming">{"".join(lines)}</ol>'
-        return steps + (folded if no else "")
+        return "" if outlook is None else outlook.label
 
-    def refused(self, state: State) -> Iterator[str]:
+    def with_progress_headline(
+        self, view: TraceView, path: Execution, selected: str, marks: list[str]
+    ) -> TraceView:
+        """Return the view with the headline for an execution that shows no violation."""
+        steps, risky = len(path.steps), sum(mark.endswith("fail") for mark in marks)
+        position = "At the start" if not steps else f"After {steps} step{'s' * (steps > 1)}"
+        enabled = f"{len(marks)} step{'s' * (len(marks) != 1)} can come next"
+        detail = (
+            f"{enabled}; after {risky} of them “{selected}” can still break."
+            if risky
+            else f"{enabled}."
+        )
+        detail = detail if marks else "Nothing more can happen."
+        return replace(
+            view, sentence=f"{position}, nothing is wrong.", detail=detail, is_failure=False
+        )
+
+    def render_next_steps(
+        self,
+        path: Execution,
+        state: State,
+        selected: str,
+        rows: Sequence[Row],
+        marks: Mapping[int, str],
+    ) -> str:
+        """Return HTML with a link for each enabled step, and the list of disabled ones."""
+        lines = []
+        for index, row in zip(marks, rows, strict=True):
+            href = escape(self.address(Execution((*path.steps, index), path.initial), selected))
+            css_class = {"must fail": "bad", "safe": "safe"}.get(marks[index], "")
+            label = escape(row.brief)
+            badge = f' <i class="{css_class}">{marks[index]}</i>'
+            lines.append(
+                f'<li><a href="{href}"><b>+</b><span><em>{label}</em>{badge}</span></a></li>'
+            )
+        heading = "What can come next" if lines else "Nothing more can happen"
+        disabled = "".join(f"<li>{escape(line)}</li>" for line in self.disabled_steps(state))
+        details = f'<details class="no"><summary>What cannot, and why</summary><ul>{disabled}</ul></details>'
+        steps = f'<p class="next">{heading}</p><ol class="coming">{"".join(lines)}</ol>'
+        return steps + (details if disabled else "")
+
+    def disabled_steps(self, state: State) -> Iterator[str]:
         """The moves that cannot happen here, and why."""
         for step in self.model.steps:
             if step.kind in (StepKind.ENVIRONMENT, StepKind.MAY) and "way" not in dict(
                 step.arguments
             ):
-                why = why_disabled(self.model, step, state)
-                if why is not None:  # a network of one's own does not say why
+                guard = why_disabled(self.model, step, state)
+                if guard is not None:  # a network of one's own does not say why
                     yield (
-                        f"{step}" if not self.model.declares_quiescence else f"{step}: unmet: {why}"
+                        f"{step}"
+                        if not self.model.declares_quiescence
+                        else f"{step}: unmet: {guard}"
                     )
 
-    def side(self, run: Execution, of: str, said: str, states: list[State]) -> str:
-        """Where one can go from here, and what holds so far."""
-        go = [self.link(way, name, name) for name, way in self.ways.items()]
-        kept = "".join(
+    def render_sidebar(
+        self, path: Execution, selected: str, error: str, states: list[State]
+    ) -> str:
+        """Return HTML with the counterexample links, the search box and the property table."""
+        shortcuts = [self.link(target, name, name) for name, target in self.counterexamples.items()]
+        hidden_inputs = "".join(
             f'<input type="hidden" name="{name}" value="{escape(str(value))}">'
-            for name, value in self.query(run, of).items()
+            for name, value in self.query(path, selected).items()
         )
-        example = escape(an_example(self.nodes(states[-1])))
+        example = escape(example_condition(self.nodes(states[-1])))
         form = (
-            f'<form action="{self.root}find">{kept}<label>Go to the next state where'
+            f'<form action="{self.root}find">{hidden_inputs}<label>Go to the next state where'
             f' <input name="where" placeholder="{example}" autocomplete="off"></label></form>'
         )
-        told = f'<p class="bad">{escape(said)}</p>' if said else ""
-        links = f"<p>Go to the shortest run that breaks {' · '.join(go)}</p>" if go else ""
-        return f"{links}{form}{told}{self.so_far(run, states)}"
+        error_html = f'<p class="bad">{escape(error)}</p>' if error else ""
+        links = (
+            f"<p>Go to the shortest run that breaks {' · '.join(shortcuts)}</p>"
+            if shortcuts
+            else ""
+        )
+        return f"{links}{form}{error_html}{self.render_properties(path, states)}"
 
-    def broken(self, states: list[State]) -> dict[str, int]:
-        """The properties that a run has broken by now, and in which step first."""
-        found = {}
-        for name, endings in self.asked.items():
-            nodes = (endings.graph.of(state) for state in states)
-            number = next((n for n, node in enumerate(nodes) if endings.breach(node)), None)
+    def first_violations(self, states: list[State]) -> dict[str, int]:
+        """Return, for each property violated so far, the first step that violates it."""
+        first_steps = {}
+        for name, lookahead in self.lookaheads.items():
+            nodes = (lookahead.graph.of(state) for state in states)
+            number = next((n for n, node in enumerate(nodes) if lookahead.violation_in(node)), None)
             if number is not None:
-                found[name] = number
-        return found
+                first_steps[name] = number
+        return first_steps
 
-    def broken_before(self, shown: Picture, states: list[State]) -> Picture:
-        """What was wrong once stays a breach, though all is well again."""
-        broken = self.broken(states)
-        if not broken:
-            return shown
-        name = min(broken, key=lambda name: broken[name])
-        said = f"Step {broken[name]} has broken “{name}”; nothing is wrong now."
-        return replace(shown, sentence=said, wrong=True)
+    def with_earlier_violation(self, view: TraceView, states: list[State]) -> TraceView:
+        """Return the view with a headline for a violation in an earlier state, if there is one."""
+        violated = self.first_violations(states)
+        if not violated:
+            return view
+        name = min(violated, key=lambda name: violated[name])
+        sentence = f"Step {violated[name]} has broken “{name}”; nothing is wrong now."
+        return replace(view, sentence=sentence, is_failure=True)
 
-    def so_far(self, run: Execution, states: list[State]) -> str:
-        """For each property, whether the run has broken it yet."""
-        rows, broken = [], self.broken(states)
-        for name in self.asked:
-            bad = "bad" * (name in broken)
-            verdict = f"broken in step {broken[name]}" if name in broken else "holds so far"
-            rows.append(f'<tr><td>{self.link(run, name, name)}<td class="{bad}">{verdict}')
+    def render_properties(self, path: Execution, states: list[State]) -> str:
+        """Return an HTML table that says which properties the execution has violated so far."""
+        rows, violated = [], self.first_violations(states)
+        for name in self.lookaheads:
+            bad = "bad" * (name in violated)
+            verdict = f"broken in step {violated[name]}" if name in violated else "holds so far"
+            rows.append(f'<tr><td>{self.link(path, name, name)}<td class="{bad}">{verdict}')
         for other in self.model.properties:
-            if other.name not in self.asked:
+            if other.name not in self.lookaheads:
                 rows.append(f"<tr><td>{escape(other.name)}<td>asked of whole runs, by `check`")
         table = f"<summary>Each property</summary><table>{''.join(rows)}</table>"
         return f'<details class="so-far">{table}</details>'
 
-    def links(self, run: Execution, of: str) -> str:
-        """One step back, another beginning, and the run as a file."""
-        said = []
-        if run.steps:
-            before = Execution(run.steps[:-1], run.initial)
-            said.append(self.link(before, of, "take the last step back"))
-            said.append(self.link(Execution((), run.initial), of, "to the start"))
-            said.append(self.link(run, of, "save this run as a trace", "trace"))
-        beginnings = len(self.model.initial_states)
-        if beginnings > 1:
-            other = Execution((), (run.initial + 1) % beginnings)
-            said.append(self.link(other, of, f"another of {beginnings} beginnings"))
-        return " · ".join(said)
+    def render_navigation(self, path: Execution, selected: str) -> str:
+        """Return the links to undo a step, restart, save the trace and switch initial states."""
+        links = []
+        if path.steps:
+            before = Execution(path.steps[:-1], path.initial)
+            links.append(self.link(before, selected, "take the last step back"))
+            links.append(self.link(Execution((), path.initial), selected, "to the start"))
+            links.append(self.link(path, selected, "save this run as a trace", "trace"))
+        initial_count = len(self.model.initial_states)
+        if initial_count > 1:
+            other = Execution((), (path.initial + 1) % initial_count)
+            links.append(self.link(other, selected, f"another of {initial_count} beginnings"))
+        return " · ".join(links)
 
-    # ---- going to a state ------------------------------------------------------------------------
+    # ---- searching for a state -------------------------------------------------------------------
 
-    def find(self, run: Execution, where: str) -> Execution | str:
-        """The way on to the nearest state where a condition holds, or why there is none.
+    def find(self, path: Execution, condition: str) -> Execution | str:
+        """Extend `path` to the nearest state that satisfies `condition`, or return why none does.
 
         Raises ConditionError.
         """
-        state = self.trace(run).vectors[-1]
-        holds = parse(where, self.nodes(state))
+        state = self.trace(path).vectors[-1]
+        holds = parse(condition, self.nodes(state))
 
         def check(values: tuple[Any, ...]) -> Violation | None:
-            return Violation(where) if holds(self.nodes(values)) else None
+            return Violation(condition) if holds(self.nodes(values)) else None
 
-        every = tuple(range(len(self.model.layout.slots)))
-        wanted = Property("found", PropertyKind.EVERY_STATE, (Predicate(every, check),))
-        model = replace(self.model, initial_states=(state,), properties=(wanted,))
-        explored = auto.explore(model, max_states=FAR, first=True)
+        all_slots = tuple(range(len(self.model.layout.slots)))
+        goal = Property("found", PropertyKind.EVERY_STATE, (Predicate(all_slots, check),))
+        model = replace(self.model, initial_states=(state,), properties=(goal,))
+        explored = auto.explore(model, max_states=MAX_SEARCH_STATES, first=True)
         failure = failure_of(model, explored)  # may raise RebuildModel
-        found = explored.verdicts["found"]
-        if isinstance(found, Violated):
-            return Execution((*run.steps, *found.counterexample.steps), run.initial)
+        verdict = explored.verdicts["found"]
+        if isinstance(verdict, Violated):
+            return Execution((*path.steps, *verdict.counterexample.steps), path.initial)
         if failure is not None:
-            return f"The search for {where} stopped at an exception: {failure.violation}"
+            return f"The search for {condition} stopped at an exception: {failure.violation}"
         if explored.complete:
-            return f"No state after this one has {where}"
-        return f"None of the next {explored.counts.states:,} states has {where}; there are more"
+            return f"No state after this one has {condition}"
+        return f"None of the next {explored.counts.states:,} states has {condition}; there are more"
 
 
 # ---- HTTP ----------------------------------------------------------------------------------------
@@ -383,19 +416,19 @@ def site(explorer: Explorer, token: str) -> bottle.Bottle:
         name = f"{explorer.system.name}.explored.jsonl"
         bottle.response.content_type = "application/jsonl"
         bottle.response.set_header("Content-Disposition", f'attachment; filename="{name}"')
-        return answer(lambda run, of: explorer.trace(run, of).dumps())
+        return answer(lambda path, of: explorer.trace(path, of).dumps())
 
     @app.get(f"/{token}/find")  # type: ignore[untyped-decorator]
     def find() -> Any:
         where = bottle.request.query.where
 
-        def there(run: Execution, of: str) -> Any:
+        def there(path: Execution, of: str) -> Any:
             try:
-                found = explorer.find(run, where)
+                found = explorer.find(path, where)
             except ConditionError as error:
-                return explorer.page(run, of, str(error))
+                return explorer.page(path, of, str(error))
             if isinstance(found, str):
-                return explorer.page(run, of, found)
+                return explorer.page(path, of, found)
             return bottle.HTTPResponse(
                 status=303, headers=HEADERS, Location=explorer.address(found, of)
             )

@@ -12,9 +12,9 @@ from collections import defaultdict
 from urllib.parse import quote
 
 from roamcheck.checker.text import escape_controls
-from roamcheck.checker.traces.fates import TAKEN
+from roamcheck.checker.traces.fates import DELIVERED
 
-from .view import Picture
+from .view import TraceView
 
 PARSER = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})"
 
@@ -29,22 +29,22 @@ def event_text(text: str) -> str:
     return re.sub(r"^(\S*) \{", r"\1  {", escape_controls(text))
 
 
-def log(picture: Picture) -> str:
+def log(view: TraceView) -> str:
     """Return the two header lines, then two lines for each step of a node."""
     clocks: dict[str, dict[str, int]] = defaultdict(dict)
     sent: dict[tuple[str, int], dict[str, int]] = {}  # the clock of a sender at a step
     lines = [PARSER, ""]
-    for number, row in enumerate(picture.rows):
-        ended = [a.message for a in picture.arrows if a.message.ended == number]
-        arriving = [message for message in ended if message.fate == TAKEN]
-        sending = [a.message.sender for a in picture.arrows if a.message.sent == number]
-        for who in dict.fromkeys([*filter(None, [row.who]), *sending]):
-            clock, host = clocks[who], host_name(who)
+    for number, row in enumerate(view.rows):
+        ended = [a.message for a in view.arrows if a.message.ended_at == number]
+        arriving = [message for message in ended if message.fate == DELIVERED]
+        sending = [a.message.sender for a in view.arrows if a.message.sent_at == number]
+        for node in dict.fromkeys([*filter(None, [row.actor]), *sending]):
+            clock, host = clocks[node], host_name(node)
             for message in arriving:
-                if message.receiver == who:
-                    for name, count in sent.get((message.sender, message.sent), {}).items():
+                if message.receiver == node:
+                    for name, count in sent.get((message.sender, message.sent_at), {}).items():
                         clock[name] = max(clock.get(name, 0), count)
             clock[host] = clock.get(host, 0) + 1
-            sent[who, number] = dict(clock)
-            lines += [event_text(row.say), f"{host} {json.dumps(clock, ensure_ascii=False)}"]
+            sent[node, number] = dict(clock)
+            lines += [event_text(row.headline), f"{host} {json.dumps(clock, ensure_ascii=False)}"]
     return "\n".join(lines)

@@ -1,8 +1,4 @@
-"""All that a page shows of a run, whatever protocol it is of.
-
-`papers.py` makes a picture of a trace of the papers' protocols, `own.py` one of a network of one's
-own; `chart.py` and `page.py` draw it, and know neither.
-"""
+"""The protocol-independent data that a trace page shows."""
 
 from __future__ import annotations
 
@@ -10,102 +6,102 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from roamcheck.checker.traces.fates import Message
+from roamcheck.checker.traces.fates import TrackedMessage
 
-FEW = 9  # lines that have room
-Table = list[tuple[str, list[str]]]  # what it is, and a line for each thing in it
+MAX_LANES = 9  # lifelines that fit on a page
+Table = list[tuple[str, list[str]]]  # each field's name, and a line per item in it
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """A step, or the start."""
+    """One row of the chart: a step, or the initial state."""
 
-    say: str  # b1 takes PUB e1 from p1
-    brief: str  # the same beside the chart, where an arrow says the rest
-    who: str | None = None  # whose step it is
-    moved: bool = False  # it takes no message
-    falls: tuple[str, str] | None = None  # the ends of a link that falls by itself
-    told: tuple[str, ...] = ()  # what has changed, in words
-    ran: tuple[str, ...] = ()  # the printed lines that ran, by their keys in `Picture.code`
-    lines: str = ""  # the same in short
+    headline: str  # "b1 receives PUB e1 from p1"
+    brief: str  # the headline without what the arrow already shows
+    actor: str | None = None
+    is_local: bool = False  # the step consumes no message
+    link: tuple[str, str] | None = None  # the link that the step takes down or brings up
+    changes: tuple[str, ...] = ()
+    code_keys: tuple[str, ...] = ()  # the executed pseudocode lines, as keys of `TraceView.code`
+    code_summary: str = ""  # their line numbers
 
 
 @dataclass(frozen=True, slots=True)
 class Arrow:
-    """A message, and how it is written."""
+    """A message with its labels."""
 
-    message: Message
+    message: TrackedMessage
     short: str  # PUB e1
     full: str
     fields: Table
-    about: bool = False  # it carries what the breach is about
+    is_highlighted: bool = False  # it carries the subject of the violation
 
 
 @dataclass(frozen=True, slots=True)
-class Net:
-    """Who is linked with whom after a step."""
+class Topology:
+    """The links, client locations and routes in one state."""
 
     links: tuple[tuple[str, str], ...]
-    follows: Mapping[str, str | None] = field(default_factory=dict)  # brokers: next hop to the top
-    at: Mapping[str, str | None] = field(default_factory=dict)  # where a client is
+    follows: Mapping[str, str | None] = field(default_factory=dict)  # broker → parent
+    attachments: Mapping[str, str | None] = field(default_factory=dict)  # client → broker
     # broker → subscriber → next hops
     hops: Mapping[str, Mapping[str, list[str]]] = field(default_factory=dict)
-    down: tuple[str, ...] = ()
+    crashed: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
-class Picture:
-    """A run; rows, nets and tables count from the start, which is 0."""
+class TraceView:
+    """A trace prepared for drawing. Index 0 of rows, topologies and tables is the initial state."""
 
     title: str  # child-above-parent · mft-pubsub · delivered
-    sentence: str  # what is wrong
+    sentence: str  # the page's headline
     detail: str
     setting: str
     end: str
     rows: tuple[Row, ...]
     arrows: tuple[Arrow, ...]
     kinds: Mapping[str, str]  # by node: broker, subscriber, publisher or node
-    order: tuple[str, ...]  # of those that the network shows
-    lanes: tuple[str, ...]  # of those that have a line in the chart
-    nets: tuple[Net, ...]
-    tables: tuple[Mapping[str, Table], ...]  # of each node
-    wrong: bool = False  # something is
+    order: tuple[str, ...]  # the nodes in the topology diagram
+    lanes: tuple[str, ...]  # the nodes that have a lifeline
+    topologies: tuple[Topology, ...]
+    tables: tuple[Mapping[str, Table], ...]  # by node
+    is_failure: bool = False
     loop: int | None = None  # the steps after this one repeat
-    decides: int | None = None
-    lacking: tuple[str, str] | None = None  # who is left without what
-    subject: str = ""  # the event that the breach is about
-    whose: str | None = None  # the subscriber whose next hops are shown
+    point_of_no_return: int | None = None
+    missing_event: tuple[str, str] | None = None  # a subscriber, and the event that it never gets
+    subject: str = ""  # the event that the violation concerns
+    selected_subscriber: str | None = None  # the subscriber whose next hops are shown
     subscribers: tuple[str, ...] = ()
     code: Mapping[str, str] = field(default_factory=dict)  # "TR19 Alg. 6.13": its text
-    ahead: tuple[Row, ...] = ()  # steps that may come next
+    next_rows: tuple[Row, ...] = ()  # steps that may come next
 
     @property
     def last(self) -> int:
-        """How many steps the run has."""
+        """The number of the last step."""
         return len(self.rows) - 1
 
 
-def taking_part(arrows: Sequence[Arrow], rows: Sequence[Row], named: set[str]) -> set[str]:
-    """Those who send, take or do something, and whom the breach names."""
+def active_nodes(arrows: Sequence[Arrow], rows: Sequence[Row], named: set[str]) -> set[str]:
+    """Return the nodes that send, receive or act, plus those in `named`."""
     ends = {end for arrow in arrows for end in (arrow.message.sender, arrow.message.receiver)}
-    falls = {end for row in rows for end in row.falls or ()}
-    return ends | falls | {row.who for row in rows if row.who is not None} | named
+    link_ends = {end for row in rows for end in row.link or ()}
+    return ends | link_ends | {row.actor for row in rows if row.actor is not None} | named
 
 
-def lanes(names: tuple[str, ...], busy: set[str], goes_on: bool) -> tuple[str, ...]:
-    """Who has a line of their own: all where the run goes on, so that lines stay where they are."""
-    if goes_on and len(names) <= FEW:
+def choose_lanes(names: tuple[str, ...], active: set[str], is_interactive: bool) -> tuple[str, ...]:
+    """Return the nodes that get a lifeline. The explorer shows all, so that none moves later."""
+    if is_interactive and len(names) <= MAX_LANES:
         return names
-    return tuple(name for name in names if name in busy) or names[:FEW]
+    return tuple(name for name in names if name in active) or names[:MAX_LANES]
 
 
-def cut(text: str, most: int) -> str:
-    """At most so many characters."""
-    return text if len(text) <= most else f"{text[: most - 1]}…"
+def truncate(text: str, limit: int) -> str:
+    """Shorten text to at most `limit` characters, ending in an ellipsis."""
+    return text if len(text) <= limit else f"{text[: limit - 1]}…"
 
 
 def as_items(value: Any) -> list[str]:
-    """A value's parts, each a line."""
+    """Return one line per item of a collection, or a single line for any other value."""
     if isinstance(value, frozenset):
         return sorted(map(str, value))
     if type(value) is tuple:

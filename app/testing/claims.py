@@ -22,7 +22,7 @@ from roamcheck.checker.files import write_text
 from roamcheck.checker.manifests import NewerVersionError
 from roamcheck.checker.result import PropertyName, Result, property_name
 from roamcheck.checker.system import System
-from roamcheck.checker.traces.replay import enabled
+from roamcheck.checker.traces.replay import enabled_steps
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Counterexample, Verdict, Violated
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
@@ -181,7 +181,7 @@ def why_not_executable(steps: Sequence[str], model: Model) -> str | None:
     """Return why the model has no execution with these steps, or None if it has one."""
     states = list(model.initial_states)
     for number, label in enumerate(steps, 1):
-        choices = [(state, step) for state in states for step in enabled(model, state)]
+        choices = [(state, step) for state in states for step in enabled_steps(model, state)]
         results = [fire(model, step, state) for state, step in choices if str(step) == label]
         states = [state for state in results if not isinstance(state, Disabled)]
         if not states:

@@ -53,9 +53,9 @@ from .trace_migration import find_correction, legacy_value, upgrade_message
 
 FORMAT: Final = formats.TRACE
 MAX_BYTES: Final = 16 << 20
-MAX_WORK: Final = 4_000_000  # what it may take to build the model of a header; see _check_size
+MAX_WORK: Final = 4_000_000  # limit on the estimated cost of building a model; see _check_size
 
-# of each kind of step: what it may take
+# The valid argument lists of each action.
 ARGUMENTS: Final[Mapping[str, tuple[tuple[str, ...], ...]]] = {
     "deliver": (("from", "to"),),
     "return": (("from", "to"),),
@@ -83,9 +83,8 @@ ARGUMENTS: Final[Mapping[str, tuple[tuple[str, ...], ...]]] = {
     "migrate": (("broker", "to"),),
     "merge": (("broker", "to"),),
     "crash": (("broker", "state"),),
-}  # and each of the environment the `move` of the scenario that it is
-# what no move of the scenario does
-OWN_ACCORD: Final = (
+}  # An environment step may also have `move`, its id in the scenario.
+NON_MOVE_ACTIONS: Final = (
     "deliver",
     "return",
     "acknowledge",
@@ -103,7 +102,7 @@ OWN_ACCORD: Final = (
     "miss",
     "delay",
 )
-_HEADER: Final = (
+_HEADER_KEYS: Final = (
     "format",
     "scenario",
     "protocol",
@@ -123,7 +122,7 @@ _LINK: Final = re.compile(f"{NAME.pattern}–{NAME.pattern}")
 
 
 class TraceError(UsageError):
-    """A text that is no trace; str() is one line, `FILE:LINE: PROBLEM; HINT`."""
+    """A malformed trace file. `str()` gives one line: `FILE:LINE: PROBLEM; HINT`."""
 
     def __init__(self, where: str, line: int, problem: str, hint: str) -> None:
         super().__init__(where, line, problem, hint)
@@ -140,10 +139,10 @@ class Header(RecordedHeader):
     readings: Readings
     assume: Assumptions  # with in_flight filled in
     version: str  # of roamcheck
-    is_legacy: bool = False  # recorded before worlds existed; see migration.py
+    is_legacy: bool = False  # recorded before worlds existed; see trace_migration.py
 
-    def question(self) -> ScenarioConfig:
-        """What the run answers."""
+    def config(self) -> ScenarioConfig:
+        """Return the configuration in which the trace was recorded."""
         return ScenarioConfig(
             self.scenario,
             self.protocol,
@@ -169,7 +168,7 @@ class ScenarioRecording(Recording):
         return bool(self.as_recorded(step.message) == self.as_recorded(recorded))
 
     def has_violation(self, violation: Violation | None) -> bool:
-        return is_same_violation(violation, self.header.breach)
+        return is_same_violation(violation, self.header.violation)
 
     def correction(self, step: TraceStep) -> str | None:
         header = self.header
@@ -184,7 +183,7 @@ def record(config: ScenarioConfig, trace: Trace) -> ScenarioRecording:
         readings=config.readings,
         assume=config.assume,
         property=trace.property,
-        breach=trace.violation,
+        violation=trace.violation,
         loop=trace.loop_start,
         length=trace.length,
         engine=trace.engine,
@@ -203,24 +202,24 @@ def record(config: ScenarioConfig, trace: Trace) -> ScenarioRecording:
 # ---- writing -------------------------------------------------------------------------------------
 
 
-def dumps(trace: ScenarioRecording) -> str:
-    """The file: the same, byte for byte, for the same trace."""
-    lines = [_header_data(trace.header), *map(_step_data, trace.steps)]
+def dumps(recording: ScenarioRecording) -> str:
+    """Return the file's text. Equal recordings give identical bytes."""
+    lines = [_header_data(recording.header), *map(_step_data, recording.steps)]
     return "".join(encode_line(line) + "\n" for line in lines)
 
 
 def assumptions_data(assume: Assumptions) -> dict[str, JSON]:
-    """Every assumption by its name; lossy = [] stands for every kind of message."""
+    """Return every assumption by name. `lossy = []` means all kinds of message."""
     return assumed_values(assume) | {"lossy": [*assume.lossy]}
 
 
 def header_assumptions(assume: Assumptions) -> dict[str, JSON]:
-    """The same, with the world that they are of, or from which they differ."""
+    """Return `assumptions_data` plus the world on which the assumptions are based."""
     return assumptions_data(assume) | {"world": assume.world}
 
 
 def _header_data(header: Header) -> dict[str, JSON]:
-    breach = header.breach
+    violation = header.violation
     values: tuple[JSON, ...] = (
         FORMAT,
         as_data(header.scenario),
@@ -228,7 +227,9 @@ def _header_data(header: Header) -> dict[str, JSON]:
         _readings_data(header),
         (assumptions_data if header.is_legacy else header_assumptions)(header.assume),
         header.property,
-        None if breach is None else {"conjunct": breach.conjunct, "values": dict(breach.values)},
+        None
+        if violation is None
+        else {"conjunct": violation.conjunct, "values": dict(violation.values)},
         header.loop,
         header.length,
         header.engine,
@@ -237,16 +238,17 @@ def _header_data(header: Header) -> dict[str, JSON]:
         header.initial,
         header.digest,
     )
-    return dict(zip(_HEADER, values, strict=True))
+    return dict(zip(_HEADER_KEYS, values, strict=True))
 
 
 def _readings_data(header: Header) -> dict[str, JSON]:
-    """The readings asked for.  One that came late is left out where it is as printed, so that
-    traces written before are written back as they were.
+    """Return the readings to store in the header.
+
+    A reading that was added later is omitted at its printed value, so that older traces round-trip.
     """
     late = {reading.name: reading.printed for reading in ALL_READINGS if reading.late}
-    asked = header.readings.as_dict(header.protocol, header.scenario.overlay is not None)
-    return {name: value for name, value in asked.items() if late.get(name) != value}
+    applicable = header.readings.as_dict(header.protocol, header.scenario.overlay is not None)
+    return {name: value for name, value in applicable.items() if late.get(name) != value}
 
 
 def _step_data(step: RecordedStep) -> dict[str, JSON]:
@@ -264,17 +266,17 @@ def _step_data(step: RecordedStep) -> dict[str, JSON]:
 
 
 def loads(text: str, where: str) -> ScenarioRecording:
-    """From the text of a file that messages call `where`; raises TraceError."""
+    """Parse the text of the file `where`. Raises TraceError."""
     size = len(text.encode("utf-8", "surrogatepass"))
     if size > MAX_BYTES:
         raise TraceError(where, 1, f"{size} bytes are too many", f"a trace has at most {MAX_BYTES}")
     (number, line), *lines = [*content_lines(text)] or [(1, "")]
     try:
-        header = _read_header(_object(line))
+        header = _read_header(_parse_object(line))
         steps: list[RecordedStep] = []
         for entry in lines[: header.length]:
             number, line = entry
-            steps.append(_read_step(_object(line), len(steps) + 1, header.is_legacy))
+            steps.append(_read_step(_parse_object(line), len(steps) + 1, header.is_legacy))
         number += 1
         if len(steps) < header.length:
             problem = f"the trace is truncated: it ends after {len(steps)} of {header.length} steps"
@@ -287,21 +289,19 @@ def loads(text: str, where: str) -> ScenarioRecording:
                 f"the trace goes on after its {header.length} steps",
                 "the header's length counts the lines that follow it",
             )
-    except Problem as found:
-        place = " = ".join(filter(None, (dotted(found.path), found.found)))
-        hint = found.hint or "compare a trace that check has written"
+    except Problem as error:
+        location = " = ".join(filter(None, (dotted(error.path), error.found)))
+        hint = error.hint or "compare a trace that check has written"
         raise TraceError(
-            where, number, f"{place}: {found.problem}" if place else found.problem, hint
+            where, number, f"{location}: {error.problem}" if location else error.problem, hint
         ) from None
     return ScenarioRecording(header, tuple(steps))
 
 
-def _object(line: str) -> dict[str, object]:
-    """The JSON object on one line; stricter than json, which knows NaN,
-    huge numbers and the same key twice.
-    """
+def _parse_object(line: str) -> dict[str, object]:
+    """Parse one line as a JSON object, rejecting NaN, huge numbers and duplicate keys."""
 
-    def pairs(items: list[tuple[str, object]]) -> dict[str, object]:
+    def reject_duplicate_keys(items: list[tuple[str, object]]) -> dict[str, object]:
         for key in {key for key, _ in items} if len(items) > len(dict(items)) else ():
             if sum(key == other for other, _ in items) > 1:
                 raise Problem(
@@ -309,7 +309,7 @@ def _object(line: str) -> dict[str, object]:
                 )
         return dict(items)
 
-    def constant(name: str) -> NoReturn:
+    def reject_constant(name: str) -> NoReturn:
         raise Problem(
             (), None, f"{name} is no number", "a number is an integer or a finite decimal"
         )
@@ -319,13 +319,15 @@ def _object(line: str) -> dict[str, object]:
             (), None, "the line is empty", "each line of a trace is one whole JSON object"
         )
     try:
-        data = json.loads(line, object_pairs_hook=pairs, parse_constant=constant)
+        data = json.loads(
+            line, object_pairs_hook=reject_duplicate_keys, parse_constant=reject_constant
+        )
     except RecursionError:
         raise Problem(
             (), None, "not JSON: nested too deeply", "each line of a trace is one whole JSON object"
         ) from None
     except ValueError as error:
-        said = (
+        reason = (
             f"{error.msg} at column {error.colno}"
             if isinstance(error, json.JSONDecodeError)
             else "a number has too many digits"
@@ -333,7 +335,7 @@ def _object(line: str) -> dict[str, object]:
         raise Problem(
             (),
             None,
-            f"not JSON: {printable(said)}",
+            f"not JSON: {printable(reason)}",
             "each line of a trace is one whole JSON object",
         ) from None
     if not isinstance(data, dict):
@@ -346,17 +348,17 @@ def _object(line: str) -> dict[str, object]:
 def _read_header(data: dict[str, object]) -> Header:
     if problem := formats.newer_version_problem(data.get("format"), data.get("version")):
         raise Problem((), None, problem, formats.UPGRADE_HINT)
-    found = show(data.get("format")) if "format" in data else None
+    actual_format = show(data.get("format")) if "format" in data else None
     if data.get("format") != FORMAT:
         raise Problem(
             ("format",),
-            found,
-            "no format that is known here" if found else "missing",
+            actual_format,
+            "no format that is known here" if actual_format else "missing",
             f"this version reads format = {show(FORMAT)}",
         )
-    table = Table((), data, _HEADER)
-    for key in _HEADER:
-        table.need(key, f"a header has {', '.join(_HEADER)}")
+    table = Table((), data, _HEADER_KEYS)
+    for key in _HEADER_KEYS:
+        table.need(key, f"a header has {', '.join(_HEADER_KEYS)}")
     scenario = _read_scenario(table.get("scenario"))
     protocol = table.choice("protocol", KNOWN_PROTOCOLS)
     assumptions = Table(
@@ -370,29 +372,29 @@ def _read_header(data: dict[str, object]) -> Header:
         property=None
         if data["property"] is None
         else table.choice("property", (*PROPERTIES, NO_EXCEPTION)),
-        breach=(
+        violation=(
             None
             if data["breach"] is None
-            else _read_breach(Table(("breach",), table.get("breach"), ("conjunct", "values")))
+            else _read_violation(Table(("breach",), table.get("breach"), ("conjunct", "values")))
         ),
-        loop=None if data["loop"] is None else _integer(table, "loop"),
-        length=_integer(table, "length"),
-        engine=_text(table, "engine"),
-        seed=None if data["seed"] is None else _integer(table, "seed"),
-        version=_text(table, "version"),
-        initial=_integer(table, "initial"),
-        digest=_digest(table),
+        loop=None if data["loop"] is None else _read_integer(table, "loop"),
+        length=_read_integer(table, "length"),
+        engine=_read_text(table, "engine"),
+        seed=None if data["seed"] is None else _read_integer(table, "seed"),
+        version=_read_text(table, "version"),
+        initial=_read_integer(table, "initial"),
+        digest=_read_digest(table),
         is_legacy="world" not in assumptions.data,
     )
-    _check_sense(header)
+    _check_consistency(header)
     _check_size(header)
     return header
 
 
-def _check_sense(header: Header) -> None:
+def _check_consistency(header: Header) -> None:
     """Raise Problem if the fields of the header contradict each other."""
-    name, question = header.property, header.question()
-    if (name is None) != (header.breach is None):
+    name, config = header.property, header.config()
+    if (name is None) != (header.violation is None):
         problem = "there is one, but no property" if name is None else f"there is none of {name}"
         raise Problem(
             ("breach",),
@@ -415,22 +417,20 @@ def _check_sense(header: Header) -> None:
             f"a run for ever breaches no {name or 'property'}",
             "only properties of runs have a loop",
         )
-    why = question.why_not_applicable() or (
-        question.not_applicable(name) if name in PROPERTIES else None
+    reason = config.why_not_applicable() or (
+        config.not_applicable(name) if name in PROPERTIES else None
     )
-    if why:
+    if reason:
         raise Problem(
             ("protocol",),
             show(header.protocol),
-            why,
+            reason,
             "a trace is of a scenario and a property that apply to its protocol",
         )
 
 
 def _check_size(header: Header) -> None:
-    """A header of a few bytes may ask for a network that takes for ever to
-    build: refuse it while it is only data.
-    """
+    """Reject a header whose model would take too long to build; a small file can describe one."""
     s = header.scenario
     brokers, clients, free = len(s.brokers), len(s.subscribers) + len(s.publishers), s.free
     work = brokers * brokers * (1 + len(s.subscribers))
@@ -457,14 +457,14 @@ def _read_scenario(data: object) -> Scenario:
 
 
 def _read_readings(data: object, protocol: str, by_messages: bool) -> Readings:
-    asked = PRINTED.as_dict(protocol, by_messages)
-    if isinstance(data, dict):  # the ingredients of mft-pubsub-r were readings once, each "in"
-        data = {name: value for name, value in data.items() if name in asked or value != "in"}
-    table = Table(("readings",), data, asked)
-    # where a reading is missing: the trace was written before it was thought of
+    applicable = PRINTED.as_dict(protocol, by_messages)
+    if isinstance(data, dict):  # older traces list the repairs of mft-pubsub-r as readings, "in"
+        data = {name: value for name, value in data.items() if name in applicable or value != "in"}
+    table = Table(("readings",), data, applicable)
+    # A reading that is newer than the trace takes its printed value.
     printed = PRINTED.as_dict(by_messages=True)
     return PRINTED.with_values(
-        {name: table.choice(name, KNOWN_READINGS[name], printed[name]) for name in asked}
+        {name: table.choice(name, KNOWN_READINGS[name], printed[name]) for name in applicable}
     )
 
 
@@ -493,7 +493,7 @@ def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
     return Assumptions(**values, lossy=lossy, world=world)
 
 
-def _read_breach(table: Table) -> Violation:
+def _read_violation(table: Table) -> Violation:
     values = Table(
         ("breach", "values"),
         table.need("values", "the values that made the conjunct fail, by name"),
@@ -507,31 +507,32 @@ def _read_breach(table: Table) -> Violation:
             "the values that made the conjunct fail, by name",
         )
     return Violation(
-        _text(table, "conjunct"), tuple((name, _text(values, name)) for name in values.data)
+        _read_text(table, "conjunct"),
+        tuple((name, _read_text(values, name)) for name in values.data),
     )
 
 
 def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> RecordedStep:
     table = Table((), data, None)
     kind = table.choice("kind", ARGUMENTS)
-    wanted = max(ARGUMENTS[kind], key=lambda names: sum(name in data for name in names))
+    required = max(ARGUMENTS[kind], key=lambda names: sum(name in data for name in names))
     table.only(
         (
             "step",
             "kind",
-            *wanted,
-            *(("move",) if kind not in OWN_ACCORD else ()),
+            *required,
+            *(("move",) if kind not in NON_MOVE_ACTIONS else ()),
             "message",
             "digest",
         )
     )
-    found = _integer(table, "step")
-    if found != number:
-        raise Problem(("step",), str(found), "out of order", f"this line is step {number}")
+    stored_number = _read_integer(table, "step")
+    if stored_number != number:
+        raise Problem(("step",), str(stored_number), "out of order", f"this line is step {number}")
     arguments = tuple(
-        (name, _argument(table, name))
-        for name in (*wanted, "move")
-        if name in wanted or name in data
+        (name, _read_argument(table, name))
+        for name in (*required, "move")
+        if name in required or name in data
     )
     table.need("message", "the message that the step takes, or null")
     stored = upgrade_message(data["message"]) if is_legacy else data["message"]
@@ -541,10 +542,10 @@ def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> Recorde
         raise Problem(
             ("message", *problem.path), problem.found, problem.problem, problem.hint
         ) from None
-    return RecordedStep(number, kind, arguments, message, _digest(table))
+    return RecordedStep(number, kind, arguments, message, _read_digest(table))
 
 
-def _argument(table: Table, name: str) -> str:
+def _read_argument(table: Table, name: str) -> str:
     if name != "link":
         return table.name(name)
     link = table.need(name, "a link is written b1–b2")
@@ -553,27 +554,27 @@ def _argument(table: Table, name: str) -> str:
     return link
 
 
-def _integer(table: Table, key: str) -> int:
-    given = table.need(key, "an integer")
-    if isinstance(given, bool) or not isinstance(given, int) or not 0 <= given < 2**63:
-        raise Problem((*table.path, key), show(given), "not a count", "an integer from 0")
-    return given
+def _read_integer(table: Table, key: str) -> int:
+    value = table.need(key, "an integer")
+    if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value < 2**63:
+        raise Problem((*table.path, key), show(value), "not a count", "an integer from 0")
+    return value
 
 
-def _text(table: Table, key: str) -> str:
-    given = table.need(key, "a text of one line")
-    if not isinstance(given, str) or not given.isprintable():
+def _read_text(table: Table, key: str) -> str:
+    value = table.need(key, "a text of one line")
+    if not isinstance(value, str) or not value.isprintable():
         raise Problem(
             (*table.path, key),
-            show(given),
+            show(value),
             "not a text of one line",
             "printable characters in quotes",
         )
-    return given
+    return value
 
 
-def _digest(table: Table) -> str:
-    given = table.need("digest", "32 hexadecimal digits")
-    if not isinstance(given, str) or not DIGEST.fullmatch(given):
-        raise Problem((*table.path, "digest"), show(given), "not a digest", "32 hexadecimal digits")
-    return given
+def _read_digest(table: Table) -> str:
+    value = table.need("digest", "32 hexadecimal digits")
+    if not isinstance(value, str) or not DIGEST.fullmatch(value):
+        raise Problem((*table.path, "digest"), show(value), "not a digest", "32 hexadecimal digits")
+    return value

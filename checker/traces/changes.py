@@ -1,4 +1,4 @@
-"""What a step changed, told table by table: only what is different, in the papers' notation."""
+"""Describe the differences between two states in the papers' notation."""
 
 from __future__ import annotations
 
@@ -21,65 +21,65 @@ from roamcheck.spec.state import Broker, Publisher, Subscriber
 class Change:
     """One difference between two states."""
 
-    slot: str  # whose: "b2", "b2→b3", "(overlay)"
-    what: str  # "T(s3) (1, 3) → (1, 2)"
+    slot: str  # "b2", "b2→b3" or "(overlay)"
+    description: str  # "T(s3) (1, 3) → (1, 2)"
 
     def __str__(self) -> str:
-        return self.what if self.slot.startswith("(") else f"{self.slot}: {self.what}"
+        return self.description if self.slot.startswith("(") else f"{self.slot}: {self.description}"
 
 
-def changes(model: Model, before: State, after: State) -> tuple[Change, ...]:
-    """All that is different, slot by slot."""
+def diff_states(model: Model, before: State, after: State) -> tuple[Change, ...]:
+    """Return the differences between two states, slot by slot."""
     return tuple(
-        Change(spec.name, what)
+        Change(spec.name, description)
         for spec, old, new in zip(model.layout.slots, before, after, strict=True)
         if old != new
-        for what in difference(old, new)
+        for description in diff_slot(old, new)
     )
 
 
-TOLD = Broker, Subscriber, Publisher, Overlay, Budget
+PUBSUB_TYPES = Broker, Subscriber, Publisher, Overlay, Budget
 
 
-def difference(old: Value, new: Value) -> Iterator[str]:
-    """What is different between two values of one slot."""
+def diff_slot(old: Value, new: Value) -> Iterator[str]:
+    """Yield the differences between two values of one slot."""
     match old, new:
         case Broker(), Broker():
-            yield from _broker(old, new)
+            yield from _diff_broker(old, new)
         case Subscriber(), Subscriber():
-            yield from _subscriber(old, new)
+            yield from _diff_subscriber(old, new)
         case Publisher(), Publisher():
-            yield from _publisher(old, new)
+            yield from _diff_publisher(old, new)
         case Overlay(), Overlay():
-            yield from _overlay(old, new)
+            yield from _diff_overlay(old, new)
         case Budget(), Budget():
-            yield from _budget(old, new)
+            yield from _diff_budget(old, new)
         case tuple(), tuple():
-            yield from _sequence(old, new)
+            yield from diff_queue(old, new)
         case _:
-            yield f"{show(old)} → {show(new)}"
+            yield f"{display_value(old)} → {display_value(new)}"
 
 
-def show(value: Any) -> str:
-    """A message as the papers print it; anything else as it is."""
+def display_value(value: Any) -> str:
+    """Format a value for display. Messages of the published protocols use their own notation."""
     return describe(value) if type(value) in KINDS else in_words(value)
 
 
-def stamp(value: Timestamp) -> str:
-    """(t, h)"""
+def format_timestamp(value: Timestamp) -> str:
+    """Format a timestamp as "(t, h)"."""
     return f"({value.t}, {hops(value.h)})"
 
 
-def _broker(old: Broker, new: Broker) -> Iterator[str]:
-    yield from _interfaces("N", old.neighbours, new.neighbours)
-    yield from _interfaces("C", old.subscribers, new.subscribers)
-    yield from _interfaces("publishers", old.publishers, new.publishers)
-    gone = [entry for entry in old.routing if entry not in new.routing]
+def _diff_broker(old: Broker, new: Broker) -> Iterator[str]:
+    yield from _diff_members("N", old.neighbours, new.neighbours)
+    yield from _diff_members("C", old.subscribers, new.subscribers)
+    yield from _diff_members("publishers", old.publishers, new.publishers)
+    removed = [entry for entry in old.routing if entry not in new.routing]
     for entry in (entry for entry in new.routing if entry not in old.routing):
         moved = next(
             (
                 other
-                for other in gone
+                for other in removed
                 if (other.filter, other.subscriber) == (entry.filter, entry.subscriber)
             ),
             None,
@@ -87,21 +87,21 @@ def _broker(old: Broker, new: Broker) -> Iterator[str]:
         if moved is None:
             yield f"R + ({entry.filter}, {entry.next_hop}, {entry.subscriber})"
         else:
-            gone.remove(moved)
+            removed.remove(moved)
             yield f"R ({entry.filter}, {moved.next_hop} → {entry.next_hop}, {entry.subscriber})"
-    for entry in gone:
+    for entry in removed:
         yield f"R − ({entry.filter}, {entry.next_hop}, {entry.subscriber})"
     if isinstance(old, ArrowBroker) and isinstance(new, ArrowBroker):
-        yield from _arrows(old, new)
+        yield from _diff_directions(old, new)
     for s in sorted({s for s, _ in (*old.timestamps, *new.timestamps)}):
         if old.stamp(s) != new.stamp(s):
-            yield f"T({s}) {stamp(old.stamp(s))} → {stamp(new.stamp(s))}"
+            yield f"T({s}) {format_timestamp(old.stamp(s))} → {format_timestamp(new.stamp(s))}"
     for s in sorted({s for s, _ in (*old.queues, *new.queues)}):
         if old.queue(s) != new.queue(s):
-            yield f"Q({s}) {_list(old.queue(s))} → {_list(new.queue(s))}"
+            yield f"Q({s}) {_format_list(old.queue(s))} → {_format_list(new.queue(s))}"
 
 
-def _arrows(old: ArrowBroker, new: ArrowBroker) -> Iterator[str]:
+def _diff_directions(old: ArrowBroker, new: ArrowBroker) -> Iterator[str]:
     for s in sorted({s for s, _ in (*old.directions, *new.directions)}):
         if old.direction(s) != new.direction(s):
             yield f"P({s}) {old.direction(s) or '–'} → {new.direction(s) or '–'}"
@@ -110,7 +110,7 @@ def _arrows(old: ArrowBroker, new: ArrowBroker) -> Iterator[str]:
             yield f"greets {z}, as its {role}"
 
 
-def _interfaces(name: str, old: tuple[str, ...], new: tuple[str, ...]) -> Iterator[str]:
+def _diff_members(name: str, old: tuple[str, ...], new: tuple[str, ...]) -> Iterator[str]:
     for z in new:
         if z not in old:
             yield f"{name} + {z}"
@@ -119,33 +119,33 @@ def _interfaces(name: str, old: tuple[str, ...], new: tuple[str, ...]) -> Iterat
             yield f"{name} − {z}"
 
 
-def _subscriber(old: Subscriber, new: Subscriber) -> Iterator[str]:
+def _diff_subscriber(old: Subscriber, new: Subscriber) -> Iterator[str]:
     if (old.attached, old.broker) != (new.attached, new.broker):
         yield f"attached to {new.broker}" if new.attached else f"detached from {new.broker}"
-    yield from _interfaces("wants", old.wants, new.wants)
+    yield from _diff_members("wants", old.wants, new.wants)
     if old.sent != new.sent:
         yield f"t {old.sent} → {new.sent}"
-    yield from _interfaces("owed", old.owed, new.owed)
-    yield from _interfaces("unwanted", old.unwanted, new.unwanted)
+    yield from _diff_members("owed", old.owed, new.owed)
+    yield from _diff_members("unwanted", old.unwanted, new.unwanted)
     for e in new.received[len(old.received) :]:
         yield f"received {e}"
 
 
-def _publisher(old: Publisher, new: Publisher) -> Iterator[str]:
+def _diff_publisher(old: Publisher, new: Publisher) -> Iterator[str]:
     if (old.attached, old.broker) != (new.attached, new.broker):
         yield f"attached to {new.broker}" if new.attached else f"detached from {new.broker}"
     for e in new.published[len(old.published) :]:
         yield f"published {e}"
 
 
-def _overlay(old: Overlay, new: Overlay) -> Iterator[str]:
-    chosen = isinstance(new, Heartbeats)  # links are, by brokers that hear each other
+def _diff_overlay(old: Overlay, new: Overlay) -> Iterator[str]:
+    has_heartbeats = isinstance(new, Heartbeats)  # brokers then choose their links
     for u, v in old.links:
         if (u, v) not in new.links:
-            yield f"{u} and {v} part" if chosen else f"link {u}–{v} falls"
+            yield f"{u} and {v} part" if has_heartbeats else f"link {u}–{v} falls"
     for u, v in new.links:
         if (u, v) not in old.links:
-            yield f"{u} and {v} are neighbours" if chosen else f"link {u}–{v} comes up"
+            yield f"{u} and {v} are neighbours" if has_heartbeats else f"link {u}–{v} comes up"
     if isinstance(old, Heartbeats) and isinstance(new, Heartbeats):
         for (u, v), beats in old.air:
             if link(u, v) not in new.radio:
@@ -160,30 +160,30 @@ def _overlay(old: Overlay, new: Overlay) -> Iterator[str]:
         yield "still to turn: " + "; ".join(", ".join(path[1:]) for path in new.turning)
 
 
-def _budget(old: Budget, new: Budget) -> Iterator[str]:
-    for name, left in new.left:
-        if old.remaining(name) != left:
-            yield f"free {name} left: {left}"
+def _diff_budget(old: Budget, new: Budget) -> Iterator[str]:
+    for name, remaining in new.left:
+        if old.remaining(name) != remaining:
+            yield f"free {name} left: {remaining}"
 
 
-def _sequence(old: tuple[Any, ...], new: tuple[Any, ...]) -> Iterator[str]:
-    """A channel: what was taken from its head, and what was added at its end."""
+def diff_queue(old: tuple[Any, ...], new: tuple[Any, ...]) -> Iterator[str]:
+    """Yield the items removed from the head of a FIFO queue, then those appended to it."""
     kept = next(
         k for k in range(min(len(old), len(new)), -1, -1) if is_same(old[len(old) - k :], new[:k])
     )
     for message in old[: len(old) - kept]:
-        yield f"− {show(message)}"
+        yield f"− {display_value(message)}"
     for message in new[kept:]:
-        yield f"+ {show(message)}"
+        yield f"+ {display_value(message)}"
 
 
-def in_full(value: Value) -> Iterator[str]:
-    """A local state, field by field."""
+def format_slot(value: Value) -> Iterator[str]:
+    """Yield the complete value of a slot as lines of text."""
     match value:
         case Broker():
             yield (
-                f"N = {_list(value.neighbours)}  C = {_list(value.subscribers)}  publishers ="
-                f" {_list(value.publishers)}"
+                f"N = {_format_list(value.neighbours)}  C = {_format_list(value.subscribers)}  publishers ="
+                f" {_format_list(value.publishers)}"
             )
             yield "R = {" + ", ".join(f"({f}, {z}, {s})" for f, z, s in value.routing) + "}"
             if isinstance(value, ArrowBroker):
@@ -191,13 +191,17 @@ def in_full(value: Value) -> Iterator[str]:
                 yield (
                     "greeted = {" + ", ".join(f"{z}: as {role}" for z, role in value.greeted) + "}"
                 )
-            yield "T = {" + ", ".join(f"{s}: {stamp(t)}" for s, t in value.timestamps) + "}"
-            yield "Q = {" + ", ".join(f"{s}: {_list(q)}" for s, q in value.queues) + "}"
+            yield (
+                "T = {"
+                + ", ".join(f"{s}: {format_timestamp(t)}" for s, t in value.timestamps)
+                + "}"
+            )
+            yield "Q = {" + ", ".join(f"{s}: {_format_list(q)}" for s, q in value.queues) + "}"
         case Subscriber():
-            yield f"{_place(value)}  wants {_list(value.wants)}  t = {value.sent}"
-            yield f"owed {_list(value.owed)}  received {_list(value.received)}"
+            yield f"{_format_attachment(value)}  wants {_format_list(value.wants)}  t = {value.sent}"
+            yield f"owed {_format_list(value.owed)}  received {_format_list(value.received)}"
         case Publisher():
-            yield f"{_place(value)}  published {_list(value.published)}"
+            yield f"{_format_attachment(value)}  published {_format_list(value.published)}"
         case Overlay():
             yield "links " + ", ".join(f"{u}–{v}" for u, v in value.links)
             yield "next hops " + ", ".join(
@@ -217,19 +221,19 @@ def in_full(value: Value) -> Iterator[str]:
                     for (u, v), beats in value.air
                 )
         case Budget():
-            yield f"moves fired: {_list(value.fired)}"
+            yield f"moves fired: {_format_list(value.fired)}"
             yield "free: " + (", ".join(f"{name} {n}" for name, n in value.left) or "nothing")
         case tuple():
-            yield from (show(message) for message in value)
+            yield from (display_value(message) for message in value)
         case _:
             yield str(value)
 
 
-def _place(client: Subscriber | Publisher) -> str:
+def _format_attachment(client: Subscriber | Publisher) -> str:
     return (
         f"{'attached to' if client.attached else 'detached, last at'} {client.broker or 'nobody'}"
     )
 
 
-def _list(items: tuple[str, ...]) -> str:
+def _format_list(items: tuple[str, ...]) -> str:
     return f"[{', '.join(items)}]"

@@ -18,34 +18,34 @@ from roamcheck.spec.messages import KINDS
 from roamcheck.spec.state import Broker, Subscriber
 
 from . import fates
-from .changes import show
-from .fates import FATES, GONE, RETURNED
+from .changes import display_value
+from .fates import DROPPED, FATE_TEXTS, RETURNED
 from .trace import Trace, TraceStep
 
-ACTORS = (
+ACTOR_ARGUMENTS = (
     "subscriber",
     "publisher",
     "broker",
     "who",
     "node",
     "from",
-)  # arguments that name who acts
-ARROWS = {
+)
+MERMAID_ARROWS = {
     **dict.fromkeys((*fates.DELIVERIES, "hear"), "->>"),
     **dict.fromkeys(("lose", "miss"), "-x"),
     "acknowledge": "-->>",
 }
-# a name that Mermaid takes for one; others get an alias
-PLAIN = re.compile(r"[A-Za-z][A-Za-z0-9]*")
-# its own words, which end or begin a statement wherever they stand
-RESERVED = frozenset(
+# Node names that do not match get an alias.
+MERMAID_IDENTIFIER = re.compile(r"[A-Za-z][A-Za-z0-9]*")
+# Mermaid reads these as keywords in any position.
+MERMAID_KEYWORDS = frozenset(
     re.findall(
         r"\w+",
         "activate actor alt and as autonumber box break create critical deactivate destroy else "
         "end left link links loop note opt option over par participant rect right title",
     )
 )
-SETS = {  # fields that the papers treat as sets, kept as sorted tuples
+SET_FIELDS = {  # fields that the papers treat as sets, kept as sorted tuples
     (Broker, "neighbours"),
     (Broker, "subscribers"),
     (Broker, "publishers"),
@@ -57,10 +57,10 @@ SETS = {  # fields that the papers treat as sets, kept as sorted tuples
     (Budget, "fired"),
     (Budget, "roaming"),
     (Overlay, "tops"),
-}  # and of what is made of these
+}  # subclasses inherit their entries
 
 
-def one_step(trace: Trace, number: int) -> str:
+def format_step(trace: Trace, number: int) -> str:
     """Return one step with each slot that it changed in full. Step 0 is the initial state."""
     presenter, names = trace.system.presenter, [spec.name for spec in trace.model.layout.slots]
     if number == 0:
@@ -88,8 +88,10 @@ def step_records(trace: Trace) -> list[dict[str, Any]]:
     return [
         {
             **step_record(step.number, step.action, step.arguments, step.message),
-            "changes": [{"slot": change.slot, "what": change.what} for change in step.changes],
-            "sends": fates.as_data(messages, step.number),
+            "changes": [
+                {"slot": change.slot, "what": change.description} for change in step.changes
+            ],
+            "sends": fates.send_records(messages, step.number),
         }
         for step in trace.steps
     ]
@@ -99,10 +101,12 @@ def step_record(
     number: int, action: str, arguments: dict[str, str], message: Any
 ) -> dict[str, Any]:
     """Return the JSON keys of a step that are known without executing it."""
-    actor = next((arguments[key] for key in ACTORS if key in arguments), None)
+    actor = next((arguments[key] for key in ACTOR_ARGUMENTS if key in arguments), None)
     ends = arguments["link"].split("–") if "link" in arguments else (actor, arguments.get("to"))
     if message is not None:
-        message = with_legacy_keys(to_data(message)) if type(message) in KINDS else show(message)
+        message = (
+            with_legacy_keys(to_data(message)) if type(message) in KINDS else display_value(message)
+        )
     record = {"step": number, "kind": action, "from": ends[0], "to": ends[1], "message": message}
     return {**record, "do": action, **arguments}
 
@@ -115,36 +119,46 @@ def mermaid(trace: Trace) -> str:
     presenter = trace.system.presenter
     names, messages = presenter.participants(trace), presenter.messages(trace)
     ids = {
-        name: name if PLAIN.fullmatch(name) and name.lower() not in RESERVED else f"_{position}"
+        name: name
+        if MERMAID_IDENTIFIER.fullmatch(name) and name.lower() not in MERMAID_KEYWORDS
+        else f"_{position}"
         for position, name in enumerate(names)
     }
-    lines = [f"participant {ids[n]}" + (f" as {escaped(n)}" if ids[n] != n else "") for n in names]
+    lines = [
+        f"participant {ids[n]}" + (f" as {escape_mermaid(n)}" if ids[n] != n else "") for n in names
+    ]
     everyone = f"{ids[names[0]]},{ids[names[-1]]}"
     for step in trace.steps:
         if trace.loop_start == step.number - 1:
             lines.append("loop for ever")
         if (payload := presenter.transmitted(step)) is not None:
             source, target = ids[step.arguments["from"]], ids[step.arguments["to"]]
-            arrow = "-x" if fates.is_in_vain(step.step, step.before) else ARROWS.get(step.action)
+            arrow = (
+                "-x"
+                if fates.is_delivery_to_crashed_node(step.step, step.before)
+                else MERMAID_ARROWS.get(step.action)
+            )
             link = f"{source}{arrow}{target}" if arrow else f"{target}--x{source}"  # a return
-            lines.append(f"{link}: {step.number}. {escaped(show(payload))}")
+            lines.append(f"{link}: {step.number}. {escape_mermaid(display_value(payload))}")
         else:
             over = ",".join(ids[name] for name in actors(step)) or everyone
-            lines.append(f"Note over {over}: {step.number}. {escaped(str(step))}")
+            lines.append(f"Note over {over}: {step.number}. {escape_mermaid(str(step))}")
         for message in messages:
-            returns_at_once = message.fate == RETURNED and message.back == message.ended
-            if message.ended == step.number and (message.fate == GONE or returns_at_once):
-                text = escaped(f"{show(message.word)} {FATES[message.fate]}")
+            returns_at_once = message.fate == RETURNED and message.returned_at == message.ended_at
+            if message.ended_at == step.number and (message.fate == DROPPED or returns_at_once):
+                text = escape_mermaid(
+                    f"{display_value(message.payload)} {FATE_TEXTS[message.fate]}"
+                )
                 lines.append(f"{ids[message.sender]}-x{ids[message.receiver]}: {text}")
     if trace.loop_start is not None:
         lines.append("end")
     if trace.violation is not None:
         parts = (f"{trace.outcome}: {trace.violation}", presenter.recurrence(trace))
-        lines.append(f"Note over {everyone}: {escaped(', '.join(filter(None, parts)))}")
+        lines.append(f"Note over {everyone}: {escape_mermaid(', '.join(filter(None, parts)))}")
     return "\n    ".join(["sequenceDiagram", *lines])
 
 
-def escaped(text: str) -> str:
+def escape_mermaid(text: str) -> str:
     """Return text without the characters that Mermaid would read as syntax or markup."""
     text = escape_controls(text, keep="\n").replace(";", ",")
     return re.sub(r"[#<>%&\n]", lambda match: f"#{ord(match[0])};", text)
@@ -155,7 +169,7 @@ def actors(step: TraceStep) -> list[str]:
     arguments = step.arguments
     if "link" in arguments:
         return arguments["link"].split("–")
-    actor = [arguments[key] for key in ACTORS if key in arguments][:1]
+    actor = [arguments[key] for key in ACTOR_ARGUMENTS if key in arguments][:1]
     return [*actor, arguments["to"]] if "to" in arguments else actor
 
 
@@ -187,16 +201,16 @@ def itf(trace: Trace) -> str:
 
 
 def itf_state(names: list[str], state: State) -> dict[str, Any]:
-    """A state as a record of its slots."""
+    """Return a state as an ITF record with a field per slot."""
     return {name: itf_value(value) for name, value in zip(names, state, strict=True)}
 
 
 def itf_value(value: Any) -> Any:
-    """A value in ITF: dataclasses are records, sequences lists, pairs keyed by a name maps."""
+    """Convert a value to ITF. Dataclasses become records, and plain tuples become lists."""
     if isinstance(value, bool | str):
         return value
     if value is None:
-        return ""  # where a name may stand
+        return ""  # ITF has no null, and None usually stands for a missing name
     if isinstance(value, int):
         return {"#bigint": str(int(value))}
     if isinstance(value, frozenset):
@@ -215,11 +229,11 @@ def itf_value(value: Any) -> Any:
 
 
 def itf_field(value: Any, name: str) -> Any:
-    """A field of local state; those that the papers treat as sets and maps are tagged so."""
+    """Convert a dataclass field to ITF, tagging the tuples that represent sets or maps."""
     item = getattr(value, name)
     if isinstance(value, Overlay) and name == "links":
         return {"#set": [{"#tup": list(pair)} for pair in item]}
-    if any((kind, name) in SETS for kind in type(value).__mro__):
+    if any((kind, name) in SET_FIELDS for kind in type(value).__mro__):
         return {"#set": [itf_value(member) for member in item]}
     if any((kind, name) in MAPS for kind in type(value).__mro__):
         return {"#map": [[itf_value(key), itf_value(part)] for key, part in item]}

@@ -1,6 +1,7 @@
-"""What became of each message of a run: taken, lost, returned, gone with its link, or under way.
+"""Track each message of a trace to its fate: delivered, lost, returned, dropped or in flight.
 
-Worked out once from the states that the run goes through, for the page, the diagrams and `--json`.
+States do not identify individual messages, so the channels are compared before and after each step.
+Pages, diagrams and `--json` all use the result.
 """
 
 from __future__ import annotations
@@ -17,35 +18,35 @@ from roamcheck.spec.messages import KINDS
 from roamcheck.spec.node import Place, method_of
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-Way = tuple[str, str]
-NODES = (Place, Broker, Subscriber, Publisher)
-TAKEN, LOST, RETURNED, GONE, UNDER_WAY = "taken", "lost", "returned", "gone", "under way"
-FATES = {  # in words, as they end "PUB e1 from b1 to b2 …"
-    TAKEN: "arrived",
+Channel = tuple[str, str]
+NODE_TYPES = (Place, Broker, Subscriber, Publisher)
+DELIVERED, LOST, RETURNED, DROPPED, IN_FLIGHT = "taken", "lost", "returned", "gone", "under way"
+FATE_TEXTS = {  # each completes "PUB e1 from b1 to b2 …"
+    DELIVERED: "arrived",
     LOST: "was lost",
     RETURNED: "came back",
-    GONE: "is gone with the link",
-    UNDER_WAY: "is still under way",
+    DROPPED: "is gone with the link",
+    IN_FLIGHT: "is still under way",
 }
 DELIVERIES = ("deliver", "deliver again later")
 
 
 @dataclass(slots=True)
-class Message:
-    """A message from its sending to its end.  Steps count from 1; 0 is the start."""
+class TrackedMessage:
+    """A sent message and its fate. Steps count from 1; step 0 is the initial state."""
 
     sender: str
     receiver: str
-    word: Any
-    sent: int
-    ended: int | None = None
-    fate: str = UNDER_WAY
-    back: int | None = None  # returned: when the sender learnt of it
+    payload: Any
+    sent_at: int
+    ended_at: int | None = None
+    fate: str = IN_FLIGHT
+    returned_at: int | None = None  # the step in which the sender got it back
 
     @property
     def content(self) -> Any:
-        """What it carries: the message in a frame of an acknowledged link, or itself."""
-        return getattr(self.word, "message", self.word)
+        """The payload, unwrapped if it is a frame of an acknowledged link."""
+        return getattr(self.payload, "message", self.payload)
 
 
 class ExecutedStep(Protocol):
@@ -67,137 +68,159 @@ class ExecutedStep(Protocol):
     def after(self) -> State: ...
 
 
-def as_data(messages: Sequence[Message], step: int) -> list[dict[str, Any]]:
-    """What a step sends, and what becomes of it, as `replay --json` prints it."""
+def send_records(messages: Sequence[TrackedMessage], step: int) -> list[dict[str, Any]]:
+    """Return the messages that a step sends, with their fates, as `replay --json` prints them."""
     return [
         {
             "from": message.sender,
             "to": message.receiver,
-            "message": to_data(message.word) if type(message.word) in KINDS else str(message.word),
+            "message": to_data(message.payload)
+            if type(message.payload) in KINDS
+            else str(message.payload),
             "fate": message.fate.replace(" ", "-"),
-            "ended": message.ended,
-            "back": message.back,
+            "ended": message.ended_at,
+            "back": message.returned_at,
         }
         for message in messages
-        if message.sent == step
+        if message.sent_at == step
     ]
 
 
-def follow(
+def track_messages(
     model: Model,
     initial: State,
     steps: Sequence[ExecutedStep],
-    comes_back: Callable[[Message], bool],
-) -> list[Message]:
-    """Every message of a run.
+    is_returnable: Callable[[TrackedMessage], bool],
+) -> list[TrackedMessage]:
+    """Return every message of an execution with its fate, in the order of sending.
 
-    `comes_back`: its sender gets it back when its link falls; in the same step, unless there is a
-    slot for what it will learn later.
+    `is_returnable` says whether the sender gets a message back when its link goes down. That
+    happens in the same step, unless the channel has a slot for pending returns.
     """
-    ways, returning = channels(model, initial)
-    flying: dict[Way, list[Message]] = defaultdict(list)
-    found: list[Message] = []
+    channels_by_key, return_slots = channel_slots(model, initial)
+    in_flight: dict[Channel, list[TrackedMessage]] = defaultdict(list)
+    messages: list[TrackedMessage] = []
 
-    def send(way: Way, word: Any, number: int) -> None:
-        message = Message(*way, word, number)
-        flying[way].append(message)
-        found.append(message)
+    def send(channel: Channel, payload: Any, number: int) -> None:
+        message = TrackedMessage(*channel, payload, number)
+        in_flight[channel].append(message)
+        messages.append(message)
 
-    for slot, way in ways.items():
-        for word in words(initial[slot]):
-            send(way, word, 0)
-    for done in steps:
-        taken = end_of(done, flying)
-        for slot, way in ways.items():
-            before, after = words(done.before[slot]), words(done.after[slot])
-            if taken is not None and way == (taken.sender, taken.receiver):
-                del before[index_of(before, taken.word)]
+    for slot, channel in channels_by_key.items():
+        for payload in slot_messages(initial[slot]):
+            send(channel, payload, 0)
+    for executed in steps:
+        consumed = consume_message(executed, in_flight)
+        for slot, channel in channels_by_key.items():
+            before, after = (
+                slot_messages(executed.before[slot]),
+                slot_messages(executed.after[slot]),
+            )
+            if consumed is not None and channel == (consumed.sender, consumed.receiver):
+                del before[index_of(before, consumed.payload)]
             if is_same(before, after):
                 continue
-            for word in missing(before, after):
-                message = next(m for m in flying[way] if is_same(m.word, word))
-                flying[way] = [other for other in flying[way] if other is not message]
-                message.ended, message.fate = done.number, GONE
-                if way not in returning.values() and comes_back(message):
-                    message.fate, message.back = RETURNED, done.number
-            for word in missing(after, before):
-                again = taken is not None and way == (taken.sender, taken.receiver) != way[::-1]
-                repeated = again and taken is not None and is_same(taken.word, word)
-                send(way, word, taken.sent if repeated and taken is not None else done.number)
-        for slot, way in returning.items():
-            before, after = words(done.before[slot]), words(done.after[slot])
-            for word in missing(after, before):  # the sender will learn of it
-                for message in ended_there(found, way, word, GONE):
+            for payload in multiset_difference(before, after):
+                message = next(m for m in in_flight[channel] if is_same(m.payload, payload))
+                in_flight[channel] = [other for other in in_flight[channel] if other is not message]
+                message.ended_at, message.fate = executed.number, DROPPED
+                if channel not in return_slots.values() and is_returnable(message):
+                    message.fate, message.returned_at = RETURNED, executed.number
+            for payload in multiset_difference(after, before):
+                same_channel = (
+                    consumed is not None
+                    and channel == (consumed.sender, consumed.receiver) != channel[::-1]
+                )
+                repeated = (
+                    same_channel and consumed is not None and is_same(consumed.payload, payload)
+                )
+                send(
+                    channel,
+                    payload,
+                    consumed.sent_at if repeated and consumed is not None else executed.number,
+                )
+        for slot, channel in return_slots.items():
+            before, after = (
+                slot_messages(executed.before[slot]),
+                slot_messages(executed.after[slot]),
+            )
+            for payload in multiset_difference(after, before):  # the return is now pending
+                for message in first_unreturned(messages, channel, payload, DROPPED):
                     message.fate = RETURNED
-            for word in missing(before, after):  # and learns now
-                for message in ended_there(found, way, word, RETURNED):
-                    message.back = done.number
-    return found
+            for payload in multiset_difference(before, after):  # the sender gets it back
+                for message in first_unreturned(messages, channel, payload, RETURNED):
+                    message.returned_at = executed.number
+    return messages
 
 
-def channels(model: Model, initial: State) -> tuple[dict[int, Way], dict[int, Way]]:
-    """The slots of what is under way, and of what the sender will learn did not arrive."""
+def channel_slots(model: Model, initial: State) -> tuple[dict[int, Channel], dict[int, Channel]]:
+    """Return two maps from slot to channel: for messages in flight, and for pending returns."""
     named = zip(model.layout.slots, initial, strict=True)
-    nodes = [spec.name for spec, value in named if isinstance(value, NODES)]
-    ways = {f"{u}→{v}": (u, v) for u in nodes for v in nodes}
+    nodes = [spec.name for spec, value in named if isinstance(value, NODE_TYPES)]
+    channels_by_key = {f"{u}→{v}": (u, v) for u in nodes for v in nodes}
     names = {spec.name: slot for slot, spec in enumerate(model.layout.slots)}
-    there = {names[name]: way for name, way in ways.items() if name in names}
-    back = {
-        names[f"{prefix} {name}"]: way
+    forward = {names[name]: channel for name, channel in channels_by_key.items() if name in names}
+    returns = {
+        names[f"{prefix} {name}"]: channel
         for prefix in ("returned", "back")
-        for name, way in ways.items()
+        for name, channel in channels_by_key.items()
         if f"{prefix} {name}" in names
     }
-    return there, back
+    return forward, returns
 
 
-def words(value: Any) -> list[Any]:
-    """What a slot holds, in order."""
+def slot_messages(value: Any) -> list[Any]:
+    """Return a mutable copy of the messages in a channel slot."""
     return list(value)
 
 
-def missing(one: Sequence[Any], other: Sequence[Any]) -> Iterator[Any]:
-    """What is in the one and not in the other, each as often."""
-    left = Counter(map(identity, one)) - Counter(map(identity, other))
-    for word in one:
-        if left[identity(word)]:
-            left[identity(word)] -= 1
-            yield word
+def multiset_difference(items: Sequence[Any], subtracted: Sequence[Any]) -> Iterator[Any]:
+    """Yield `items` minus `subtracted`, counting duplicates and keeping the order."""
+    surplus = Counter(map(identity, items)) - Counter(map(identity, subtracted))
+    for payload in items:
+        if surplus[identity(payload)]:
+            surplus[identity(payload)] -= 1
+            yield payload
 
 
-def end_of(done: ExecutedStep, flying: dict[Way, list[Message]]) -> Message | None:
-    """The message that the step takes from a link, or loses."""
-    given = dict(done.step.arguments)
-    if done.message is None or done.step.action not in (*DELIVERIES, "lose"):
+def consume_message(
+    executed: ExecutedStep, in_flight: dict[Channel, list[TrackedMessage]]
+) -> TrackedMessage | None:
+    """Remove and return the message that the step delivers or loses, and record its fate."""
+    arguments = dict(executed.step.arguments)
+    if executed.message is None or executed.step.action not in (*DELIVERIES, "lose"):
         return None
-    way = given["from"], given["to"]
-    message = next((m for m in flying[way] if is_same(m.word, done.message)), None)
+    channel = arguments["from"], arguments["to"]
+    message = next((m for m in in_flight[channel] if is_same(m.payload, executed.message)), None)
     if message is not None:
-        flying[way] = [other for other in flying[way] if other is not message]
-        message.ended = done.number
-        lost = done.step.action == "lose" or is_in_vain(done.step, done.before)
-        message.fate = LOST if lost else TAKEN
+        in_flight[channel] = [other for other in in_flight[channel] if other is not message]
+        message.ended_at = executed.number
+        lost = executed.step.action == "lose" or is_delivery_to_crashed_node(
+            executed.step, executed.before
+        )
+        message.fate = LOST if lost else DELIVERED
     return message
 
 
-def ended_there(found: list[Message], way: Way, word: Any, fate: str) -> Iterator[Message]:
-    """The first message that ended so on this way and has not come back yet."""
-    for message in found:
-        same = (message.sender, message.receiver) == way
-        same &= is_same(word, message.word) or is_same(word, message.content)
-        if same and message.fate == fate and message.back is None:
+def first_unreturned(
+    messages: list[TrackedMessage], channel: Channel, payload: Any, fate: str
+) -> Iterator[TrackedMessage]:
+    """Yield the first message with this channel, payload and fate that is not yet returned."""
+    for message in messages:
+        same = (message.sender, message.receiver) == channel
+        same &= is_same(payload, message.payload) or is_same(payload, message.content)
+        if same and message.fate == fate and message.returned_at is None:
             yield message
             return
 
 
-def has_returned(nodes: dict[str, Any]) -> Callable[[Message], bool]:
-    """Of a user's own network: whoever has the method gets back what does not arrive."""
+def sender_handles_returns(nodes: dict[str, Any]) -> Callable[[TrackedMessage], bool]:
+    """Return a predicate that is true if a message's sender has a `returned` handler."""
     return lambda message: method_of(nodes[message.sender], "returned") is not None
 
 
-def is_in_vain(step: Step, before: State) -> bool:
-    """A message arrives at a node that has crashed."""
+def is_delivery_to_crashed_node(step: Step, before: State) -> bool:
     if step.action not in DELIVERIES:
         return False
-    receiver = before[step.footprint.reads[0]]  # the first that is read
+    receiver = before[step.footprint.reads[0]]  # a delivery reads its receiver first
     return isinstance(receiver, Place) and not receiver.up

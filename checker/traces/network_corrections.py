@@ -34,16 +34,16 @@ def had_label(step: Step, recorded: RecordedStep) -> bool:
     return current == stored
 
 
-def former_states(done: TraceStep) -> Iterator[tuple[State, str]]:
+def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
     """Yield the states that earlier releases may have reached by this step, with the correction."""
-    if done.error is not None:
+    if executed.error is not None:
         return
-    step, state = done.step, list(done.after)
-    context = step_input(step, done.before)
+    step, state = executed.step, list(executed.after)
+    context = step_input(step, executed.before)
     step.act(context)
-    for slot, spec in enumerate(done.model.layout.slots):
+    for slot, spec in enumerate(executed.model.layout.slots):
         if spec.append is enqueue:
-            queue: Any = done.before[slot]
+            queue: Any = executed.before[slot]
             if step.action == "relink" and context.get(slot, queue) != queue:
                 queue = queue[1:]
             state[slot] = (*queue, *context.sent.get(slot, ()))
@@ -53,5 +53,5 @@ def former_states(done: TraceStep) -> Iterator[tuple[State, str]]:
     )
     if step.cost is not None:
         budget, _ = step.cost
-        state[budget] = done.before[budget]
+        state[budget] = executed.before[budget]
         yield tuple(state), "a function move counts against `moves` and `at_most`"

@@ -44,7 +44,7 @@ HEADER_TYPES: dict[str, tuple[type, ...]] = {
 @dataclass(frozen=True)
 class NetworkRecording(Recording):
     inputs: Mapping[str, Any]  # the whole header, which says how to load the network
-    texts: dict[Any, str] = field(default_factory=dict, compare=False, repr=False)
+    text_cache: dict[Any, str] = field(default_factory=dict, compare=False, repr=False)
 
     def digest(self, state: State) -> str:
         return state_digest(state)
@@ -58,21 +58,22 @@ class NetworkRecording(Recording):
 
     def correction(self, step: TraceStep) -> str | None:
         return next(
-            (why for old, why in former_states(step) if self.has_state(step.number, old)), None
+            (reason for old, reason in former_states(step) if self.has_state(step.number, old)),
+            None,
         )
 
-    def namesakes(self, model: Model, recorded: RecordedStep) -> list[int]:
+    def steps_with_legacy_label(self, model: Model, recorded: RecordedStep) -> list[int]:
         return [index for index, step in enumerate(model.steps) if had_label(step, recorded)]
 
     def text_by_equality(self, value: Any) -> str:
         """Return `as_text` as earlier releases cached it: `(False,)` after `(0,)` reads `(0)`."""
         key = type(value) in (int, str), value
         try:
-            if key not in self.texts:
-                self.texts[key] = as_text(value, self.text_by_equality)
+            if key not in self.text_cache:
+                self.text_cache[key] = as_text(value, self.text_by_equality)
         except TypeError:  # not hashable
             return as_text(value)
-        return self.texts[key]
+        return self.text_cache[key]
 
 
 def short_hash(data: bytes) -> str:
@@ -112,10 +113,10 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
 
 def loads(text: str, where: str) -> NetworkRecording:
     """Parse the text of the file `where`. Raises FileError."""
-    (place, first), *rest = [(f"{where}:{n}", line) for n, line in jsonlines.content_lines(text)]
-    data = parse_object(place, first)
+    (location, first), *rest = [(f"{where}:{n}", line) for n, line in jsonlines.content_lines(text)]
+    data = parse_object(location, first)
     reject_newer(Path(where), data.get("format"), data.get("version"))
-    header = parse_header(place, data)
+    header = parse_header(location, data)
     steps = tuple(parse_step(*line, number) for number, line in enumerate(rest, 1))
     if len(steps) != header.length:
         problem = "is truncated" if len(steps) < header.length else "has extra lines"
@@ -126,17 +127,19 @@ def loads(text: str, where: str) -> NetworkRecording:
     return NetworkRecording(header, steps, data)
 
 
-def parse_object(place: str, line: str) -> dict[str, Any]:
+def parse_object(location: str, line: str) -> dict[str, Any]:
     if (data := jsonlines.parse_object(line)) is None:
-        raise FileError(f"{place}: expected one whole JSON object on this line")
+        raise FileError(f"{location}: expected one whole JSON object on this line")
     return jsonlines.without_comments(data)
 
 
-def parse_header(place: str, data: Mapping[str, Any]) -> RecordedHeader:
+def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
     def require(key: str, is_valid: bool) -> None:
         if not is_valid:
-            found = json.dumps(data.get(key))[:60]
-            raise FileError(f"{place}: {key} = {found} is not valid in the format {NETWORK_TRACE}")
+            actual = json.dumps(data.get(key))[:60]
+            raise FileError(
+                f"{location}: {key} = {actual} is not valid in the format {NETWORK_TRACE}"
+            )
 
     require("format", data.get("format") == NETWORK_TRACE)
     for key, types in HEADER_TYPES.items():
@@ -152,7 +155,7 @@ def parse_header(place: str, data: Mapping[str, Any]) -> RecordedHeader:
     has_violation = bool(data["property"]) and violation != NOT_QUIESCENT
     return RecordedHeader(
         property=data["property"] if has_violation else None,
-        breach=violation if has_violation else None,
+        violation=violation if has_violation else None,
         loop=data.get("loop"),
         length=data["length"],
         engine=data.get("engine") or "an earlier release",
@@ -162,9 +165,9 @@ def parse_header(place: str, data: Mapping[str, Any]) -> RecordedHeader:
     )
 
 
-def parse_step(place: str, line: str, number: int) -> RecordedStep:
-    data = parse_object(place, line)
+def parse_step(location: str, line: str, number: int) -> RecordedStep:
+    data = parse_object(location, line)
     if not {"do", "digest"} <= data.keys() or not all(isinstance(v, str) for v in data.values()):
-        raise FileError(f'{place}: expected a step with "do", "digest" and only string values')
+        raise FileError(f'{location}: expected a step with "do", "digest" and only string values')
     action, digest = data.pop("do"), data.pop("digest")
     return RecordedStep(number, action, tuple(data.items()), None, digest)

@@ -15,11 +15,11 @@ from roamcheck.spec.identity import identity, index_of, is_same, node_identity
 from roamcheck.spec.node import Place
 
 from . import fates
-from .changes import TOLD, Change, difference, show
+from .changes import PUBSUB_TYPES, Change, diff_slot, display_value
 from .trace import Presenter, Trace, TraceStep
 
-UNTOLD = ("fallen ", "back ", "(left)")  # slots of a network that its steps tell of
-SAID = {  # of the steps of a network
+HIDDEN_SLOTS = ("fallen ", "back ", "(left)")  # bookkeeping that the headlines already cover
+HEADLINES = {  # by action
     "deliver": "{given[to]} receives {word} from {given[from]}",
     "deliver again later": "{given[to]} receives {word} from {given[from]}, and will again",
     "return": "{given[to]} learns that {word} did not arrive at {given[from]}",
@@ -41,58 +41,64 @@ class NodePresenter(Presenter):
 
     def message(self, step: Step, before: State) -> Any:
         context = step_input(step, before)
-        due: Any = step.fairness_class and step.fairness_class(
+        fairness_key: Any = step.fairness_class and step.fairness_class(
             context
         )  # (action, arguments, message or timer)
-        return context.head if due is None or due[2] is None else due[2]
+        return context.head if fairness_key is None or fairness_key[2] is None else fairness_key[2]
 
     def headline(self, step: TraceStep) -> str:
-        word, given, takes = show(step.message), step.arguments, step.step.footprint.takes
+        message, arguments, consumed_slot = (
+            display_value(step.message),
+            step.arguments,
+            step.step.footprint.takes,
+        )
         if step.step.fairness_class is None:  # a hand-written transition system
-            source = "" if takes is None else step.model.layout.slots[takes].name
-            return f"{step.step}{source and f' takes {word} from {source}'}"
-        if fates.is_in_vain(step.step, step.before):
-            return f"{word} from {given['from']} is lost: {given['to']} is down"
-        if not given.keys() - {"move", "way"}:  # a move that is a function
+            source = "" if consumed_slot is None else step.model.layout.slots[consumed_slot].name
+            return f"{step.step}{source and f' takes {message} from {source}'}"
+        if fates.is_delivery_to_crashed_node(step.step, step.before):
+            return f"{message} from {arguments['from']} is lost: {arguments['to']} is down"
+        if not arguments.keys() - {"move", "way"}:  # a move that is a function
             return step.action.replace("_", " ")
         if step.action == "walk":
-            parts = [f"{verb} {given[verb]}" for verb in ("leaves", "joins") if verb in given]
-            return f"{given['who']} {' and '.join(parts)}"
-        return SAID[step.action].format(word=word, given={"message": None, **given})
+            parts = [
+                f"{verb} {arguments[verb]}" for verb in ("leaves", "joins") if verb in arguments
+            ]
+            return f"{arguments['who']} {' and '.join(parts)}"
+        return HEADLINES[step.action].format(word=message, given={"message": None, **arguments})
 
     def changes(self, step: TraceStep) -> list[Change]:
-        changes, takes, given = [], step.step.footprint.takes, step.arguments
-        is_unordered = takes is None and step.action == "deliver"
-        picked = f"{given.get('from')}→{given.get('to')}" if is_unordered else None
+        changes, consumed_slot, arguments = [], step.step.footprint.takes, step.arguments
+        is_unordered = consumed_slot is None and step.action == "deliver"
+        source_channel = f"{arguments.get('from')}→{arguments.get('to')}" if is_unordered else None
         for slot, spec in enumerate(step.model.layout.slots):
             old, new = step.before[slot], step.after[slot]
             # The headline already names the message that the step consumes.
-            if slot == takes and isinstance(old, tuple):
+            if slot == consumed_slot and isinstance(old, tuple):
                 old = old[1:]
-            elif spec.name == picked and isinstance(old, tuple) and not is_same(old, new):
+            elif spec.name == source_channel and isinstance(old, tuple) and not is_same(old, new):
                 position = index_of(old, step.message)
                 old = old[:position] + old[position + 1 :]
-            if not is_same(old, new) and not spec.name.startswith(UNTOLD):
+            if not is_same(old, new) and not spec.name.startswith(HIDDEN_SLOTS):
                 is_multiset = isinstance(old, tuple) and spec.append is not extend
-                texts = in_no_order(old, new) if is_multiset else different(old, new)
+                texts = diff_multiset(old, new) if is_multiset else diff_values(old, new)
                 changes += [Change(spec.name.strip("()"), text) for text in texts]
         return changes
 
     def slot_lines(self, value: Value) -> list[str]:
         if isinstance(value, Place):
             links = f"links: {', '.join(sorted(value.links))}"
-            return [show(value.node), links, *([] if value.up else ["crashed"])]
+            return [display_value(value.node), links, *([] if value.up else ["crashed"])]
         if isinstance(value, Left):
             budgets = [f"{name}={getattr(value, name)}" for name in NUMBERS]
             return [
                 f"remaining: moves={len(value.moves)}, {', '.join(budgets).replace('inf', 'ALL')}"
             ]
-        return [*map(show, value)] if type(value) is tuple else [show(value)]
+        return [*map(display_value, value)] if type(value) is tuple else [display_value(value)]
 
-    def messages(self, trace: Trace) -> list[fates.Message]:
+    def messages(self, trace: Trace) -> list[fates.TrackedMessage]:
         initial = trace.vectors[0]
-        comes_back = fates.has_returned(self.nodes(trace.model, initial))
-        return fates.follow(trace.model, initial, trace.steps, comes_back)
+        is_returnable = fates.sender_handles_returns(self.nodes(trace.model, initial))
+        return fates.track_messages(trace.model, initial, trace.steps, is_returnable)
 
     def explain(self, trace: Trace) -> str:
         count = len(trace.model.initial_states)
@@ -101,30 +107,28 @@ class NodePresenter(Presenter):
         initial, names = trace.vectors[0], [spec.name for spec in trace.model.layout.slots]
         values = self.nodes(trace.model, initial) or dict(zip(names, initial, strict=True))
         lines = [f"   0  begins in initial state {trace.initial_index + 1} of {count}"]
-        lines += [f"{INDENT}{name} = {show(value)}" for name, value in values.items()]
+        lines += [f"{INDENT}{name} = {display_value(value)}" for name, value in values.items()]
         return "\n".join([*lines, super().explain(trace)])
 
 
-def in_no_order(old: Any, new: Any) -> Iterator[str]:
-    """What is different on a link on which it does not matter what came first."""
-    gone, come = [*old], []
-    for word in new:
-        if identity(word) in map(identity, gone):
-            del gone[index_of(gone, word)]
+def diff_multiset(old: Any, new: Any) -> Iterator[str]:
+    """Yield the items removed from and added to an unordered collection."""
+    removed, added = [*old], []
+    for message in new:
+        if identity(message) in map(identity, removed):
+            del removed[index_of(removed, message)]
         else:
-            come.append(word)
-    yield from (f"− {show(word)}" for word in gone)
-    yield from (f"+ {show(word)}" for word in come)
+            added.append(message)
+    yield from (f"− {display_value(message)}" for message in removed)
+    yield from (f"+ {display_value(message)}" for message in added)
 
 
-def different(old: Value, new: Value) -> Iterator[str]:
-    """What is different between two values: of a set its members, of a
-    dataclass its fields, of a sequence its ends.
-    """
+def diff_values(old: Value, new: Value) -> Iterator[str]:
+    """Yield the differences between two values, recursing into the fields of dataclasses."""
     match old, new:
         case Place(), Place():
             if node_identity(old.node) != node_identity(new.node):
-                yield from different(old.node, new.node)
+                yield from diff_values(old.node, new.node)
             yield from (f"its link to {other} falls" for other in sorted(old.links - new.links))
             yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
             yield from ("it is down",) if old.up and not new.up else ()
@@ -132,35 +136,33 @@ def different(old: Value, new: Value) -> Iterator[str]:
         case Left(), Left():
             return
         case frozenset(), frozenset():
-            yield from in_no_order(sorted(old, key=shown), sorted(new, key=shown))
-        case tuple(), tuple() if type(old) is type(new) is tuple and starts_likewise(old, new):
-            yield from difference(old, new)
+            yield from diff_multiset(sorted(old, key=shown), sorted(new, key=shown))
+        case tuple(), tuple() if type(old) is type(new) is tuple and is_queue_update(old, new):
+            yield from diff_slot(old, new)
         case _ if (
             type(old) is type(new)
             and is_dataclass(old)
             and not isinstance(old, type)
-            and not isinstance(old, TOLD)
+            and not isinstance(old, PUBSUB_TYPES)
         ):
             for field in fields(old):
                 a, b = getattr(old, field.name), getattr(new, field.name)
                 if not is_same(a, b) and type(a) is type(b) is tuple and len(a) == len(b):
-                    yield f"{field.name} {show(a)} → {show(b)}"
+                    yield f"{field.name} {display_value(a)} → {display_value(b)}"
                     continue
                 yield from (
-                    (f"{field.name} {what}" for what in different(a, b))
+                    (f"{field.name} {description}" for description in diff_values(a, b))
                     if not is_same(a, b)
                     else ()
                 )
-        case _ if isinstance(old, TOLD):
-            yield from difference(old, new)
+        case _ if isinstance(old, PUBSUB_TYPES):
+            yield from diff_slot(old, new)
         case _:
-            yield f"{show(old)} → {show(new)}"
+            yield f"{display_value(old)} → {display_value(new)}"
 
 
-def starts_likewise(old: tuple[Any, ...], new: tuple[Any, ...]) -> bool:
-    """One is what the other becomes when words are taken from its head or added at
-    its end: a channel, and not a record that changed.
-    """
+def is_queue_update(old: tuple[Any, ...], new: tuple[Any, ...]) -> bool:
+    """Return whether `new` looks like `old` after FIFO operations, rather than a changed record."""
     return (
         any(is_same(old[-kept:], new[:kept]) for kept in range(1, min(len(old), len(new)) + 1))
         or not old

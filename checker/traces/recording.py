@@ -36,7 +36,7 @@ class RecordedHeader:
     """The header fields that all formats have."""
 
     property: str | None  # None: a plain execution
-    breach: Violation | None
+    violation: Violation | None
     loop: int | None  # the steps from this one on (counted from 0) form a cycle
     length: int
     engine: str
@@ -71,7 +71,7 @@ class Recording(ABC):
         """Return whether `violation` is acceptable in place of the recorded one."""
         return True
 
-    def namesakes(self, model: Model, recorded: RecordedStep) -> list[int]:
+    def steps_with_legacy_label(self, model: Model, recorded: RecordedStep) -> list[int]:
         """Return the indices of the steps that earlier releases all recorded under this label."""
         return []
 

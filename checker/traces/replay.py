@@ -57,8 +57,8 @@ def build_trace(
     for number, index in enumerate(path.steps, 1):
         step = execute_step(system.presenter, model, number, index, state)
         if isinstance(step, Disabled):
-            why = f"step {number}, {model.steps[index]}, cannot fire: {step.guard}"
-            raise ReplayMismatch(why, number - 1)
+            reason = f"step {number}, {model.steps[index]}, cannot fire: {step.guard}"
+            raise ReplayMismatch(reason, number - 1)
         steps.append(step)
         state = step.after
     trace = Trace(system, model, path.initial, tuple(steps), engine=engine, seed=seed)
@@ -85,13 +85,13 @@ def with_violation(trace: Trace, name: str, loop: int | None, expected: Violatio
             "none raises" if name == NO_EXCEPTION else f"the model has no property {name!r}"
         )
     if isinstance(violations, str):
-        raise no_violation(trace, violations)
+        raise no_violation_error(trace, violations)
     violation = next((v for v in violations if is_same_violation(v, expected)), violations[0])
     return replace(trace, property=name, violation=violation, loop_start=loop)
 
 
-def no_violation(trace: Trace, why: str) -> ReplayMismatch:
-    return ReplayMismatch(f"all {trace.length} steps replay, but {why}", trace.length)
+def no_violation_error(trace: Trace, reason: str) -> ReplayMismatch:
+    return ReplayMismatch(f"all {trace.length} steps replay, but {reason}", trace.length)
 
 
 def replay_recording(system: System, recording: Recording) -> Trace:
@@ -122,12 +122,12 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
         steps = tuple(replace(step, number=number) for number, step in enumerate(steps, 1))
         trace = Trace(system, model, header.initial, steps, engine=header.engine, seed=header.seed)
         if header.property is not None:
-            trace = with_violation(trace, header.property, loop, header.breach)
+            trace = with_violation(trace, header.property, loop, header.violation)
             if not recording.has_violation(trace.violation):
-                raise no_violation(trace, f"they show another violation: {trace.violation}")
+                raise no_violation_error(trace, f"they show another violation: {trace.violation}")
             for prop in model.properties:
                 if prop.name == header.property and not is_recurrent(model, prop, trace.vectors):
-                    raise no_violation(trace, "nothing leads back to the last state")
+                    raise no_violation_error(trace, "nothing leads back to the last state")
     except ReplayMismatch as error:
         raise ReplayMismatch("; ".join([str(error), *corrections]), error.executed) from None
     return replace(trace, warnings=tuple(corrections))
@@ -148,14 +148,14 @@ def replay_steps(
         mismatch = partial(step_mismatch, model, state, recorded.number)
         index = indices.get((recorded.kind, frozenset(recorded.arguments)))
         if index is None:
-            index = next(iter(recording.namesakes(model, recorded)), None)
+            index = next(iter(recording.steps_with_legacy_label(model, recorded)), None)
         if index is None:
             raise mismatch(f"the model has no step {recorded}")
         step = execute_step(presenter, model, recorded.number, index, state)
         if not is_recorded(recording, step):
             others = [
                 execute_step(presenter, model, recorded.number, other, state)
-                for other in recording.namesakes(model, recorded)
+                for other in recording.steps_with_legacy_label(model, recorded)
             ]
             possible = [other for other in (step, *others) if isinstance(other, TraceStep)]
             step = max(possible, key=partial(is_recorded, recording), default=step)
@@ -189,23 +189,23 @@ def is_recorded(recording: Recording, step: TraceStep | Disabled) -> bool:
     )
 
 
-def step_mismatch(model: Model, state: State, number: int, why: str) -> ReplayMismatch:
+def step_mismatch(model: Model, state: State, number: int, reason: str) -> ReplayMismatch:
     """Return the error for step `number`, with the steps that are enabled instead.
 
     If the step is missing only because the network has too few branches so far, listing the
     enabled steps raises RebuildModel, and the replay starts again.
     """
-    names = [str(step) for step in enabled(model, state)]
+    names = [str(step) for step in enabled_steps(model, state)]
     listed = ", ".join(names[:MAX_STEPS_LISTED]) or "nothing"
     if len(names) > MAX_STEPS_LISTED:
         listed += f" and {len(names) - MAX_STEPS_LISTED} more"
-    done = number - 1
-    prefix = f"the first {done} step{'s replay' if done > 1 else ' replays'}"
-    prefix = prefix if done else "no step replays"
-    return ReplayMismatch(f"step {number}: {why}; {prefix}; enabled there: {listed}", done)
+    replayed = number - 1
+    prefix = f"the first {replayed} step{'s replay' if replayed > 1 else ' replays'}"
+    prefix = prefix if replayed else "no step replays"
+    return ReplayMismatch(f"step {number}: {reason}; {prefix}; enabled there: {listed}", replayed)
 
 
-def enabled(model: Model, state: State) -> list[Step]:
+def enabled_steps(model: Model, state: State) -> list[Step]:
     """Return the steps that can fire in `state`, in the model's order."""
     return [step for step in model.steps if why_disabled(model, step, state) is None]
 

@@ -24,7 +24,7 @@ from roamcheck.spec.errors import HandlerError
 from roamcheck.spec.violation import Violation
 
 from .changes import Change
-from .fates import Message, channels
+from .fates import TrackedMessage, channel_slots
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,7 +106,7 @@ class Trace:
     @builtins.property
     def states(self) -> tuple[StateView, ...]:
         """The initial state, then the state after each step."""
-        links, _ = channels(self.model, self.vectors[0])
+        links, _ = channel_slots(self.model, self.vectors[0])
         vectors: list[Any] = self.vectors
         return tuple(
             StateView(
@@ -203,7 +203,7 @@ class Presenter(ABC):
         """Return the value of one slot in full."""
 
     @abstractmethod
-    def messages(self, trace: Trace) -> list[Message]:
+    def messages(self, trace: Trace) -> list[TrackedMessage]:
         """Return every message of the trace with its fate, in the order of sending."""
 
     def participants(self, trace: Trace) -> list[str]:

@@ -139,28 +139,28 @@ def find_violations(
 def finite_violations(
     space: StateSpace[S], prop: Property, states: Sequence[S]
 ) -> list[Violation] | str:
-    last, scope = states[-1], prop.kind
-    if scope in (
+    last, kind = states[-1], prop.kind
+    if kind in (
         PropertyKind.QUIESCENT,
         PropertyKind.RUN,
         PropertyKind.RECURRENT,
     ) and not space.is_quiescent(last):
-        return f"the last state is not quiescent, and {prop.name} is checked in {scope.value}"
-    if scope in (
+        return f"the last state is not quiescent, and {prop.name} is checked in {kind.value}"
+    if kind in (
         PropertyKind.RUN,
         PropertyKind.EVENTUALLY_ALWAYS,
         PropertyKind.LEADS_TO,
     ) and not space.may_stay(last):
         return "the execution cannot end in the last state: a move or a fair step remains"
-    if scope is PropertyKind.LEADS_TO:
+    if kind is PropertyKind.LEADS_TO:
         unmet = has_unmet_premise(space, prop, states, len(states) - 1)
         return [Violation("the run ends here")] if unmet else []
     violations = space.failing(prop, last)
-    if scope is PropertyKind.STABILIZATION and (
+    if kind is PropertyKind.STABILIZATION and (
         len(states) < 2 or space.failing(prop, states[-2]) == violations
     ):
         return f"the last step changes nothing that {prop.name} observes"
-    if scope is PropertyKind.REACHABILITY and not violations:
+    if kind is PropertyKind.REACHABILITY and not violations:
         return f"{prop.name} is not reached at its end"
     return violations
 

@@ -8,4 +8,4 @@ from roamcheck.checker.traces.trace import Trace
 
 def replay_parsed(recording: ScenarioRecording) -> Trace:
     """Replay the recording in the system that its header describes."""
-    return replay_recording(scenario_system(recording.header.question()), recording)
+    return replay_recording(scenario_system(recording.header.config()), recording)

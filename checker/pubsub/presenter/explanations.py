@@ -1,6 +1,4 @@
-"""Each breach of the papers' protocols as a sentence in a reader's terms, with the facts of the run
-that show it.
-"""
+"""Explain each violation of the published protocols in a sentence, with facts from the trace."""
 
 from __future__ import annotations
 
@@ -9,324 +7,329 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.traces.fates import GONE, LOST, RETURNED, TAKEN, Message
+from roamcheck.checker.traces.fates import DELIVERED, DROPPED, LOST, RETURNED, TrackedMessage
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.spec.messages import describe
 from roamcheck.spec.state import Broker
 
 from .trace import config_of
 
-# where time goes on: what is wrong at the end of a period may be mended in the next
+# With heartbeats, the next period may repair what is wrong at the end of this one.
 NEXT_PERIOD = "othing is left to happen", "othing happens before the next period"
-NOTHING = "Nothing is left to happen that would correct it."
+NO_CORRECTION = "Nothing is left to happen that would correct it."
 
 
-class Told(NamedTuple):
-    """What is wrong, and what is known of it."""
+class Explanation(NamedTuple):
+    """A one-sentence summary of a violation, and supporting detail."""
 
     sentence: str
     detail: str
 
 
-class Run(NamedTuple):
-    """What a sentence is made of."""
+class Evidence(NamedTuple):
+    """The facts from which an explanation is built."""
 
-    values: Mapping[str, str]  # of the breach; "?" for what it does not have
-    found: Trace
-    messages: list[Message]
+    values: Mapping[str, str]  # the violation's values; a missing name gives "?"
+    trace: Trace
+    messages: list[TrackedMessage]
 
 
-def breach(found: Trace, messages: list[Message]) -> Told:
-    """What the run shows."""
-    config = config_of(found)
-    if found.violation is None or found.property is None:
-        return Told(
+def explain_violation(trace: Trace, messages: list[TrackedMessage]) -> Explanation:
+    """Return the headline and the detail for a trace's page."""
+    config = config_of(trace)
+    if trace.violation is None or trace.property is None:
+        return Explanation(
             config.scenario.title, "A run that is shown for its own sake; nothing is wrong."
         )
-    if found.property == NO_EXCEPTION:
-        return Told("A handler raises an exception.", found.violation.conjunct)
-    run = Run(defaultdict(lambda: "?", found.violation.values), found, messages)
-    if found.loop_start is not None:
-        return goes_round(run, found.loop_start)
-    told = SENTENCES[found.property](run)
+    if trace.property == NO_EXCEPTION:
+        return Explanation("A handler raises an exception.", trace.violation.conjunct)
+    evidence = Evidence(defaultdict(lambda: "?", trace.violation.values), trace, messages)
+    if trace.loop_start is not None:
+        return explain_cycle(evidence, trace.loop_start)
+    explanation = EXPLAINERS[trace.property](evidence)
     if config.scenario.overlay is None:
-        return told
-    return told._replace(detail=told.detail.replace(*NEXT_PERIOD))
+        return explanation
+    return explanation._replace(detail=explanation.detail.replace(*NEXT_PERIOD))
 
 
-def subject(found: Trace) -> str:
-    """The event that the breach is about; the subscriber, if it is about routes."""
-    values = dict(found.violation.values) if found.violation else {}
-    if found.loop_start is not None:
-        turn = (step.message for step in found.steps[found.loop_start :])
-        return next((str(getattr(m, "event", "")) for m in turn if m is not None), "")
+def violation_subject(trace: Trace) -> str:
+    """Return the event that the violation concerns, or the subscriber if it concerns routes."""
+    values = dict(trace.violation.values) if trace.violation else {}
+    if trace.loop_start is not None:
+        cycle = (step.message for step in trace.steps[trace.loop_start :])
+        return next((str(getattr(m, "event", "")) for m in cycle if m is not None), "")
     if "published" in values:
         return values["received"].split(", ")[-1]
     return values.get("event") or values.get("subscriber", "")
 
 
-def goes_round(run: Run, loop: int) -> Told:
-    """An endless run."""
-    turn = [m for m in run.messages if m.fate == TAKEN and (m.ended or 0) > loop]
-    who = " and ".join(sorted({m.receiver for m in turn}))
-    event = subject(run.found)
-    what = f"Event {event}" if event else describe(turn[0].word) if turn else "The same"
-    last = run.found.length
-    return Told(
-        f"{what} goes round between {who or 'the same brokers'} for ever.",
+def explain_cycle(evidence: Evidence, loop: int) -> Explanation:
+    """Explain a lasso by the message that circulates in its cycle."""
+    cycle = [m for m in evidence.messages if m.fate == DELIVERED and (m.ended_at or 0) > loop]
+    receivers = " and ".join(sorted({m.receiver for m in cycle}))
+    event = violation_subject(evidence.trace)
+    label = f"Event {event}" if event else describe(cycle[0].payload) if cycle else "The same"
+    last = evidence.trace.length
+    return Explanation(
+        f"{label} goes round between {receivers or 'the same brokers'} for ever.",
         f"Steps {loop + 1}–{last} repeat, and nobody has to do anything else.",
     )
 
 
-def not_delivered(run: Run) -> Told:
-    """delivered, eventual-delivery"""
-    event, subscriber = run.values["event"], run.values["subscriber"]
-    return Told(f"Event {event} never reaches subscriber {subscriber}.", trail(run, event))
+def explain_undelivered(evidence: Evidence) -> Explanation:
+    event, subscriber = evidence.values["event"], evidence.values["subscriber"]
+    return Explanation(
+        f"Event {event} never reaches subscriber {subscriber}.",
+        describe_last_location(evidence, event),
+    )
 
 
-def trail(run: Run, event: str) -> str:
-    """Where an event was last seen: facts of the run alone."""
-    last_state = run.found.vectors[-1]
+def describe_last_location(evidence: Evidence, event: str) -> str:
+    """Return a sentence that says where the event was last queued or transmitted."""
+    last_state = evidence.trace.vectors[-1]
     for value in last_state:
         for subscriber, events in value.queues if isinstance(value, Broker) else ():
             if event in events:
                 return f"{value.me} still keeps it for {subscriber}, and nothing is left to happen."  # type: ignore[attr-defined]
-    carried = [m for m in run.messages if getattr(m.content, "event", None) == event]
+    carried = [m for m in evidence.messages if getattr(m.content, "event", None) == event]
     if not carried:
         return "No broker has sent it on."
-    last = max(carried, key=lambda m: (m.ended or 0, m.fate != TAKEN))
-    way = f"Last seen in {describe(last.content)} from {last.sender} to {last.receiver}"
-    return f"{way}: " + {
-        TAKEN: f"{last.receiver} took it in step {last.ended} and sent it to nobody.",
-        LOST: f"the radio lost it in step {last.ended}.",
-        GONE: f"it went with their link in step {last.ended}.",
+    last = max(carried, key=lambda m: (m.ended_at or 0, m.fate != DELIVERED))
+    route = f"Last seen in {describe(last.content)} from {last.sender} to {last.receiver}"
+    return f"{route}: " + {
+        DELIVERED: f"{last.receiver} took it in step {last.ended_at} and sent it to nobody.",
+        LOST: f"the radio lost it in step {last.ended_at}.",
+        DROPPED: f"it went with their link in step {last.ended_at}.",
         RETURNED: (
-            f"their link fell in step {last.ended}, it came back, and {last.sender} did nothing"
+            f"their link fell in step {last.ended_at}, it came back, and {last.sender} did nothing"
             " with it."
         ),
     }.get(last.fate, "it is still under way.")
 
 
-def twice(run: Run) -> Told:
-    """no-duplicate"""
-    event, subscriber = run.values["event"], run.values["subscriber"]
+def explain_duplicate(evidence: Evidence) -> Explanation:
+    event, subscriber = evidence.values["event"], evidence.values["subscriber"]
     copies = [
         m
-        for m in run.messages
-        if m.receiver == subscriber and m.fate == TAKEN and getattr(m.content, "event", 0) == event
+        for m in evidence.messages
+        if m.receiver == subscriber
+        and m.fate == DELIVERED
+        and getattr(m.content, "event", 0) == event
     ][:2]
-    sent = list(dict.fromkeys(f"{m.sender} in step {m.sent}" for m in copies))
-    by = f"{'Both were' if len(sent) == 1 else 'They were'} sent by {' and '.join(sent)}."
-    return Told(f"Subscriber {subscriber} receives event {event} twice.", by if sent else "")
+    sent = list(dict.fromkeys(f"{m.sender} in step {m.sent_at}" for m in copies))
+    senders = f"{'Both were' if len(sent) == 1 else 'They were'} sent by {' and '.join(sent)}."
+    return Explanation(
+        f"Subscriber {subscriber} receives event {event} twice.", senders if sent else ""
+    )
 
 
-def unwanted(run: Run) -> Told:
-    """no-replay"""
-    event, subscriber = run.values["event"], run.values["subscriber"]
-    return Told(
+def explain_unwanted_replay(evidence: Evidence) -> Explanation:
+    event, subscriber = evidence.values["event"], evidence.values["subscriber"]
+    return Explanation(
         f"Event {event} reaches subscriber {subscriber}, which had missed it and did not want it.",
         f"{subscriber} came back without replay.",
     )
 
 
-def other_matching(run: Run) -> Told:
-    """same-matching"""
-    v = run.values
-    return Told(
-        f"For event {v['event']} the first broker names {v['named']}; {v['broker']} would match"
-        f" {v['matching']}.",
+def explain_matching_difference(evidence: Evidence) -> Explanation:
+    values = evidence.values
+    return Explanation(
+        f"For event {values['event']} the first broker names {values['named']}; {values['broker']} would match"
+        f" {values['matching']}.",
         "A filter that had yet to reach one of them makes the difference.",
     )
 
 
-def out_of_order(run: Run) -> Told:
-    """publisher-order"""
-    v = run.values
-    return Told(
-        f"Subscriber {v['subscriber']} receives {v['received']}; {v['publisher']} published"
-        f" {v['published']}.",
+def explain_reordering(evidence: Evidence) -> Explanation:
+    values = evidence.values
+    return Explanation(
+        f"Subscriber {values['subscriber']} receives {values['received']}; {values['publisher']} published"
+        f" {values['published']}.",
         "The order of one publisher is not kept.",
     )
 
 
-def phantom(run: Run) -> Told:
-    """no-phantom"""
-    v = run.values
-    why = (
-        f"It matches none of the filters that {v['subscriber']} had asked for: {v['asked for']}."
-        if v["asked for"] != "?"
+def explain_phantom(evidence: Evidence) -> Explanation:
+    values = evidence.values
+    reason = (
+        f"It matches none of the filters that {values['subscriber']} had asked for: {values['asked for']}."
+        if values["asked for"] != "?"
         else "Nobody has published it."
     )
-    return Told(f"Subscriber {v['subscriber']} receives event {v['event']}, unasked.", why)
+    return Explanation(
+        f"Subscriber {values['subscriber']} receives event {values['event']}, unasked.", reason
+    )
 
 
-def no_way(run: Run) -> Told:
-    """no-routing-loop"""
-    subscriber, at = run.values["subscriber"], run.values["attached to"]
-    path = run.values["path"].removesuffix(" (down)").split(" → ")
-    last, way = path[-1], " → ".join(path)
+def explain_broken_route(evidence: Evidence) -> Explanation:
+    subscriber, home = evidence.values["subscriber"], evidence.values["attached to"]
+    path = evidence.values["path"].removesuffix(" (down)").split(" → ")
+    last, route = path[-1], " → ".join(path)
     before = path[-2] if len(path) > 1 else last
     if last == subscriber:
-        return Told(
-            f"{before} takes {subscriber} for its own; {subscriber} is at {at}.",
+        return Explanation(
+            f"{before} takes {subscriber} for its own; {subscriber} is at {home}.",
             f"An event for {subscriber} that comes to {before} goes no further.",
         )
     if last == "nowhere":
-        return Told(
+        return Explanation(
             f"{before} knows no way to subscriber {subscriber}.",
             f"What is for {subscriber} goes {' → '.join(path[:-1])} and ends there.",
         )
     if last == "(lost)":
-        return Told(
-            f"{before} has no way to subscriber {subscriber}, who is at {at}.",
+        return Explanation(
+            f"{before} has no way to subscriber {subscriber}, who is at {home}.",
             "Nothing is left to happen that would tell it.",
         )
     if last in path[:-1]:
-        return Told(
+        return Explanation(
             f"The way to subscriber {subscriber} runs in a circle.",
-            f"It goes {way}; {subscriber} is at {at}.",
+            f"It goes {route}; {subscriber} is at {home}.",
         )
-    return Told(
+    return Explanation(
         f"The way to subscriber {subscriber} breaks off at {before}.",
-        f"Its next hop is {last}, to which it has no link; {subscriber} is at {at}.",
+        f"Its next hop is {last}, to which it has no link; {subscriber} is at {home}.",
     )
 
 
-def two_ways(run: Run) -> Told:
-    """one-next-hop"""
-    v = run.values
-    hops = v["next hops"].replace(", ", " and to ")
-    return Told(
-        f"{v['broker']} sends what is for {v['subscriber']} two ways: to {hops}.",
+def explain_multiple_next_hops(evidence: Evidence) -> Explanation:
+    values = evidence.values
+    hops = values["next hops"].replace(", ", " and to ")
+    return Explanation(
+        f"{values['broker']} sends what is for {values['subscriber']} two ways: to {hops}.",
         "All filters of a subscriber should lead one way.",
     )
 
 
-def stranded(run: Run) -> Told:
-    """no-stranded-event"""
-    v = run.values
-    return Told(
-        f"{v['broker']} keeps {v['queue']} for {v['subscriber']} and will never send it.",
+def explain_stranded_event(evidence: Evidence) -> Explanation:
+    values = evidence.values
+    return Explanation(
+        f"{values['broker']} keeps {values['queue']} for {values['subscriber']} and will never send it.",
         "Nothing is left to happen.",
     )
 
 
-def wrong_distance(run: Run) -> Told:
-    """hop-count-exact"""
-    v = run.values
-    right = int(v["distance"]) + 1
-    return Told(
-        f"{v['broker']} takes {v['subscriber']} for {v['T_i(s).h']} hops away; it is {right}.",
-        NOTHING,
+def explain_wrong_hop_count(evidence: Evidence) -> Explanation:
+    values = evidence.values
+    expected = int(values["distance"]) + 1
+    return Explanation(
+        f"{values['broker']} takes {values['subscriber']} for {values['T_i(s).h']} hops away; it is {expected}.",
+        NO_CORRECTION,
     )
 
 
-def wrong_table(run: Run) -> Told:
-    """routing-converged"""
-    v = run.values
-    broker, subscriber, hop = v["broker"], v["subscriber"], v["next hop"]
+def explain_wrong_routing_table(evidence: Evidence) -> Explanation:
+    values = evidence.values
+    broker, subscriber, hop = values["broker"], values["subscriber"], values["next hop"]
     if hop == "(lost)":
-        return Told(
+        return Explanation(
             f"{broker} has no way to subscriber {subscriber}, though there is one.",
-            f"It leads over {v['overlay']}; nothing is left to happen that would tell {broker}.",
+            f"It leads over {values['overlay']}; nothing is left to happen that would tell {broker}.",
         )
     if hop != "?":
-        home = v["overlay"] == subscriber
-        where = f"{subscriber} is at {broker} itself" if home else f"the way is over {v['overlay']}"
-        return Told(f"{broker} sends what is for {subscriber} to {hop}; {where}.", NOTHING)
-    knows, whose = v["has"] if v["has"] != "?" else v["knows"], ""
+        home = values["overlay"] == subscriber
+        where = (
+            f"{subscriber} is at {broker} itself"
+            if home
+            else f"the way is over {values['overlay']}"
+        )
+        return Explanation(
+            f"{broker} sends what is for {subscriber} to {hop}; {where}.", NO_CORRECTION
+        )
+    knows, owner = values["has"] if values["has"] != "?" else values["knows"], ""
     if subscriber != "?":
-        whose = f" of {subscriber}"
-    return Told(f"{broker} should know {v['wanted']}{whose} and knows {knows}.", NOTHING)
-
-
-def too_new(run: Run) -> Told:
-    """timestamp-bound"""
-    v = run.values
-    return Told(
-        f"{v['broker']} has news of {v['subscriber']} that {v['subscriber']} never sent.",
-        listed(run),
+        owner = f" of {subscriber}"
+    return Explanation(
+        f"{broker} should know {values['wanted']}{owner} and knows {knows}.", NO_CORRECTION
     )
 
 
-def two_arrows(run: Run) -> Told:
-    """arrow"""
-    return Told("The two ends of a link do not agree on where a subscriber is.", listed(run))
+def explain_future_timestamp(evidence: Evidence) -> Explanation:
+    values = evidence.values
+    return Explanation(
+        f"{values['broker']} has news of {values['subscriber']} that {values['subscriber']} never sent.",
+        format_values(evidence),
+    )
 
 
-def ill_formed(run: Run) -> Told:
-    """well-formed"""
-    return Told("A table or a message names what does not exist, or says it twice.", listed(run))
+def explain_direction_conflict(evidence: Evidence) -> Explanation:
+    return Explanation(
+        "The two ends of a link do not agree on where a subscriber is.", format_values(evidence)
+    )
 
 
-def restless(run: Run) -> Told:
-    """eventual-quiescence: told as an endless run"""
-    return Told("The brokers never come to rest.", listed(run))
+def explain_ill_formed(evidence: Evidence) -> Explanation:
+    return Explanation(
+        "A table or a message names what does not exist, or says it twice.", format_values(evidence)
+    )
 
 
-def ring(run: Run) -> Told:
-    """no-hop-cycle"""
-    return Told(
+def explain_nontermination(evidence: Evidence) -> Explanation:
+    return Explanation("The brokers never come to rest.", format_values(evidence))
+
+
+def explain_hop_cycle(evidence: Evidence) -> Explanation:
+    return Explanation(
         "The next hops lead round in a ring.",
-        f"{run.values['next hops']}: who follows them never comes to a leader.",
+        f"{evidence.values['next hops']}: who follows them never comes to a leader.",
     )
 
 
-def never_settles(run: Run) -> Told:
-    """settles"""
-    step = run.found.steps[-1]
+def explain_unstable_tree(evidence: Evidence) -> Explanation:
+    step = evidence.trace.steps[-1]
     hops = (step.before[0].parents, step.after[0].parents)  # type: ignore[attr-defined]
     (b, old), (_, new) = next(pair for pair in zip(*hops, strict=True) if pair[0] != pair[1])
-    return Told(
+    return Explanation(
         "The tree is never at rest: it changes for ever, though nothing moves.",
         f"{b} leaves {old} for {new}, and time leads back to where it follows {old}.",
     )
 
 
-def two_leaders(run: Run) -> Told:
-    """one-leader"""
-    v = run.values
-    return Told(
-        f"{v['broker']} follows {v['follows']}, though it can hear of {v['the best is']}.",
+def explain_wrong_leader(evidence: Evidence) -> Explanation:
+    values = evidence.values
+    return Explanation(
+        f"{values['broker']} follows {values['follows']}, though it can hear of {values['the best is']}.",
         "It stays so, period after period.",
     )
 
 
-def no_tree(run: Run) -> Told:
-    """spanning-tree"""
-    v = run.values
-    return Told(
-        f"The next hops of {v['broker']} do not lead to its leader, {v['its leader']}.",
-        f"They go {v['path']}. It stays so, period after period.",
+def explain_broken_tree(evidence: Evidence) -> Explanation:
+    values = evidence.values
+    return Explanation(
+        f"The next hops of {values['broker']} do not lead to its leader, {values['its leader']}.",
+        f"They go {values['path']}. It stays so, period after period.",
     )
 
 
-def listed(run: Run) -> str:
-    """The values of the breach."""
-    said = run.found.violation
-    assert said is not None
-    return "; ".join([said.conjunct, *(f"{name} = {value}" for name, value in said.values)]) + "."
+def format_values(evidence: Evidence) -> str:
+    """Return the violation's text and values as one sentence."""
+    violation = evidence.trace.violation
+    assert violation is not None
+    return (
+        "; ".join([violation.conjunct, *(f"{name} = {value}" for name, value in violation.values)])
+        + "."
+    )
 
 
-SENTENCES: Mapping[str, Callable[[Run], Told]] = {
-    "well-formed": ill_formed,
-    "one-next-hop": two_ways,
-    "no-phantom": phantom,
-    "no-duplicate": twice,
-    "timestamp-bound": too_new,
-    "arrow": two_arrows,
-    "routing-converged": wrong_table,
-    "no-routing-loop": no_way,
-    "no-stranded-event": stranded,
-    "delivered": not_delivered,
-    "eventual-quiescence": restless,
-    "eventual-delivery": not_delivered,
-    "no-replay": unwanted,
-    "same-matching": other_matching,
-    "publisher-order": out_of_order,
-    "hop-count-exact": wrong_distance,
-    "no-hop-cycle": ring,
-    "settles": never_settles,
-    "one-leader": two_leaders,
-    "spanning-tree": no_tree,
+EXPLAINERS: Mapping[str, Callable[[Evidence], Explanation]] = {
+    "well-formed": explain_ill_formed,
+    "one-next-hop": explain_multiple_next_hops,
+    "no-phantom": explain_phantom,
+    "no-duplicate": explain_duplicate,
+    "timestamp-bound": explain_future_timestamp,
+    "arrow": explain_direction_conflict,
+    "routing-converged": explain_wrong_routing_table,
+    "no-routing-loop": explain_broken_route,
+    "no-stranded-event": explain_stranded_event,
+    "delivered": explain_undelivered,
+    "eventual-quiescence": explain_nontermination,
+    "eventual-delivery": explain_undelivered,
+    "no-replay": explain_unwanted_replay,
+    "same-matching": explain_matching_difference,
+    "publisher-order": explain_reordering,
+    "hop-count-exact": explain_wrong_hop_count,
+    "no-hop-cycle": explain_hop_cycle,
+    "settles": explain_unstable_tree,
+    "one-leader": explain_wrong_leader,
+    "spanning-tree": explain_broken_tree,
 }

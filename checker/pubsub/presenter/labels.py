@@ -7,58 +7,56 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 from roamcheck.spec.readings import NAMED_SETS, PRINTED, named_set
 
 
-def readings_label(question: ScenarioConfig) -> str:
+def readings_label(config: ScenarioConfig) -> str:
     """Return the name of the set of readings in force, or "mixed"."""
-    printed = KNOWN_PROTOCOLS[question.protocol].printed()
-    has_overlay = question.scenario.overlay is not None
+    printed = KNOWN_PROTOCOLS[config.protocol].printed()
+    has_overlay = config.scenario.overlay is not None
     sets = {name: named_set(name, has_overlay).with_values(printed) for name in NAMED_SETS}
-    return next((name for name, values in sets.items() if values == question.readings), "mixed")
+    return next((name for name, values in sets.items() if values == config.readings), "mixed")
 
 
-def readings_text(question: ScenarioConfig) -> str:
-    """The readings in force: the name of the set, and what differs from the printed values."""
-    label = readings_label(question)
+def readings_text(config: ScenarioConfig) -> str:
+    """Return the name of the set of readings, or how they differ from the printed values."""
+    label = readings_label(config)
     if label != "mixed":
         return label
-    printed = PRINTED.with_values(KNOWN_PROTOCOLS[question.protocol].printed()).as_dict(
+    printed = PRINTED.with_values(KNOWN_PROTOCOLS[config.protocol].printed()).as_dict(
         by_messages=True
     )
     return "printed but " + ", ".join(
         f"{name}={value}"
-        for name, value in question.reading_values(include_unused=True).items()
+        for name, value in config.reading_values(include_unused=True).items()
         if printed[name] != value
     )
 
 
-def assumptions_text(question: ScenarioConfig) -> str:
-    """The assumptions in force."""
-    return f"world {question.assume.world_text()}; {network_text(question)}"
+def assumptions_text(config: ScenarioConfig) -> str:
+    """Return the world and the other network assumptions in one line."""
+    return f"world {config.assume.world_text()}; {network_text(config)}"
 
 
-def network_text(question: ScenarioConfig) -> str:
-    """The assumptions that no world decides."""
-    assume, losses = question.assume, question.scenario.free.losses
+def network_text(config: ScenarioConfig) -> str:
+    """Return the assumptions about links, radio and heartbeats, without the world."""
+    assume, losses = config.assume, config.scenario.free.losses
     radio = (
         assume.radio
         if assume.radio == "reliable"
         else f"{assume.radio}({losses}{', ' + ' '.join(assume.lossy) if assume.lossy else ''})"
     )
-    repeats = (
-        f", repeats={question.scenario.free.repeats}" if question.scenario.free.repeats else ""
-    )
+    repeats = f", repeats={config.scenario.free.repeats}" if config.scenario.free.repeats else ""
     brokers = (
         f"in-flight={assume.in_flight}, client-links={assume.client_links}, radio={radio}{repeats}"
     )
-    overlay = question.scenario.overlay
+    overlay = config.scenario.overlay
     if overlay is None:
         return brokers
-    alone = question.protocol == OVERLAY
+    is_overlay_only = config.protocol == OVERLAY
     budgets = {"lost": overlay.lost, "late": overlay.late}
     heartbeats = ", ".join(
         [
             f"misses={overlay.misses}",
             *(f"{name}={count}" for name, count in budgets.items() if count),
-            "flood, timeout" + ", exchange" * (not alone),
+            "flood, timeout" + ", exchange" * (not is_overlay_only),
         ]
     )
-    return f"heartbeats: {heartbeats}" + f"; {brokers}" * (not alone)
+    return f"heartbeats: {heartbeats}" + f"; {brokers}" * (not is_overlay_only)

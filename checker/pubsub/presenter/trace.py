@@ -11,8 +11,15 @@ from roamcheck.checker.failures import INDENT
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.line_tags import Legend, Lines, printed_lines
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
-from roamcheck.checker.traces.changes import Change, changes, in_full
-from roamcheck.checker.traces.fates import GONE, LOST, TAKEN, Message, Way, follow
+from roamcheck.checker.traces.changes import Change, diff_states, format_slot
+from roamcheck.checker.traces.fates import (
+    DELIVERED,
+    DROPPED,
+    LOST,
+    Channel,
+    TrackedMessage,
+    track_messages,
+)
 from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.model.interface import Model, State, Step, Value, step_input
 from roamcheck.model.pubsub.heartbeats import Heartbeats
@@ -24,7 +31,10 @@ from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-AGAIN = {properties.AGAIN: "here", properties.SAME: "to where it was before the last step"}
+RECURRING_STATE = {
+    properties.AGAIN: "here",
+    properties.SAME: "to where it was before the last step",
+}
 
 
 @dataclass(frozen=True)
@@ -41,21 +51,21 @@ class PubSubPresenter(Presenter):
         return headline(step)
 
     def changes(self, step: TraceStep) -> tuple[Change, ...]:
-        return changes(step.model, step.before, step.after)
+        return diff_states(step.model, step.before, step.after)
 
     def slot_lines(self, value: Value) -> Iterator[str]:
-        return in_full(value)
+        return format_slot(value)
 
-    def messages(self, trace: Trace) -> list[Message]:
+    def messages(self, trace: Trace) -> list[TrackedMessage]:
         config = self.config
         returns = KNOWN_PROTOCOLS[config.protocol].queues and config.assume.in_flight != "lost"
-        messages = follow(
+        messages = track_messages(
             trace.model,
             trace.vectors[0],
             trace.steps,
             lambda message: returns and isinstance(message.content, EVENTFUL),
         )
-        return sorted([*messages, *heartbeats(trace)], key=lambda message: message.sent)
+        return sorted([*messages, *track_heartbeats(trace)], key=lambda message: message.sent_at)
 
     def participants(self, trace: Trace) -> list[str]:
         overlay = trace.vectors[0][0]
@@ -63,7 +73,7 @@ class PubSubPresenter(Presenter):
         return super().participants(trace) or [broker for broker, _ in overlay.parents]
 
     def transmitted(self, step: TraceStep) -> Any:
-        return heard(step) if step.action in ("hear", "miss") else step.message
+        return heartbeat_of(step) if step.action in ("hear", "miss") else step.message
 
     def source_lines(self, step: Step, before: State) -> str:
         return describe_lines(
@@ -75,7 +85,7 @@ class PubSubPresenter(Presenter):
 
     def recurrence(self, trace: Trace) -> str | None:
         info = PROPERTIES.get(trace.property or "")
-        where = AGAIN.get(info.scope) if info else None
+        where = RECURRING_STATE.get(info.scope) if info else None
         return where and f"and time leads back {where}, again and again"
 
     def explain(self, trace: Trace) -> str:
@@ -100,54 +110,52 @@ def executed_lines(step: TraceStep) -> tuple[Lines, ...]:
     return printed_lines(step.step, step.before, margin) if step.error is None else ()
 
 
-def step_text(replayed: TraceStep, tag: str) -> Iterator[str]:
+def step_text(step: TraceStep, tag: str) -> Iterator[str]:
     """Yield a step's headline, with `tag` for its printed lines, and its changes."""
-    yield f"{replayed.number:>4}  {replayed}{f'   [{tag}]' if tag else ''}"
-    for change in replayed.changes:
-        slot, what = change.slot, change.what
+    yield f"{step.number:>4}  {step}{f'   [{tag}]' if tag else ''}"
+    for change in step.changes:
+        slot, description = change.slot, change.description
         if slot.startswith("in doubt "):
             continue
-        if "→" in slot and what.startswith("+ "):
+        if "→" in slot and description.startswith("+ "):
             sender, receiver = slot.removeprefix("returned ").split("→")
             verb = (
                 "will learn that it was not delivered to" if slot.startswith("returned ") else "to"
             )
             yield (
-                f"{INDENT}{sender} sends {what[2:]} to {receiver}"
+                f"{INDENT}{sender} sends {description[2:]} to {receiver}"
                 if verb == "to"
-                else f"{INDENT}{sender} {verb} {receiver}: {what[2:]}"
+                else f"{INDENT}{sender} {verb} {receiver}: {description[2:]}"
             )
         elif "→" in slot and not (
-            replayed.message is not None and what == f"− {describe(replayed.message)}"
+            step.message is not None and description == f"− {describe(step.message)}"
         ):
-            yield f"{INDENT}{slot}: {what[2:]} is gone with the link"
-        # the overlay's links say the same
+            yield f"{INDENT}{slot}: {description[2:]} is gone with the link"
+        # Neighbour changes are omitted, because the overlay's link changes repeat them.
         elif (
             "→" not in slot
             and not slot.startswith("fallen ")
-            and not what.startswith(("N + ", "N − "))
+            and not description.startswith(("N + ", "N − "))
         ):
             yield f"{INDENT}{change}"
 
 
-def headline(replayed: TraceStep) -> str:
-    """A step in words."""
-    arguments, message = dict(replayed.step.arguments), replayed.message
-    what = describe(message) if message is not None else ""
-    who = arguments.get("subscriber") or arguments.get("publisher") or arguments.get("broker", "")
-    match replayed.step.action:
+def headline(step: TraceStep) -> str:
+    """Return a step as one sentence."""
+    arguments, message = dict(step.step.arguments), step.message
+    description = describe(message) if message is not None else ""
+    actor = arguments.get("subscriber") or arguments.get("publisher") or arguments.get("broker", "")
+    match step.step.action:
         case "deliver":
-            return f"{arguments['to']} takes {what} from {arguments['from']}"
+            return f"{arguments['to']} takes {description} from {arguments['from']}"
         case "return":
-            return f"{arguments['to']} learns that {what} was not delivered to {arguments['from']}"
+            return f"{arguments['to']} learns that {description} was not delivered to {arguments['from']}"
         case "acknowledge":
-            return f"{arguments['to']} learns that {arguments['from']} has taken {what}"
+            return f"{arguments['to']} learns that {arguments['from']} has taken {description}"
         case "doubt":
-            return (
-                f"{arguments['to']} takes {what} for undelivered, though {arguments['from']} has it"
-            )
+            return f"{arguments['to']} takes {description} for undelivered, though {arguments['from']} has it"
         case "lose":
-            return f"the radio loses {what} from {arguments['from']} to {arguments['to']}"
+            return f"the radio loses {description} from {arguments['from']} to {arguments['to']}"
         case "timeout":
             return (
                 f"the timer of {arguments['from']} for {arguments['to']} runs out: it sends again"
@@ -159,17 +167,17 @@ def headline(replayed: TraceStep) -> str:
                 " sends again what is not acknowledged yet"
             )
         case "notice":
-            return f"{who} notices that its link to {arguments['to']} has fallen"
+            return f"{actor} notices that its link to {arguments['to']} has fallen"
         case "period":
             return "the next period begins"
         case "half":
             return "half the period is over: who has not heard its next hop may follow another"
         case "beat":
-            return f"{who}, the leader, begins a round"
+            return f"{actor}, the leader, begins a round"
         case "stand":
-            return f"{who} has missed too many rounds, and leads"
+            return f"{actor} has missed too many rounds, and leads"
         case "hear" | "miss" | "delay" as action:
-            beat, ends = heard(replayed), (arguments["from"], arguments["to"])
+            beat, ends = heartbeat_of(step), (arguments["from"], arguments["to"])
             if action == "hear":
                 return f"{ends[1]} hears {beat} from {ends[0]}{', late' * ('late' in arguments)}"
             if action == "delay":
@@ -178,64 +186,67 @@ def headline(replayed: TraceStep) -> str:
         case "link-up":
             return f"{' and '.join(arguments['link'].split('–'))} hear each other again"
         case "turn":
-            return f"the heartbeat of the new leader reaches {who}, which turns round"
+            return f"the heartbeat of the new leader reaches {actor}, which turns round"
         case "publish":
-            return f"{who} publishes {arguments['event']}"
+            return f"{actor} publishes {arguments['event']}"
         case "subscribe" | "unsubscribe" as verb:
-            return f"{who} {verb}s {'to' if verb == 'subscribe' else 'from'} {arguments['filter']}"
+            return (
+                f"{actor} {verb}s {'to' if verb == 'subscribe' else 'from'} {arguments['filter']}"
+            )
         case "attach":
             was_there = any(
-                isinstance(value, Subscriber) and (value.me, value.broker) == (who, arguments["to"])
-                for value in replayed.before
+                isinstance(value, Subscriber)
+                and (value.me, value.broker) == (actor, arguments["to"])
+                for value in step.before
             )
-            return f"{who} {'resumes at' if was_there else 'attaches to'} {arguments['to']}"
+            return f"{actor} {'resumes at' if was_there else 'attaches to'} {arguments['to']}"
         case "detach":
-            return f"{who} detaches"
+            return f"{actor} detaches"
         case "link-down":
             return f"the link {arguments['link']} falls"
         case "migrate":
-            return f"{who} migrates to {arguments['to']}"
+            return f"{actor} migrates to {arguments['to']}"
         case "merge":
-            return f"{who} joins {arguments['to']}, and two components merge"
+            return f"{actor} joins {arguments['to']}, and two components merge"
         case "crash":
-            return f"{who} crashes ({arguments['state']})"
-    return str(replayed.step)
+            return f"{actor} crashes ({arguments['state']})"
+    return str(step.step)
 
 
-def heard(replayed: TraceStep) -> Heartbeat:
-    """The heartbeat that a step of the overlay is about."""
-    overlay, arguments = replayed.before[0], dict(replayed.step.arguments)
+def heartbeat_of(step: TraceStep) -> Heartbeat:
+    """Return the heartbeat that a `hear`, `miss` or `delay` step consumes."""
+    overlay, arguments = step.before[0], dict(step.step.arguments)
     assert isinstance(overlay, Heartbeats)
-    way = (arguments["from"], arguments["to"])
+    channel = (arguments["from"], arguments["to"])
     if "late" in arguments:
-        return sorted({beat for one, beat in overlay.late if one == way})[
+        return sorted({beat for candidate, beat in overlay.late if candidate == channel})[
             int(arguments["late"]) - 1
         ]
-    return next(beats[0] for one, beats in overlay.air if one == way)
+    return next(beats[0] for candidate, beats in overlay.air if candidate == channel)
 
 
-def heartbeats(found: Trace) -> Iterator[Message]:
-    """Those of an overlay by messages."""
-    flying: dict[Way, list[Message]] = defaultdict(list)
-    late: dict[Way, list[Message]] = defaultdict(list)
-    for done in found.steps:
-        overlay, given = done.after[0], dict(done.step.arguments)
+def track_heartbeats(trace: Trace) -> Iterator[TrackedMessage]:
+    """Yield each heartbeat of the trace. Its fate is filled in as the iteration proceeds."""
+    in_flight: dict[Channel, list[TrackedMessage]] = defaultdict(list)
+    late: dict[Channel, list[TrackedMessage]] = defaultdict(list)
+    for step in trace.steps:
+        overlay, arguments = step.after[0], dict(step.step.arguments)
         if not isinstance(overlay, Heartbeats):
             return
-        if done.step.action in ("hear", "miss", "delay"):
-            way = given["from"], given["to"]
-            message = late[way].pop(0) if "late" in given else flying[way].pop(0)
-            if done.step.action == "delay":
-                late[way].append(message)
+        if step.step.action in ("hear", "miss", "delay"):
+            channel = arguments["from"], arguments["to"]
+            message = late[channel].pop(0) if "late" in arguments else in_flight[channel].pop(0)
+            if step.step.action == "delay":
+                late[channel].append(message)
             else:
-                message.ended, message.fate = done.number, LOST
-            if done.step.action == "hear":
-                message.fate = TAKEN
-        air: dict[Way, tuple[Heartbeat, ...]] = {**dict(overlay.air)}
-        for way in sorted({*air, *flying}):
-            if len(air.get(way, ())) < len(flying[way]):
-                for message in flying.pop(way):
-                    message.ended, message.fate = done.number, GONE
-            for word in air.get(way, ())[len(flying[way]) :]:
-                flying[way].append(Message(*way, word, done.number))
-                yield flying[way][-1]
+                message.ended_at, message.fate = step.number, LOST
+            if step.step.action == "hear":
+                message.fate = DELIVERED
+        air: dict[Channel, tuple[Heartbeat, ...]] = {**dict(overlay.air)}
+        for channel in sorted({*air, *in_flight}):
+            if len(air.get(channel, ())) < len(in_flight[channel]):
+                for message in in_flight.pop(channel):
+                    message.ended_at, message.fate = step.number, DROPPED
+            for heartbeat in air.get(channel, ())[len(in_flight[channel]) :]:
+                in_flight[channel].append(TrackedMessage(*channel, heartbeat, step.number))
+                yield in_flight[channel][-1]

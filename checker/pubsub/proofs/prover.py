@@ -12,7 +12,7 @@ from typing import Any
 
 from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, apply, protocols_of
 from roamcheck.checker.pubsub.solver import Undecided
-from roamcheck.checker.traces.changes import changes, in_full
+from roamcheck.checker.traces.changes import diff_states, format_slot
 from roamcheck.model.encoding import to_data
 from roamcheck.spec.errors import (
     UsageError,
@@ -327,9 +327,9 @@ def told(example: Counterexample | Unkept) -> Iterator[str]:
             or (example.message is not None and value == (example.message,))
         ):
             continue
-        for line in in_full(value):
+        for line in format_slot(value):
             yield f"  before  {spec.name}: {line}"
-    for change in changes(example.model, example.before, example.after):
+    for change in diff_states(example.model, example.before, example.after):
         yield f"  change  {change}"
     yield f"  fails   {example.breach}"
 

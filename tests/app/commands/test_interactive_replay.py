@@ -1,6 +1,4 @@
-"""Stepping through a run: every line of input has an answer, and the
-command does it on a pipe as on a terminal.
-"""
+"""`replay --interactive` responds to every line of input, from a terminal or a pipe."""
 
 import subprocess
 import sys
@@ -19,11 +17,11 @@ SYSTEM = load("child-above-parent", world="ideal")
 
 @cache
 def lasso() -> Trace:
-    """A run of nine steps, of which the last two repeat for ever."""
+    """Return a trace of nine steps, of which the last two form a cycle."""
     return check(SYSTEM).traces["eventual-quiescence"]
 
 
-def test_it_goes_forward_to_the_end_and_back_to_the_start() -> None:
+def test_next_and_previous_traverse_the_whole_trace() -> None:
     session = Session(SYSTEM, lasso())
     for number in range(1, 10):
         assert session.execute("n" if number % 2 else "next").startswith(f"{number:>4}  ")
@@ -41,7 +39,7 @@ def test_it_goes_forward_to_the_end_and_back_to_the_start() -> None:
     assert session.state == lasso().vectors[0]
 
 
-def test_it_goes_to_a_step() -> None:
+def test_go_jumps_to_a_step_and_rejects_bad_numbers() -> None:
     session = Session(SYSTEM, lasso())
     assert session.execute("g 3").startswith(
         "   3  b4 takes BMIG(C=[(s1, 1, 2)], O=[], h=0) from b3"
@@ -54,7 +52,7 @@ def test_it_goes_to_a_step() -> None:
     assert Session(SYSTEM, lasso(), 3).prompt == "[3/9] "
 
 
-def test_it_shows_a_broker_a_client_or_a_channel_in_full() -> None:
+def test_state_prints_a_broker_client_or_channel() -> None:
     session = Session(SYSTEM, lasso())
     session.execute("g 2")
     assert session.execute("s b4").splitlines()[0] == "b4"
@@ -70,7 +68,7 @@ def test_it_shows_a_broker_a_client_or_a_channel_in_full() -> None:
     assert "b1→b2" not in shown  # empty
 
 
-def test_it_says_what_is_enabled_and_why_a_step_is_not() -> None:
+def test_enabled_lists_steps_and_why_names_the_guard() -> None:
     session = Session(SYSTEM, lasso())
     session.execute("g 2")
     assert "deliver(b3, b4)" in session.execute("e").splitlines()
@@ -87,7 +85,7 @@ def test_it_says_what_is_enabled_and_why_a_step_is_not() -> None:
     assert "deliver(b3, b4)" in session.execute("w fly")
 
 
-def test_help_and_leaving() -> None:
+def test_help_unknown_command_and_quit() -> None:
     session = Session(SYSTEM, lasso())
     assert session.execute("h") == HELP
     assert session.execute("sing") == "no command 'sing'; h lists them"
@@ -105,7 +103,7 @@ def test_help_and_leaving() -> None:
         max_size=6,
     )
 )
-def test_any_lines_have_answers(lines: list[str]) -> None:
+def test_every_input_line_gets_a_response(lines: list[str]) -> None:
     session = Session(SYSTEM, lasso())
     for line in lines:
         assert session.execute(line) or session.done
@@ -122,39 +120,39 @@ def trace_file(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
-def run(path: Path, *options: str, typed: bytes = b"") -> tuple[int, str, str]:
-    done = subprocess.run(
+def run_replay(path: Path, *options: str, typed: bytes = b"") -> tuple[int, str, str]:
+    process = subprocess.run(
         [sys.executable, "-m", "roamcheck", "replay", str(path), *options],
         input=typed,
         capture_output=True,
         check=False,
     )
-    return done.returncode, done.stdout.decode(), done.stderr.decode()
+    return process.returncode, process.stdout.decode(), process.stderr.decode()
 
 
 @pytest.mark.parametrize(
     "typed", [b"n\nw deliver(b4, b1)\nq\n", b"n\nw deliver(b4, b1)\n", b"n\n\xff\xfe\n"]
 )
-def test_it_reads_a_pipe_to_its_end(trace_file: Path, typed: bytes) -> None:
-    code, out, err = run(trace_file, "--interactive", typed=typed)
+def test_interactive_replay_reads_piped_input_to_the_end(trace_file: Path, typed: bytes) -> None:
+    code, out, err = run_replay(trace_file, "--interactive", typed=typed)
     assert (code, err) == (0, "")
     if b"\xff" not in typed:
         assert "b4 migrates to b1" in out
         assert "deliver(b4, b1) can fire" in out
 
 
-def test_it_starts_at_the_step_asked_for_and_does_not_go_with_json(trace_file: Path) -> None:
-    assert "[3/9] " in run(trace_file, "--interactive", "--step", "3")[1]
-    code, out, err = run(trace_file, "--interactive", "--json", "-", typed=b"n\n")
+def test_interactive_replay_honours_step_and_rejects_json(trace_file: Path) -> None:
+    assert "[3/9] " in run_replay(trace_file, "--interactive", "--step", "3")[1]
+    code, out, err = run_replay(trace_file, "--interactive", "--json", "-", typed=b"n\n")
     assert (code, out) == (2, "")
     assert "leave out --interactive" in err
 
 
-def test_a_step_alone_is_told_as_text_only(trace_file: Path) -> None:
-    code, out, err = run(trace_file, "--step", "3", "--to", "itf")
-    assert (code, out) == run(trace_file, "--to", "itf")[:2]
+def test_step_option_warns_with_exports_and_checks_its_range(trace_file: Path) -> None:
+    code, out, err = run_replay(trace_file, "--step", "3", "--to", "itf")
+    assert (code, out) == run_replay(trace_file, "--to", "itf")[:2]
     assert code == 0
     assert "--step has no effect with --to itf" in err
-    code, _, err = run(trace_file, "--step", "10")
+    code, _, err = run_replay(trace_file, "--step", "10")
     assert code == 2
     assert "has no step 10; it has 9" in err

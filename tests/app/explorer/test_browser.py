@@ -1,4 +1,4 @@
-"""The pages in a browser, by the keys and clicks of somebody who reads them."""
+"""Drive trace pages and the explorer in Chromium with keys and clicks."""
 
 from __future__ import annotations
 
@@ -28,29 +28,29 @@ pytestmark = [
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Any]:
     with playwright.sync_playwright() as driver:
-        found = driver.chromium.launch(executable_path=CHROMIUM)
-        yield found
-        found.close()
+        chromium = driver.chromium.launch(executable_path=CHROMIUM)
+        yield chromium
+        chromium.close()
 
 
 @pytest.fixture
 def tab(browser: Any) -> Iterator[Any]:
-    """A page that must ask nobody else for anything, and say nothing on the console."""
+    """Yield a tab, and assert afterwards that it made no external request and logged nothing."""
     tab = browser.new_page(viewport={"width": 1400, "height": 900})
-    heard, asked = [], []
-    tab.on("console", lambda message: heard.append(message.text))
-    tab.on("pageerror", lambda error: heard.append(str(error)))
-    tab.on("dialog", lambda dialog: heard.append(dialog.message))
-    tab.on("request", lambda request: asked.append(request.url))
+    console_output, requests = [], []
+    tab.on("console", lambda message: console_output.append(message.text))
+    tab.on("pageerror", lambda error: console_output.append(str(error)))
+    tab.on("dialog", lambda dialog: console_output.append(dialog.message))
+    tab.on("request", lambda request: requests.append(request.url))
     yield tab
-    assert heard == []
-    assert [url for url in asked if not url.startswith(("file:", "data:", "http://127."))] == []
+    assert console_output == []
+    assert [url for url in requests if not url.startswith(("file:", "data:", "http://127."))] == []
     tab.close()
 
 
 @pytest.fixture(scope="module")
-def breach(tmp_path_factory: pytest.TempPathFactory) -> str:
-    """The page of the first thing that one sees in the README."""
+def trace_url(tmp_path_factory: pytest.TempPathFactory) -> str:
+    """Return the URL of the page for the `delivered` counterexample of child-above-parent."""
     result = check(load("child-above-parent", world="ideal"), properties="delivered")
     trace = tmp_path_factory.mktemp("page") / "trace.jsonl"
     result.traces["delivered"].save(trace)
@@ -59,8 +59,8 @@ def breach(tmp_path_factory: pytest.TempPathFactory) -> str:
     return written.as_uri()
 
 
-def test_a_breach_is_stepped_through(tab: Any, breach: str) -> None:
-    tab.goto(breach)
+def test_arrow_keys_step_through_a_counterexample(tab: Any, trace_url: str) -> None:
+    tab.goto(trace_url)
     assert tab.locator("h1").inner_text() == "Event e1 never reaches subscriber s1."
     assert tab.locator(".wide .m .cross").count() == 2
     trees = set()
@@ -72,8 +72,8 @@ def test_a_breach_is_stepped_through(tab: Any, breach: str) -> None:
     assert len(trees) == 3
 
 
-def test_each_thing_that_can_be_clicked_tells_more(tab: Any, breach: str) -> None:
-    tab.goto(breach)
+def test_clicking_nodes_messages_and_steps_shows_details(tab: Any, trace_url: str) -> None:
+    tab.goto(trace_url)
     tab.locator('.heads [data-node="b4"]').click()
     assert tab.locator("#more h2").inner_text() == "b4 after step 6"
     assert tab.locator("#more ins").count() > 0
@@ -88,7 +88,7 @@ def test_each_thing_that_can_be_clicked_tells_more(tab: Any, breach: str) -> Non
     assert tab.locator("#more").inner_text() == ""
 
 
-def test_hostile_names_do_nothing(tab: Any, tmp_path: Path) -> None:
+def test_markup_in_node_names_is_not_executed(tab: Any, tmp_path: Path) -> None:
     write_text(tmp_path / "page.html", hostile_page())
     tab.goto((tmp_path / "page.html").as_uri())
     tab.locator(".heads button").first.click()
@@ -106,7 +106,7 @@ def served() -> Iterator[str]:
     server.server_close()
 
 
-def test_one_clicks_ones_way_to_the_breach(tab: Any, served: str) -> None:
+def test_clicking_next_steps_reaches_the_violation(tab: Any, served: str) -> None:
     tab.goto(served)
     for step in (
         "b4 moves to b1",
@@ -128,7 +128,7 @@ def test_one_clicks_ones_way_to_the_breach(tab: Any, served: str) -> None:
     assert tab.locator("h1.bad").count() == 1
 
 
-def test_one_goes_to_where_a_condition_holds(tab: Any, served: str) -> None:
+def test_search_box_goes_to_a_state_that_satisfies_the_condition(tab: Any, served: str) -> None:
     tab.goto(served)
     tab.locator("input[name=where]").fill('"e1" in s1.received')
     with tab.expect_navigation():

@@ -1,4 +1,4 @@
-"""What a page of a run says, without a browser."""
+"""The content of trace pages, tested without a browser."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from urllib.request import Request, urlopen
 import pytest
 
 from roamcheck import ALL, Network, System, Tell, Trace, check, load, replay
-from roamcheck.app.explorer import export as forms
+from roamcheck.app.explorer import export as page_export
 from roamcheck.app.explorer import network_view, page, pubsub_view, shiviz
 from roamcheck.app.explorer.condition import ConditionError, parse
 from roamcheck.app.explorer.server import Explorer
-from roamcheck.checker.outlook import Endings
-from roamcheck.checker.pubsub.presenter.explanations import SENTENCES, breach
+from roamcheck.checker.outlook import Lookahead
+from roamcheck.checker.pubsub.presenter.explanations import EXPLAINERS, explain_violation
 from roamcheck.checker.sampling.lazy_graph import Graph
 from roamcheck.checker.traces import export
 from roamcheck.checker.traces.replay import Execution, build_trace
@@ -39,24 +39,24 @@ TRACES = sorted((Path(__file__).parents[3] / "traces").glob("*.jsonl"))
 
 @pytest.mark.parametrize("path", TRACES, ids=lambda path: path.stem)
 @pytest.mark.integration
-def test_the_crosses_are_what_is_told_as_lost_or_gone(path: Path) -> None:
-    found = replay(path)
-    told = str(found)
-    shown = page.svg(pubsub_view.picture(found))
-    lacks = shown.count(">no e")  # a cross below the line of who is left without
-    falls = shown.count(">link falls<")
-    crosses = shown.count('class="cross"') - lacks - falls
-    assert crosses == told.count("is gone with the link") + told.count("the radio loses")
+def test_chart_has_a_cross_per_lost_or_dropped_message(path: Path) -> None:
+    trace = replay(path)
+    text = str(trace)
+    svg = page.svg(pubsub_view.build_view(trace))
+    missing_events = svg.count(">no e")  # a cross marks the subscriber that misses an event
+    link_failures = svg.count(">link falls<")
+    crosses = svg.count('class="cross"') - missing_events - link_failures
+    assert crosses == text.count("is gone with the link") + text.count("the radio loses")
 
 
 def random_trace(system: System, seed: int) -> Trace:
     """Return a random execution of at most thirty steps."""
 
     def walk(model: Model) -> Trace:
-        graph, chance, steps = Graph(model), random.Random(seed), list[int]()
+        graph, rng, steps = Graph(model), random.Random(seed), list[int]()
         node = graph.initial()
         while len(steps) < 30 and (edges := [e for e in graph.out(node) if e[1] is not node]):
-            step, node = chance.choice(edges)
+            step, node = rng.choice(edges)
             steps.append(step)
         return build_trace(system, model, Execution(tuple(steps)), engine="explore")
 
@@ -72,29 +72,29 @@ def random_trace(system: System, seed: int) -> Trace:
         ("free-star", {}),
     ],
 )
-def test_any_run_can_be_shown(
+def test_view_of_a_random_trace_agrees_with_its_text(
     scenario: str, reading: dict[str, str], seed: int, tmp_path: Path
 ) -> None:
     system = load(scenario, protocol="mft-pubsub-r", reading=reading, world="ideal")
     random_trace(system, seed).save(tmp_path / "trace.jsonl")
-    found = replay(tmp_path / "trace.jsonl")
-    told, shown = str(found), pubsub_view.picture(found)
-    ends = [arrow.message.fate for arrow in shown.arrows]
-    assert ends.count("gone") + ends.count("returned") == told.count("is gone with the link")
-    assert ends.count("lost") == told.count("the radio loses")
-    assert export.mermaid(found).startswith("sequenceDiagram")
+    trace = replay(tmp_path / "trace.jsonl")
+    text, view = str(trace), pubsub_view.build_view(trace)
+    ends = [arrow.message.fate for arrow in view.arrows]
+    assert ends.count("gone") + ends.count("returned") == text.count("is gone with the link")
+    assert ends.count("lost") == text.count("the radio loses")
+    assert export.mermaid(trace).startswith("sequenceDiagram")
 
 
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("links", [{"duplicates": ALL, "order": "any"}, {"duplicates": 1}])
-def test_what_is_under_way_in_the_end_is_what_the_links_hold(links: Any, seed: int) -> None:
+def test_unfinished_arrows_match_the_messages_in_flight(links: Any, seed: int) -> None:
     trace = random_trace(load(replace(network_of("cafe"), losses=1, **links)), seed)
-    arrows = network_view.picture(trace).arrows
+    arrows = network_view.build_view(trace).arrows
     held = len(trace.states[-1].in_flight)
-    assert sum(arrow.message.ended is None for arrow in arrows) == held
+    assert sum(arrow.message.ended_at is None for arrow in arrows) == held
 
 
-def test_what_was_broken_once_stays_a_breach() -> None:
+def test_explorer_reports_a_violation_in_an_earlier_state() -> None:
     lamp = {"a": Lamp()}
     net = Network(lamp, [], [[Tell("a", "on"), Tell("a", "off")]], always=[dark])
     result = check(net)
@@ -108,42 +108,42 @@ def dark(a: Any) -> bool:
     return not a.on
 
 
-def test_each_property_has_its_sentence() -> None:
-    assert SENTENCES.keys() == PROPERTIES.keys()
+def test_every_property_has_an_explainer() -> None:
+    assert EXPLAINERS.keys() == PROPERTIES.keys()
 
 
 @pytest.mark.parametrize("path", TRACES, ids=lambda path: path.stem)
-def test_a_sentence_has_no_gaps(path: Path) -> None:
-    found = replay(path)
-    told = breach(found, found.system.presenter.messages(found))
-    assert "?" not in told.sentence + told.detail
-    assert told.sentence
+def test_explanation_has_no_missing_values(path: Path) -> None:
+    trace = replay(path)
+    explanation = explain_violation(trace, trace.system.presenter.messages(trace))
+    assert "?" not in explanation.sentence + explanation.detail
+    assert explanation.sentence
 
 
-def test_the_step_that_decides_is_the_first_after_which_all_goes_wrong() -> None:
-    found = replay(next(path for path in TRACES if path.stem == "modular.no-duplicate"))
-    states = found.vectors
-    (of,) = [of for of in found.model.properties if of.name == "no-duplicate"]
-    endings = Endings(found.model, of)
-    decides = endings.decisive(states)
-    assert decides == 6
-    before, after = (Endings(found.model, of).after(states[n]) for n in (decides - 1, decides))
+def test_point_of_no_return_separates_can_fail_from_must_fail() -> None:
+    trace = replay(next(path for path in TRACES if path.stem == "modular.no-duplicate"))
+    states = trace.vectors
+    (prop,) = [prop for prop in trace.model.properties if prop.name == "no-duplicate"]
+    lookahead = Lookahead(trace.model, prop)
+    step = lookahead.point_of_no_return(states)
+    assert step == 6
+    before, after = (Lookahead(trace.model, prop).outlook_from(states[n]) for n in (step - 1, step))
     assert before is not None
     assert after is not None
-    assert (before.name, after.name) == ("can fail", "must fail")
+    assert (before.label, after.label) == ("can fail", "must fail")
 
 
-def test_what_can_come_of_a_state_does_not_depend_on_what_was_asked_before() -> None:
-    found = check(network_of("phone"))
-    model = found.model
-    (of,) = model.properties
-    assert isinstance(found.verdicts[of.name], Violated)
-    endings, start = Endings(model, of), model.initial_states[0]
+def test_outlook_does_not_depend_on_earlier_queries() -> None:
+    result = check(network_of("phone"))
+    model = result.model
+    (prop,) = model.properties
+    assert isinstance(result.verdicts[prop.name], Violated)
+    lookahead, start = Lookahead(model, prop), model.initial_states[0]
     after = [fire(model, step, start) for step in model.steps]
     states = [state for state in after if not isinstance(state, Disabled) and state != start]
-    names = [endings.after(state).name for state in states]  # type: ignore[union-attr]
+    names = [lookahead.outlook_from(state).label for state in states]  # type: ignore[union-attr]
     assert sorted(names) == ["can fail", "must fail"]
-    assert [endings.after(state).name for state in states] == names  # type: ignore[union-attr]
+    assert [lookahead.outlook_from(state).label for state in states] == names  # type: ignore[union-attr]
 
 
 @dataclass(frozen=True)
@@ -157,7 +157,7 @@ class Clock:
     def timeout(self, _: str) -> Any:
         return replace(self, at=1 - self.at)
 
-    def receive(self, _: str | None, word: str) -> Any:
+    def receive(self, _: str | None, message: str) -> Any:
         return replace(self, broken=True)
 
 
@@ -165,20 +165,20 @@ def works(a: Any) -> bool:
     return not a.broken
 
 
-def test_a_run_that_never_ends_may_go_well() -> None:
+def test_infinite_execution_can_satisfy_an_invariant() -> None:
     net = Network({"a": Clock()}, may=[Tell("a", "break")], at_most=1, always=[works])
     model = check(net).model
-    fate = Endings(model, model.properties[0]).after(model.initial_states[0])
-    assert fate is not None
-    assert fate.name == "can fail"
+    outlook = Lookahead(model, model.properties[0]).outlook_from(model.initial_states[0])
+    assert outlook is not None
+    assert outlook.label == "can fail"
 
 
 def network_of(example: str) -> Network:
-    """The network of one of the examples."""
+    """Load a network from examples/."""
     return load(Path(CAFE).with_name(f"{example}.py")).network
 
 
-# ---- networks of one's own -----------------------------------------------------------------------
+# ---- user-defined networks -----------------------------------------------------------------------
 
 HOSTILE = "<script>alert(1)</script>\"'"
 
@@ -187,18 +187,18 @@ HOSTILE = "<script>alert(1)</script>\"'"
 class Inbox:
     got: tuple[str, ...] = ()
 
-    def receive(self, _: str | None, word: str) -> Any:
+    def receive(self, _: str | None, message: str) -> Any:
         if self.got:
-            return replace(self, got=(*self.got, word))
-        return Inbox((word,)), [(HOSTILE, word), ("b", word)]
+            return replace(self, got=(*self.got, message))
+        return Inbox((message,)), [(HOSTILE, message), ("b", message)]
 
 
 def empty(b: Any) -> bool:
     return not b.got
 
 
-def hostile() -> Trace:
-    """A run in which names and words are not what one hopes for."""
+def hostile_trace() -> Trace:
+    """Return a trace whose node names and messages contain HTML."""
     net = Network(
         {HOSTILE: Inbox(), "b": Inbox()}, moves=[Tell(HOSTILE, HOSTILE * 300)], always=[empty]
     )
@@ -206,17 +206,17 @@ def hostile() -> Trace:
 
 
 def hostile_page() -> str:
-    picture = network_view.picture(hostile())
-    return page.of_trace(picture, f"{HOSTILE}.jsonl", HOSTILE, [f"roamcheck replay {HOSTILE}"])
+    view = network_view.build_view(hostile_trace())
+    return page.render_trace(view, f"{HOSTILE}.jsonl", HOSTILE, [f"roamcheck replay {HOSTILE}"])
 
 
-def test_a_message_that_is_lost_is_said_to_be() -> None:
-    shown = network_view.picture(check(load(CAFE, losses=1)).traces["arrives"])
-    assert "news is lost" in [row.brief for row in shown.rows]
-    assert sorted(arrow.message.fate for arrow in shown.arrows) == ["gone", "lost"]
+def test_lost_message_is_labelled_as_lost() -> None:
+    view = network_view.build_view(check(load(CAFE, losses=1)).traces["arrives"])
+    assert "news is lost" in [row.brief for row in view.rows]
+    assert sorted(arrow.message.fate for arrow in view.arrows) == ["gone", "lost"]
 
 
-def test_hostile_names_are_text() -> None:
+def test_markup_in_names_is_escaped() -> None:
     text = hostile_page()
     assert "<script>alert" not in text
     assert "alert(1)" in text
@@ -224,8 +224,8 @@ def test_hostile_names_are_text() -> None:
 
 
 def test_shiviz_reads_each_event_with_its_clock() -> None:
-    trace = hostile()
-    lines = shiviz.log(network_view.picture(trace)).splitlines()[2:]
+    trace = hostile_trace()
+    lines = shiviz.log(network_view.build_view(trace)).splitlines()[2:]
     clocks = [json.loads(re.fullmatch(r"\S* (\{.*\})", line)[1]) for line in lines[1::2]]  # type: ignore[index]
     assert len(lines) == 2 * trace.length
     assert clocks[-1] == {shiviz.host_name(HOSTILE): 1, "b": 1}
@@ -247,12 +247,12 @@ NODES = {"a": Inbox(("x", "y")), "b": Inbox()}
         ("-1 == len(b.got)", False),
     ],
 )
-def test_a_condition_is_asked_of_the_nodes(text: str, holds: bool) -> None:
+def test_condition_is_evaluated_on_the_nodes(text: str, holds: bool) -> None:
     assert parse(text, NODES)(NODES) is holds
 
 
 @pytest.mark.parametrize(
-    ("text", "says"),
+    ("text", "expected"),
     [
         ("", "write a condition"),
         ("a.got ==", "cannot be read"),
@@ -268,14 +268,14 @@ def test_a_condition_is_asked_of_the_nodes(text: str, holds: bool) -> None:
         ("2 ** 99999999", "only names, fields"),
     ],
 )
-def test_nothing_else_can_be_said(text: str, says: str) -> None:
-    with pytest.raises(ConditionError, match=re.escape(says)):
+def test_invalid_condition_is_rejected(text: str, expected: str) -> None:
+    with pytest.raises(ConditionError, match=re.escape(expected)):
         parse(text, NODES)
 
 
-def test_a_long_run_is_a_small_page() -> None:
+def test_page_of_a_long_trace_stays_small() -> None:
     (path,) = [path for path in TRACES if path.stem == "figure-4"]
-    text = forms.render(replay(path), "html", path)
+    text = page_export.render(replay(path), "html", path)
     assert len(text.encode()) < 300_000
 
 
@@ -285,12 +285,12 @@ def test_a_long_run_is_a_small_page() -> None:
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[subprocess.Popen[str]]:
     command = [sys.executable, "-m", "roamcheck", "explore", CAFE, "--no-browser", "--json", "-"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, cwd=tmp_path) as found:
-        yield found
-        found.kill()
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, cwd=tmp_path) as process:
+        yield process
+        process.kill()
 
 
-def test_explore_serves_this_machine_alone_until_it_is_interrupted(
+def test_explore_serves_only_localhost_until_interrupted(
     server: subprocess.Popen[str], tmp_path: Path
 ) -> None:
     assert server.stdout is not None
@@ -299,19 +299,22 @@ def test_explore_serves_this_machine_alone_until_it_is_interrupted(
         assert "Content-Security-Policy" in page.headers
         text = page.read().decode()
     links = [unescape(link) for link in re.findall(r'href="([^"]*)">once<', text)]
-    way = next(link for link in links if "run=&" not in link)
+    counterexample = next(link for link in links if "run=&" not in link)
     host = address.rsplit("/", 2)[0]
-    with urlopen(host + way.replace("/?", "/trace?")) as kept:
-        (tmp_path / "mine.jsonl").write_bytes(kept.read())
-    for wrong in (f"{host}/", f"{address}?run=999", f"{address}?run=x", f"{address}../../"):
+    with urlopen(host + counterexample.replace("/?", "/trace?")) as download:
+        (tmp_path / "mine.jsonl").write_bytes(download.read())
+    for bad_url in (f"{host}/", f"{address}?run=999", f"{address}?run=x", f"{address}../../"):
         with pytest.raises(HTTPError, match="404"):
-            urlopen(wrong)
+            urlopen(bad_url)
     with pytest.raises(HTTPError, match="403"):
         urlopen(Request(address, headers={"Host": "elsewhere.example"}))
     server.send_signal(signal.SIGINT)
     assert server.wait(10) == 0
-    again = ["replay", "mine.jsonl", "--model", CAFE]
-    told = subprocess.run(
-        [sys.executable, "-m", "roamcheck", *again], capture_output=True, text=True, cwd=tmp_path
+    arguments = ["replay", "mine.jsonl", "--model", CAFE]
+    result = subprocess.run(
+        [sys.executable, "-m", "roamcheck", *arguments],
+        capture_output=True,
+        text=True,
+        cwd=tmp_path,
     )
-    assert "once, 5 steps, recorded by explore; every step has been" in told.stdout
+    assert "once, 5 steps, recorded by explore; every step has been" in result.stdout

@@ -1,4 +1,4 @@
-"""What a person is told of a run, and what other tools are given."""
+"""Text, Mermaid, ITF and JSON output for traces of the published protocols."""
 
 from __future__ import annotations
 
@@ -26,62 +26,62 @@ def replayed(name):
     return replay(TRACES / f"{name}.jsonl")
 
 
-def test_figure_3_is_told_with_its_payloads_and_printed_lines():
-    told = str(replayed("figure-3"))
+def test_figure_3_text_shows_payloads_and_table_changes():
+    text = str(replayed("figure-3"))
     assert (
         "b3 sends BMIG(C=[(s3, 1, 1), (s6, 1, 2), (s7, 1, 2)], O=[(s1, 1, 2), (s2, 1, 3), (s4, 1,"
-        " 4), (s5, 1, 4)], h=0) to b2" in told
+        " 4), (s5, 1, 4)], h=0) to b2" in text
     )
-    assert "b2 sends BMIG(C=[(s3, 1, 1), (s6, 1, 2), (s7, 1, 2)], O=[], h=1) to b1" in told
-    assert "b1: R (f3, b3 → b2, s3)" in told
+    assert "b2 sends BMIG(C=[(s3, 1, 1), (s6, 1, 2), (s7, 1, 2)], O=[], h=1) to b1" in text
+    assert "b1: R (f3, b3 → b2, s3)" in text
 
 
-def test_steps_name_their_printed_lines_in_short_and_the_end_explains_each_name_once():
-    found = replayed("figure-4")
-    told, _, legend = str(found).partition("\n   printed lines:\n")
+def test_steps_have_line_tags_that_the_legend_defines_once():
+    trace = replayed("figure-4")
+    text, _, legend = str(trace).partition("\n   printed lines:\n")
     names = dict(line.split(maxsplit=1) for line in legend.splitlines())
     assert len(names) == len(legend.splitlines()) == len(set(names.values()))
-    tags = re.findall(r"^ +\d+  .*   \[([^]]*)\]$", told, re.MULTILINE)
+    tags = re.findall(r"^ +\d+  .*   \[([^]]*)\]$", text, re.MULTILINE)
     assert [[names[name] for name in tag.split()] for tag in tags] == [
         [str(lines) for lines in executed_lines(step)]
-        for step in found.steps
+        for step in trace.steps
         if executed_lines(step)
     ]
-    assert tags[:3] == ["5a 2a", "6a 2a", "6b 2a"], "two ways through Algorithm 6"
-    assert "TR19" not in told
+    assert tags[:3] == ["5a 2a", "6a 2a", "6b 2a"], "two paths through Algorithm 6"
+    assert "TR19" not in text
 
 
-def test_a_step_alone_names_its_printed_lines_in_full():
-    assert "[TR19 Alg. 5 l.1–12; Alg. 2 l.35–36]" in export.one_step(replayed("figure-4"), 3)
+def test_single_step_lists_its_pseudocode_lines_in_full():
+    assert "[TR19 Alg. 5 l.1–12; Alg. 2 l.35–36]" in export.format_step(replayed("figure-4"), 3)
 
 
-def test_the_journal_version_is_told_by_its_own_line_numbers():
-    told = str(replayed("mft-pubsub-2023.one-next-hop"))
-    assert "WN23 Alg." in told
-    assert "TR19" not in told
+def test_journal_version_uses_its_own_line_numbers():
+    text = str(replayed("mft-pubsub-2023.one-next-hop"))
+    assert "WN23 Alg." in text
+    assert "TR19" not in text
 
 
-def test_a_run_for_ever_says_where_its_turn_begins():
-    found = replayed("mft-pubsub.eventual-quiescence")
-    told = str(found)
-    assert f"from here on, steps {found.loop_start + 1}–{found.length} repeat for ever" in told
-    assert "eventual-quiescence is violated" in told
+def test_lasso_text_marks_the_start_of_the_cycle():
+    trace = replayed("mft-pubsub.eventual-quiescence")
+    text = str(trace)
+    assert f"from here on, steps {trace.loop_start + 1}–{trace.length} repeat for ever" in text
+    assert "eventual-quiescence is violated" in text
 
 
-def test_a_step_alone_shows_the_touched_states_in_full_before_and_after():
-    told = export.one_step(replayed("figure-3"), 3)
-    assert "b2 before" in told
-    assert "b2 after" in told
-    assert "b7 before" not in told
-    assert "the start" in export.one_step(replayed("figure-3"), 0)
+def test_single_step_shows_changed_slots_before_and_after():
+    text = export.format_step(replayed("figure-3"), 3)
+    assert "b2 before" in text
+    assert "b2 after" in text
+    assert "b7 before" not in text
+    assert "the start" in export.format_step(replayed("figure-3"), 0)
 
 
-def test_mermaid_has_an_arrow_for_each_message_and_nothing_that_ends_a_statement_early():
-    found = replayed("mft-pubsub.eventual-quiescence")
-    lines = export.mermaid(found).splitlines()
+def test_mermaid_has_an_arrow_per_delivery_and_no_semicolons():
+    trace = replayed("mft-pubsub.eventual-quiescence")
+    lines = export.mermaid(trace).splitlines()
     assert lines[0] == "sequenceDiagram"
     assert sum("->>" in line for line in lines) == sum(
-        step.step.action == "deliver" for step in found.steps
+        step.step.action == "deliver" for step in trace.steps
     )
     assert not any(";" in line for line in lines)
     assert lines.count("    loop for ever") == lines.count("    end") == 1
@@ -96,22 +96,22 @@ def test_mermaid_has_an_arrow_for_each_message_and_nothing_that_ends_a_statement
         "mft-pubsub-r.delivered",
     ],
 )
-def test_another_library_reads_itf_and_finds_every_state(name):
-    """A run without end does not tell the state again to which it comes round."""
-    found = replayed(name)
-    read = itf_py.trace_from_json(json.loads(export.itf(found)))
-    endless = found.loop_start is not None
-    assert (len(read.states), read.loop) == (found.length + (not endless), found.loop_start)
-    assert all(list(state.values) == read.vars for state in read.states)
-    for state, step in zip(read.states[1:], found.steps, strict=not endless):
+def test_itf_py_reads_every_exported_state(name):
+    """A lasso omits its last state, which repeats the first state of the cycle."""
+    trace = replayed(name)
+    parsed = itf_py.trace_from_json(json.loads(export.itf(trace)))
+    is_lasso = trace.loop_start is not None
+    assert (len(parsed.states), parsed.loop) == (trace.length + (not is_lasso), trace.loop_start)
+    assert all(list(state.values) == parsed.vars for state in parsed.states)
+    for state, step in zip(parsed.states[1:], trace.steps, strict=not is_lasso):
         assert state.meta["action"] == str(step.step)
         assert state.values["b1"].neighbours == frozenset(
-            step.after[found.model.layout.index("b1")].neighbours
+            step.after[trace.model.layout.index("b1")].neighbours
         )
-    assert ("back" in read.states[-1].meta) == endless
+    assert ("back" in parsed.states[-1].meta) == is_lasso
 
 
-def test_in_itf_the_hop_count_infinity_is_larger_than_any_other():
+def test_itf_encodes_an_infinite_hop_count_as_a_large_integer():
     _, hops = itf_py.value_from_json(export.itf_value(UNKNOWN))
     assert hops > 1_000_000
 
@@ -124,7 +124,7 @@ def test_in_itf_the_hop_count_infinity_is_larger_than_any_other():
         ("figure-3", 3, "deliver", ("b3", "b2")),
     ],
 )
-def test_the_json_of_a_step_says_who_and_what(name, number, kind, ends):
+def test_step_record_has_kind_endpoints_and_message(name, number, kind, ends):
     trace = replayed(name)
     arguments = trace.steps[number - 1].arguments
     record = export.step_records(trace)[number - 1]
@@ -143,7 +143,7 @@ def test_the_json_of_a_step_says_who_and_what(name, number, kind, ends):
     assert (record["message"] is None) == (kind != "deliver")
 
 
-def test_a_session_walks_back_and_forth_and_explains():
+def test_interactive_session_navigates_and_takes_other_steps():
     trace = replayed("mft-pubsub.no-routing-loop")
     session = Session(trace.system, trace)
     assert "   1  " in session.execute("n")
@@ -166,9 +166,9 @@ def test_a_session_walks_back_and_forth_and_explains():
     assert session.done
 
 
-def test_mermaid_gives_odd_names_an_alias():
+def test_mermaid_aliases_keywords_and_non_identifiers():
     renamed = replayed("figure-3")
-    trace = recorded_with({"b1": "end", "b2": "b-2"}, "child-above-parent")
+    trace = trace_with_renamed_brokers({"b1": "end", "b2": "b-2"}, "child-above-parent")
     lines = export.mermaid(trace).splitlines()
     assert "    participant b2" in export.mermaid(renamed).splitlines()
     assert {"    participant _0 as end", "    participant _1 as b-2", "    participant b3"} <= set(
@@ -178,8 +178,8 @@ def test_mermaid_gives_odd_names_an_alias():
     assert lines[5].startswith("    participant s1")
 
 
-def recorded_with(names, scenario):
-    """The shortest routing loop of a scenario whose brokers bear other names."""
+def trace_with_renamed_brokers(names, scenario):
+    """Return the `no-routing-loop` counterexample of a scenario after renaming its brokers."""
     text = bundled_scenarios()[scenario]
     for old, new in names.items():
         text = text.replace(f'"{old}"', f'"{new}"')
@@ -189,7 +189,7 @@ def recorded_with(names, scenario):
     return check(load(renamed, world="ideal")).traces["no-routing-loop"]
 
 
-def test_itf_tells_sets_maps_and_sequences_apart():
+def test_itf_distinguishes_sets_maps_and_sequences():
     start = json.loads(export.itf(replayed("figure-3")))["states"][0]
     assert start["b3"]["neighbours"] == {"#set": ["b1", "b6", "b7"]}
     assert {"#tup": ["b1", "b2"]} in start["(overlay)"]["links"]["#set"]

@@ -1,6 +1,4 @@
-"""The trace file: what is recorded is what is read, the same in every process,
-and whatever is no trace is refused in one line.
-"""
+"""Scenario trace files round-trip, are deterministic, and are rejected in one line if malformed."""
 
 import json
 import os
@@ -22,7 +20,7 @@ from roamcheck.checker.pubsub.trace_format import (
     ARGUMENTS,
     FORMAT,
     MAX_BYTES,
-    OWN_ACCORD,
+    NON_MOVE_ACTIONS,
     ScenarioRecording,
     TraceError,
     dumps,
@@ -52,40 +50,40 @@ CASES: dict[str, tuple[str, dict[str, Any]]] = {
 
 @cache
 def traces(case: str) -> dict[str, ScenarioRecording]:
-    """The counterexamples of a case, by property."""
+    """Return the counterexamples of a case, by property."""
     name, options = CASES[case]
-    asked = ideal_config(load_scenario(name), **options)
-    result = check(scenario_system(asked), engine="reference")
-    return {name: record(asked, trace) for name, trace in result.traces.items()}
+    config = ideal_config(load_scenario(name), **options)
+    result = check(scenario_system(config), engine="reference")
+    return {name: record(config, trace) for name, trace in result.traces.items()}
 
 
-def valid() -> str:
-    """A text that is a trace: a run that goes on for ever."""
+def valid_text() -> str:
+    """Return the text of a valid trace file that holds a lasso."""
     return dumps(traces("child")["eventual-quiescence"])
 
 
 def edited(line: int, edit: Callable[[dict[str, Any]], object]) -> str:
-    """The valid text with one of its lines (from 1) edited."""
-    lines = valid().splitlines()
+    """Return the valid text after applying `edit` to one line, counted from 1."""
+    lines = valid_text().splitlines()
     data = json.loads(lines[line - 1])
     edit(data)
     lines[line - 1] = json.dumps(data, ensure_ascii=False)
     return "\n".join(lines) + "\n"
 
 
-# ---- what is recorded is what is read ------------------------------------------------------------
+# ---- round trips ---------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_every_counterexample_is_read_as_it_was_recorded(case: str) -> None:
+def test_every_counterexample_round_trips(case: str) -> None:
     for trace in traces(case).values():
         text = dumps(trace)
         assert loads(text, "t.jsonl") == trace
         assert dumps(loads(text, "t.jsonl")) == text
 
 
-def test_what_a_trace_says() -> None:
-    header, *steps = map(json.loads, valid().splitlines())
+def test_trace_file_has_the_expected_header_and_step_fields() -> None:
+    header, *steps = map(json.loads, valid_text().splitlines())
     assert list(header) == [
         "format",
         "scenario",
@@ -141,14 +139,16 @@ def test_what_a_trace_says() -> None:
     }
 
 
-def test_a_run_may_be_recorded_for_its_own_sake() -> None:
-    asked = ideal_config(load_scenario("figure-1a"))
-    system, model = scenario_system(asked), asked.model()
+def test_execution_without_a_violation_round_trips() -> None:
+    config = ideal_config(load_scenario("figure-1a"))
+    system, model = scenario_system(config), config.model()
     first = next(index for index, step in enumerate(model.steps) if step.action == "link-down")
-    trace = record(asked, build_trace(system, model, Execution((first,)), engine="by hand", seed=7))
+    trace = record(
+        config, build_trace(system, model, Execution((first,)), engine="by hand", seed=7)
+    )
     assert (
         trace.header.property,
-        trace.header.breach,
+        trace.header.violation,
         trace.header.loop,
         trace.header.length,
         trace.header.seed,
@@ -157,14 +157,14 @@ def test_a_run_may_be_recorded_for_its_own_sake() -> None:
     assert loads(build_trace(system, model, Execution(), engine="by hand").dumps(), "t").steps == ()
 
 
-def test_only_runs_of_the_model_are_recorded() -> None:
-    asked = ideal_config(load_scenario("figure-1a"))
-    model = asked.model()
+def test_build_trace_rejects_a_disabled_step() -> None:
+    config = ideal_config(load_scenario("figure-1a"))
+    model = config.model()
     with pytest.raises(ReplayMismatch, match=r"step 1, deliver.* cannot fire: .* is not empty"):
-        build_trace(scenario_system(asked), model, Execution((0,)), engine="by hand")
+        build_trace(scenario_system(config), model, Execution((0,)), engine="by hand")
 
 
-def test_every_kind_of_step_has_a_place_in_the_format() -> None:
+def test_format_lists_the_arguments_of_every_action() -> None:
     """A step with arguments that ARGUMENTS does not list could be recorded and never read."""
     seen = set()
     for name in bundled_scenarios():
@@ -184,26 +184,26 @@ def test_every_kind_of_step_has_a_place_in_the_format() -> None:
             ("mft-pubsub", {}, instant),
             ("mft-pubsub-r", layer, {}),
         ):
-            asked = ideal_config(
+            config = ideal_config(
                 scenario,
                 protocol=protocol,
                 reading=reading,
                 assumptions=assumptions,
                 repeats=1 if reading else None,
             )
-            for step in asked.model().steps:
+            for step in config.model().steps:
                 names = tuple(
                     name
                     for name, _ in step.arguments
-                    if name != "move" or step.action in OWN_ACCORD
+                    if name != "move" or step.action in NON_MOVE_ACTIONS
                 )
                 assert names in ARGUMENTS[step.action], step
-                assert (step.kind is not StepKind.ENVIRONMENT) == (step.action in OWN_ACCORD)
+                assert (step.kind is not StepKind.ENVIRONMENT) == (step.action in NON_MOVE_ACTIONS)
                 seen.add(step.action)
     assert seen == set(ARGUMENTS)
 
 
-# ---- the same in every process -------------------------------------------------------------------
+# ---- determinism ---------------------------------------------------------------------------------
 
 SCRIPT = """
 import sys
@@ -229,24 +229,24 @@ def test_traces_are_byte_identical_whatever_the_hash_seed() -> None:
         for seed in ("0", "12345")
     ]
     assert outputs[0] == outputs[1]
-    assert valid().encode() in outputs[0]
+    assert valid_text().encode() in outputs[0]
 
 
-# ---- what is no trace ----------------------------------------------------------------------------
+# ---- malformed files -----------------------------------------------------------------------------
 
 
-def refusal(text: str, where: str = "t.jsonl") -> str:
-    """The one line that refuses the text."""
-    with pytest.raises(TraceError) as refused:
+def parse_error(text: str, where: str = "t.jsonl") -> str:
+    """Return the one-line error for a malformed trace."""
+    with pytest.raises(TraceError) as raised:
         loads(text, where)
-    said = str(refused.value)
-    assert said.isprintable()
-    assert "; " in said
-    return said
+    message = str(raised.value)
+    assert message.isprintable()
+    assert "; " in message
+    return message
 
 
 @pytest.mark.parametrize(
-    ("line", "edit", "said"),
+    ("line", "edit", "expected"),
     [
         (
             1,
@@ -317,15 +317,15 @@ def refusal(text: str, where: str = "t.jsonl") -> str:
         (6, lambda d: d.update(move="t0-0"), 'move = "t0-0": unknown key'),
     ],
 )
-def test_what_is_wrong_is_said_with_its_line(
-    line: int, edit: Callable[[dict[str, Any]], object], said: str
+def test_invalid_field_is_reported_with_its_line(
+    line: int, edit: Callable[[dict[str, Any]], object], expected: str
 ) -> None:
-    assert refusal(edited(line, edit)).startswith(f"t.jsonl:{line}: ")
-    assert said in refusal(edited(line, edit))
+    assert parse_error(edited(line, edit)).startswith(f"t.jsonl:{line}: ")
+    assert expected in parse_error(edited(line, edit))
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "expected"),
     [
         (lambda: "", "1: the line is empty"),
         (lambda: "\n", "1: the line is empty"),
@@ -333,37 +333,40 @@ def test_what_is_wrong_is_said_with_its_line(
         (lambda: "roamcheck", "1: not JSON: Expecting value at column 1"),
         (lambda: "[" * 100_000, "1: not JSON: nested too deeply"),
         (lambda: '{"format": 1' + "0" * 5000 + "}", "1: not JSON: a number has too many digits"),
-        (lambda: valid().replace('"loop": 7', '"loop": NaN'), "1: NaN is no number"),
+        (lambda: valid_text().replace('"loop": 7', '"loop": NaN'), "1: NaN is no number"),
         (
-            lambda: valid().replace('"loop": 7', '"loop": 7, "loop": 7'),
+            lambda: valid_text().replace('"loop": 7', '"loop": 7, "loop": 7'),
             '1: the key "loop" is there twice',
         ),
         (
-            lambda: valid()[: valid().index("\n") + 1],
+            lambda: valid_text()[: valid_text().index("\n") + 1],
             "2: the trace is truncated: it ends after 0 of 9 steps",
         ),
         (
-            lambda: "".join(valid().splitlines(keepends=True)[:5]),
+            lambda: "".join(valid_text().splitlines(keepends=True)[:5]),
             "6: the trace is truncated: it ends after 4 of 9 steps",
         ),
-        (lambda: valid()[:-20], "10: not JSON: "),
-        (lambda: valid() + valid().splitlines()[-1], "11: the trace goes on after its 9 steps"),
-        (lambda: valid() + "\n{}", "12: the trace goes on after its 9 steps"),
-        (lambda: valid().replace("\n", "\n\n?", 3), "3: not JSON"),
+        (lambda: valid_text()[:-20], "10: not JSON: "),
+        (
+            lambda: valid_text() + valid_text().splitlines()[-1],
+            "11: the trace goes on after its 9 steps",
+        ),
+        (lambda: valid_text() + "\n{}", "12: the trace goes on after its 9 steps"),
+        (lambda: valid_text().replace("\n", "\n\n?", 3), "3: not JSON"),
         (lambda: " " * (MAX_BYTES + 1), f"1: {MAX_BYTES + 1} bytes are too many"),
         (lambda: "é" * (MAX_BYTES // 2 + 1), f"1: {MAX_BYTES + 2} bytes are too many"),
-        (lambda: valid().replace('"title": "', '"title": "\\ud800'), "1: scenario: "),
+        (lambda: valid_text().replace('"title": "', '"title": "\\ud800'), "1: scenario: "),
     ],
 )
-def test_a_text_that_is_no_trace(text: Callable[[], str], said: str) -> None:
-    assert f"t.jsonl:{said}" in refusal(text())
+def test_malformed_file_is_reported_with_its_line(text: Callable[[], str], expected: str) -> None:
+    assert f"t.jsonl:{expected}" in parse_error(text())
 
 
-def test_a_name_of_a_file_cannot_break_the_line() -> None:
-    assert refusal("", "a\nb\x1b[1m.jsonl").startswith("a\\nb\\x1b[1m.jsonl:1: ")
+def test_error_escapes_control_characters_in_the_file_name() -> None:
+    assert parse_error("", "a\nb\x1b[1m.jsonl").startswith("a\\nb\\x1b[1m.jsonl:1: ")
 
 
-def test_a_few_bytes_cannot_ask_for_a_network_that_takes_for_ever() -> None:
+def test_header_with_an_oversized_network_is_rejected() -> None:
     def large(data: dict[str, Any]) -> None:
         data["scenario"]["network"]["brokers"] = [
             "b1",
@@ -374,43 +377,43 @@ def test_a_few_bytes_cannot_ask_for_a_network_that_takes_for_ever() -> None:
         ]
         data["scenario"]["network"]["leaders"] += [f"x{k}" for k in range(3000)]
 
-    assert "3004 brokers and 2 clients; too many to replay" in refusal(edited(1, large))
+    assert "3004 brokers and 2 clients; too many to replay" in parse_error(edited(1, large))
 
 
-def test_line_ends_of_other_systems_are_read() -> None:
+def test_crlf_and_byte_order_mark_are_accepted() -> None:
     assert (
-        loads(valid().replace("\n", "\r\n"), "t")
-        == loads("\ufeff" + valid().removesuffix("\n"), "t")
+        loads(valid_text().replace("\n", "\r\n"), "t")
+        == loads("\ufeff" + valid_text().removesuffix("\n"), "t")
         == traces("child")["eventual-quiescence"]
     )
 
 
-# ---- anything at all -----------------------------------------------------------------------------
+# ---- fuzzing -------------------------------------------------------------------------------------
 
 
-def read_or_refuse(text: str) -> ScenarioRecording | None:
-    """Whatever the text: a trace that is written as it was read, or one line."""
+def parse_or_reject(text: str) -> ScenarioRecording | None:
+    """Assert that the text round-trips or gives a one-line error. Return the trace, if any."""
     try:
         trace = loads(text, "t.jsonl")
-    except TraceError as refused:
-        said = str(refused)
-        assert said.startswith("t.jsonl:"), said
-        assert said.isprintable(), said
+    except TraceError as error:
+        message = str(error)
+        assert message.startswith("t.jsonl:"), message
+        assert message.isprintable(), message
         return None
     assert loads(dumps(trace), "t.jsonl") == trace
     return trace
 
 
 @given(st.text(max_size=200))
-def test_any_text_is_read_or_refused(text: str) -> None:
-    assert read_or_refuse(text) is None
-    assert read_or_refuse(f'{{"format": "{FORMAT}", "scenario": {text}}}') is None
+def test_arbitrary_text_is_rejected_in_one_line(text: str) -> None:
+    assert parse_or_reject(text) is None
+    assert parse_or_reject(f'{{"format": "{FORMAT}", "scenario": {text}}}') is None
 
 
-WORDS = st.sampled_from(["b1", "s1", "PUB", "deliver", "delivered"])
+NAMES = st.sampled_from(["b1", "s1", "PUB", "deliver", "delivered"])
 JSON = st.recursive(
     st.one_of(
-        st.none(), st.booleans(), st.integers(-3, 12), st.floats(), st.text(max_size=4), WORDS
+        st.none(), st.booleans(), st.integers(-3, 12), st.floats(), st.text(max_size=4), NAMES
     ),
     lambda inner: st.one_of(
         st.lists(inner, max_size=2),
@@ -420,8 +423,8 @@ JSON = st.recursive(
 )
 
 
-def places(data: Any, path: tuple[Any, ...] = ()) -> list[tuple[Any, ...]]:
-    """The path to every part of JSON data."""
+def json_paths(data: Any, path: tuple[Any, ...] = ()) -> list[tuple[Any, ...]]:
+    """Return the path to every value in JSON data."""
     items = (
         data.items()
         if isinstance(data, dict)
@@ -429,35 +432,35 @@ def places(data: Any, path: tuple[Any, ...] = ()) -> list[tuple[Any, ...]]:
         if isinstance(data, list)
         else ()
     )
-    return [path, *(place for key, part in items for place in places(part, (*path, key)))]
+    return [path, *(nested for key, part in items for nested in json_paths(part, (*path, key)))]
 
 
 @st.composite
-def mutated(draw: st.DrawFn) -> str:
+def mutated_traces(draw: st.DrawFn) -> str:
     """A valid trace with a part replaced, removed or added, or with a character changed."""
-    lines = valid().splitlines(keepends=True)
+    lines = valid_text().splitlines(keepends=True)
     number = draw(st.integers(0, len(lines) - 1))
-    how = draw(st.sampled_from(["replace", "remove", "add", "characters", "line"]))
-    if how == "characters":
-        at = draw(st.integers(0, len(lines[number])))
+    mutation = draw(st.sampled_from(["replace", "remove", "add", "characters", "line"]))
+    if mutation == "characters":
+        position = draw(st.integers(0, len(lines[number])))
         lines[number] = (
-            lines[number][:at]
+            lines[number][:position]
             + draw(st.text(max_size=3))
-            + lines[number][at + draw(st.integers(0, 3)) :]
+            + lines[number][position + draw(st.integers(0, 3)) :]
         )
-    elif how == "line":
+    elif mutation == "line":
         lines[number : number + draw(st.integers(0, 1))] = draw(
             st.lists(st.sampled_from(lines), max_size=2)
         )
     else:
         data = json.loads(lines[number])
-        *path, last = draw(st.sampled_from(places(data)[1:]))
+        *path, last = draw(st.sampled_from(json_paths(data)[1:]))
         table = data
         for key in path:
             table = table[key]
-        if how == "remove":
+        if mutation == "remove":
             del table[last]
-        elif how == "add" and isinstance(table, dict):
+        elif mutation == "add" and isinstance(table, dict):
             table[draw(st.text(max_size=3))] = draw(JSON)
         else:
             table[last] = draw(JSON)
@@ -466,25 +469,25 @@ def mutated(draw: st.DrawFn) -> str:
 
 
 @examples(300)
-@given(mutated())
-def test_a_mutated_trace_is_read_or_refused(text: str) -> None:
-    read_or_refuse(text)
+@given(mutated_traces())
+def test_mutated_trace_round_trips_or_is_rejected(text: str) -> None:
+    parse_or_reject(text)
 
 
-def test_a_property_needs_its_breach() -> None:
-    asked = ideal_config(load_scenario("figure-1a"))
+def test_build_trace_rejects_a_property_that_holds() -> None:
+    config = ideal_config(load_scenario("figure-1a"))
     with pytest.raises(ReplayMismatch, match="delivered holds at its end"):
         build_trace(
-            scenario_system(asked), asked.model(), Execution(), "delivered", engine="by hand"
+            scenario_system(config), config.model(), Execution(), "delivered", engine="by hand"
         )
 
 
-def test_protocols_of_all_documents_are_recorded() -> None:
+def test_header_records_every_protocol() -> None:
     scenario = load_scenario("client-migration")
     for name in PROTOCOLS:
-        asked = ideal_config(scenario, protocol=name)
-        if asked.why_not_applicable() is None:
+        config = ideal_config(scenario, protocol=name)
+        if config.why_not_applicable() is None:
             trace = build_trace(
-                scenario_system(asked), asked.model(), Execution(), engine="by hand"
+                scenario_system(config), config.model(), Execution(), engine="by hand"
             )
             assert loads(trace.dumps(), "t").header.protocol == name

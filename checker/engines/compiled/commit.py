@@ -66,7 +66,7 @@ def settle(
     )
     asking = Asking(search, c, new)
     done = asking.round(
-        predicates.settle,
+        predicates.materialise_and_check,
         lambda lo, hi: (
             before,
             batch.busy,
@@ -169,7 +169,7 @@ class Asking:
         states, c = self.new.states, self.c
         while any(len(some) for some in self.todo):
             self.round(
-                predicates.judge,
+                predicates.check_states,
                 lambda lo, _: (states.rows, states.busy, self.new.suspect, c.new, c.reaction, lo),
             )
         if (last := self._note(self._ask_by_place())) is not None:

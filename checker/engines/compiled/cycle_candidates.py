@@ -18,8 +18,8 @@ import numpy as np
 
 from . import scc
 from .kernels.expand import APPENDS, CHANGES, TAKES
-from .kernels.graph import write_picked
-from .kernels.visited import UNTOLD
+from .kernels.graph import write_selected_edges
+from .kernels.visited import UNKNOWN_REACTION
 from .state_graph import Explored
 from .tables import Tables
 
@@ -159,9 +159,9 @@ def returning(search: Explored) -> Edges | None:
     if search.returns is None or search.returns[0] != known:
         search.returns = known, reactions_that_return(search)
     returns = search.returns[1]
-    wanted = np.zeros(UNTOLD + 1, np.uint8)
-    wanted[: len(returns)] = returns[: UNTOLD + 1]
-    wanted[UNTOLD] = returns[UNTOLD:].any()
+    wanted = np.zeros(UNKNOWN_REACTION + 1, np.uint8)
+    wanted[: len(returns)] = returns[: UNKNOWN_REACTION + 1]
+    wanted[UNKNOWN_REACTION] = returns[UNKNOWN_REACTION:].any()
     found = [Edges(np.empty(0, np.uint32), np.empty(0, np.uint32), np.empty(0, np.uint16))]
     blocks = iter(search.extents() if wanted.any() else ())
     while some := [extent for _, extent in zip(range(search.threads.most), blocks, strict=False)]:
@@ -207,5 +207,5 @@ def pick(first: int, degree: Any, edges: Any, reaction: Any, wanted: Any) -> Edg
         np.empty(len(edges), np.uint32),
         np.empty(len(edges), np.uint16),
     )
-    found = write_picked(first, degree, edges, reaction, wanted, *room)
+    found = write_selected_edges(first, degree, edges, reaction, wanted, *room)
     return Edges(*(column[:found].copy() for column in room))

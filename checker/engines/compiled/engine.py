@@ -25,7 +25,7 @@ from roamcheck.checker.verdict import (
 from roamcheck.model.interface import Model, PropertyKind
 
 from .checkpoint import Checkpoint
-from .kernels.jit import are_compiled
+from .kernels.jit import is_cache_complete
 from .liveness import check_expanded, has_liveness
 from .memory import NO_MEMORY
 from .quiescence import Resting
@@ -62,7 +62,7 @@ def explore(
     `max_memory` bytes the search goes on in files.  `debug` holds every step to its footprint and
     its promises.  Raises EngineSetupError.
     """
-    if not are_compiled():
+    if not is_cache_complete():
         load()
     asked = model if model.declares_quiescence else in_every_state(model)
     # what is left out might be the only way there within a bound

@@ -44,12 +44,18 @@ class Expanding(Explored):
         self.fired_by = np.zeros((1, len(model.steps)), np.int64)  # of each share of the last batch
         self.view = 0  # of the tables: that of the thread that settles
         pieces, sets = range(self.threads.most), self.tables.blocks.width
-        self.notes = [Notes(kernels.KEYS * len(model.steps)) for _ in pieces]
-        self.scratch = [kernels.scratch(notes.keys, notes.answers, sets) for notes in self.notes]
+        self.notes = [Notes(kernels.CACHED_KEYS_PER_STEP * len(model.steps)) for _ in pieces]
+        self.scratch = [
+            kernels.make_scratch(notes.keys, notes.answers, sets) for notes in self.notes
+        ]
         self._numbers = np.arange(FEW, dtype=np.uint32)
         # [piece, step]: how often it fires
-        self.tally = kernels.apart(
-            (len(pieces), -(-len(model.steps) // kernels.LINE) * kernels.LINE), np.int64
+        self.tally = kernels.aligned_zeros(
+            (
+                len(pieces),
+                -(-len(model.steps) // kernels.CACHE_LINE_WORDS) * kernels.CACHE_LINE_WORDS,
+            ),
+            np.int64,
         )
         self.settling = [Notes(len(self.tables.looks.items)) for _ in pieces]
 

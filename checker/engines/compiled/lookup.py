@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from .column import ENOUGH, Column
-from .kernels.expand import Arrays, store_answers
+from .kernels.expand import TableArrays, store_entries
 
 
 class View:
@@ -21,7 +21,7 @@ class View:
         self.shift = np.uint64(64 - (ENOUGH.bit_length() - 1))
         self.given = 0  # so many of the new answers are there
         self.size: tuple[int, ...] = ()
-        self.arrays: Arrays | None = None  # of tables of this size
+        self.arrays: TableArrays | None = None  # of tables of this size
 
     def give(self, answers: array[int], known: int) -> None:
         """Add the answers that are new here, each behind its key; with them, so many are known."""
@@ -31,9 +31,9 @@ class View:
         if places > len(self.asked):
             asked = np.zeros((places, 2), np.int64)
             self.shift = np.uint64(64 - (places.bit_length() - 1))
-            store_answers(self.asked, asked, self.shift)
+            store_entries(self.asked, asked, self.shift)
             self.asked = asked
-        store_answers(
+        store_entries(
             np.frombuffer(answers, np.int64)[self.given :].reshape(-1, 2), self.asked, self.shift
         )
         self.given = len(answers)

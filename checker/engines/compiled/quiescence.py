@@ -17,7 +17,7 @@ from roamcheck.checker.liveness.properties import (
 from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import Model, PropertyKind
 
-from .kernels.expand import BY_NODES, IS_OWED
+from .kernels.expand import IS_FAIR, IS_NODE_STEP
 from .predicates import failing
 from .store import Chunk
 
@@ -36,8 +36,8 @@ class Resting:
         """Whether a property that decides fails there for the first time; `moves` tells of each
         state which kinds of step are enabled.
         """
-        at_rest = np.flatnonzero(moves & BY_NODES == 0)
-        ended = at_rest[moves[at_rest] & IS_OWED == 0]
+        at_rest = np.flatnonzero(moves & IS_NODE_STEP == 0)
+        ended = at_rest[moves[at_rest] & IS_FAIR == 0]
         self.expanded += len(batch)
         self.states += len(at_rest)
         decided = False

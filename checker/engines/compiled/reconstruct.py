@@ -13,7 +13,7 @@ import numpy as np
 from . import scc
 from .expand import Expanding
 from .kernels import visited
-from .kernels.graph import mark_parents, move
+from .kernels.graph import compact_states, mark_parents
 from .kernels.rows import materialise
 from .store import Chunk, Part, joined, where
 from .workers import QUICK
@@ -77,7 +77,7 @@ def rebuild(search: Expanding, numbers: Any) -> Chunk:
             offspring(
                 search, chosen(found, parents[begin:end]), steps[begin:end], found.part(begin, end)
             )
-    move(place[numbers], found.rows, found.prints, found.busy)
+    compact_states(place[numbers], found.rows, found.prints, found.busy)
     return found.part(0, len(numbers))
 
 
@@ -182,7 +182,7 @@ def successors(search: Expanding, states: Any, rebuilt: Chunk) -> Iterator[tuple
             np.full(many, visited.UNKNOWN),
         )
         if known is None:
-            visited.unfold(
+            visited.list_transitions(
                 c.start[:n],
                 c.size,
                 c.step,
@@ -196,7 +196,7 @@ def successors(search: Expanding, states: Any, rebuilt: Chunk) -> Iterator[tuple
             )
         else:
             known = known[
-                visited.unfold(
+                visited.list_transitions(
                     c.start[:n],
                     c.size,
                     c.step,

@@ -15,13 +15,13 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from .kernels.graph import (
-    edges_inside,
-    edges_of,
     find_components,
     list_sources,
-    strike_sinks,
-    strike_sources,
-    write_inside,
+    trim_sinks,
+    trim_sources,
+    write_block_edges,
+    write_induced_edges,
+    write_successors,
 )
 
 FEW = 1 << 10  # states that are trimmed to the end
@@ -68,9 +68,9 @@ def trimmed(graph: Graph, alive: Any) -> Any:
         seen = np.zeros(len(alive), np.uint8)
         seen[graph.target[alive[graph.source] > 0]] = 1
         for block in graph.blocks(True):
-            strike_sinks(block.first, block.degree, block.edges, alive, besides, loops, seen)
+            trim_sinks(block.first, block.degree, block.edges, alive, besides, loops, seen)
         for block in graph.blocks(False):
-            strike_sources(block.first, block.degree, block.edges, alive, besides, seen)
+            trim_sources(block.first, block.degree, block.edges, alive, besides, seen)
         left = int(np.count_nonzero(alive.view(bool)))
         if left == before or (5 * left > 4 * before and left > FEW):
             break
@@ -106,7 +106,7 @@ def inside(source: Any, target: Any, place: Any) -> tuple[Any, Any, Any]:
         np.empty(len(source), np.int32),
         np.empty(len(source), np.uint32),
     )
-    found = write_inside(source, target, place, *room)
+    found = write_induced_edges(source, target, place, *room)
     return room[0][:found], room[1][:found], room[2][:found]
 
 
@@ -127,7 +127,7 @@ def targets(graph: Graph, states: Any) -> Any:
         lo, hi = np.searchsorted(states, [block.first, block.first + len(block.degree)]).tolist()
         here = states[lo:hi] - block.first
         found.append(np.empty(int(block.degree[here].sum()), np.uint32))
-        edges_of(here, starts(block.degree), block.edges, found[-1])
+        write_successors(here, starts(block.degree), block.edges, found[-1])
     return np.concatenate(found)
 
 
@@ -143,7 +143,9 @@ def among(graph: Graph, states: Any, alive: int) -> tuple[Any, Any]:
         here = states[lo:hi] - block.first
         source = np.empty(int(block.degree[here].sum()), np.int32)
         target = np.empty_like(source)
-        found = edges_inside(here, lo, starts(block.degree), block.edges, place, source, target)
+        found = write_block_edges(
+            here, lo, starts(block.degree), block.edges, place, source, target
+        )
         sources.append(source[:found])
         targets.append(target[:found])
     source, target = np.concatenate(sources), np.concatenate(targets)

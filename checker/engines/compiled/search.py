@@ -288,13 +288,13 @@ class CompiledSearch(Expanding):
             self.shares(rows),
             self.degree.space(rows),
         )
-        owed = t.owed if self.reduction is None else np.ones_like(t.owed)
+        owed = t.is_protocol if self.reduction is None else np.ones_like(t.is_protocol)
         ends = np.cumsum(e.fired_by @ (owed[: e.fired_by.shape[1]] > 0)).tolist()
         out, by = self.edges.space(ends[-1]), self.reacted.space(ends[-1])
 
         def write(lo: int, hi: int, begin: int, end: int) -> None:
             where = degree, out[begin:end], by[begin:end]
-            visited.targets(
+            visited.write_edges(
                 owed,
                 c.target,
                 c.step,
@@ -329,8 +329,8 @@ class CompiledSearch(Expanding):
         self.parent.extend(numbers[new.parents[: new.kept]].astype(np.uint32))
         self.arrival.extend(new.arrivals[: new.kept])
         degree, out = np.empty(rows, np.uint16), np.empty(int(c.size[:rows].sum()), np.uint32)
-        every, by = np.ones_like(self.tables.arrays().owed), np.empty(len(out), np.uint16)
-        visited.targets(
+        every, by = np.ones_like(self.tables.arrays().is_protocol), np.empty(len(out), np.uint16)
+        visited.write_edges(
             every,
             c.target,
             c.step,

@@ -19,7 +19,7 @@ from typing import Any, BinaryIO, cast
 import numpy as np
 from numpy.typing import NDArray
 
-from .kernels.visited import Places, move_part
+from .kernels.visited import ShardAddresses, rehash_shard
 
 FULLEST = 0.75
 # places of a part at first; one with fewer than so many grows faster
@@ -132,7 +132,7 @@ class Part:
         except MemoryError:
             self.room = room
             raise
-        move_part(before, where([self]), 0, self.width, filled)
+        rehash_shard(before, where([self]), 0, self.width, filled)
         del kept  # not before: its address was in use
 
     def put_away(self, changed: bool = True) -> None:
@@ -158,12 +158,12 @@ class Part:
             self._late.append((places, numbers))
 
 
-def where(parts: list[Part]) -> Places:
+def where(parts: list[Part]) -> ShardAddresses:
     """Where the parts are, as long as none of them grows or is moved."""
     keys = np.array([part.address for part in parts], np.uint64)
     room = np.array([0 if part.away else part.room for part in parts], np.int64)
     seconds = keys + 8 * room.astype(np.uint64)
-    return Places(
+    return ShardAddresses(
         keys,
         seconds,
         keys + np.array([8 * part.width for part in parts], np.uint64) * room.astype(np.uint64),

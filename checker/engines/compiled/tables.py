@@ -38,14 +38,14 @@ from .column import Column
 from .content_keys import Fingerprints
 from .kernels.expand import (
     APPENDS,
-    BY_NODES,
     DISABLED,
     FAILED,
-    GONE,
-    HELD,
-    IS_OWED,
+    HOLDS_BITS,
+    IS_FAIR,
+    IS_NODE_STEP,
     NEEDS_EFFECT,
-    Arrays,
+    PERMANENTLY_DISABLED,
+    TableArrays,
 )
 from .lookup import LookUp, View
 
@@ -234,7 +234,7 @@ class Tables:
                 *(
                     step
                     for step in self._guarded.get(slot, ())
-                    if self._refuse(step, number) in (DISABLED, GONE)
+                    if self._refuse(step, number) in (DISABLED, PERMANENTLY_DISABLED)
                 ),
             ],
         )
@@ -282,8 +282,8 @@ class Tables:
         self.silent.append(but if step.only_when_quiescent else 0)
         self.owed.append(step.kind is StepKind.PROTOCOL)
         self.kind.append(
-            BY_NODES * step.kind.is_node_step
-            | IS_OWED * step.kind.is_fair
+            IS_NODE_STEP * step.kind.is_node_step
+            | IS_FAIR * step.kind.is_fair
             | NEEDS_EFFECT * step.needs_effect
         )
 
@@ -335,7 +335,7 @@ class Tables:
                     if known is None
                     else known
                 )
-                if move in (DISABLED, GONE):
+                if move in (DISABLED, PERMANENTLY_DISABLED):
                     self._block(value, (index,))
                 if move < 0:
                     return
@@ -364,7 +364,7 @@ class Tables:
         known = self.lookup.known(self.barred.items[index], value)
         if known is not None:
             return known
-        if (refused := self._refuse(index, value)) in (DISABLED, GONE):
+        if (refused := self._refuse(index, value)) in (DISABLED, PERMANENTLY_DISABLED):
             self._block(value, (index,))
         return refused
 
@@ -619,19 +619,19 @@ class Tables:
 
     def _answer(self, node: int, value: int, breached: bool) -> None:
         self.lookup.put(node, value, int(breached))
-        if not breached and (bit := self.local.items[value]) < HELD:
+        if not breached and (bit := self.local.items[value]) < HOLDS_BITS:
             self.lookup.holds[node] |= 1 << bit
 
     # ---- for the kernels -------------------------------------------------------------------------
 
-    def arrays(self, view: int = 0) -> Arrays:
+    def arrays(self, view: int = 0) -> TableArrays:
         """The tables as they are now; valid until this is called again for the
         same view after something was learnt.
         """
         with self._lock:
             return self._arrays(self.lookup.views[view % len(self.lookup.views)])
 
-    def _arrays(self, view: View) -> Arrays:
+    def _arrays(self, view: View) -> TableArrays:
         size = (
             self.answers,
             len(self.values),
@@ -644,7 +644,7 @@ class Tables:
         self.lookup.give(view)
         view.size, view.arrays = (
             size,
-            Arrays(
+            TableArrays(
                 self.key.array,
                 self.busy.array,
                 self.head.array,
@@ -688,4 +688,4 @@ class Tables:
 
 
 def _disabled(refused: Disabled) -> int:
-    return GONE if refused.permanent else DISABLED
+    return PERMANENTLY_DISABLED if refused.permanent else DISABLED

@@ -22,8 +22,8 @@ from roamcheck.model.interface import Model, PropertyKind, StepKind
 
 from . import cycle_candidates, scc
 from .expand import Expanding
-from .kernels.graph import among_these, debts, number_anew
-from .kernels.visited import UNTOLD
+from .kernels.graph import mark_fair_sccs, renumber_sccs, write_protocol_edges
+from .kernels.visited import UNKNOWN_REACTION
 from .reconstruct import chosen, rebuild, successors
 from .store import Chunk
 
@@ -62,7 +62,7 @@ def judge_cycles(search: Expanding) -> Cycles:
         return no_cycles()
     rebuilt = rebuild(search, turning)
     rows = rebuilt.rows
-    told = known is not None and not (known.reaction == UNTOLD).any()
+    told = known is not None and not (known.reaction == UNKNOWN_REACTION).any()
     edges = (
         edges_known(search, turning, rebuilt, known)
         if known is not None and told
@@ -103,7 +103,7 @@ def sort_out(
     )
     owed, served = np.ones((count, slots), np.uint8), np.zeros((count, slots), np.uint8)
     first, fair = np.empty(count, np.int64), np.ones(count, bool)
-    debts(
+    mark_fair_sccs(
         label, edges.source, edges.target, edges.step, serves, rows, busy, owed, served, first, fair
     )
     is_spent = spent[first]
@@ -171,7 +171,7 @@ def protocol_edges(search: Expanding, states: Any, rebuilt: Chunk) -> Edges:
             np.empty(len(row), np.int32),
             np.empty(len(row), np.uint16),
         )
-        n = among_these(row, step, target, owed, place, *edges)
+        n = write_protocol_edges(row, step, target, owed, place, *edges)
         found.append([some[:n] for some in edges])
     source, target, by = (np.concatenate(some) for some in zip(*found, strict=True))
     return Edges(source, target, by, partial(enabled_steps, search, rebuilt))
@@ -223,4 +223,4 @@ def components(edges: Edges, group: Any) -> tuple[Any, int]:
     labels = scc.components(edges.source[same], edges.target[same], len(group))
     cyclic = np.bincount(labels)[labels] > 1
     cyclic[edges.source[edges.source == edges.target]] = True
-    return labels, number_anew(labels, cyclic, np.full(len(group), -1))
+    return labels, renumber_sccs(labels, cyclic, np.full(len(group), -1))

@@ -20,7 +20,7 @@ class VisitedSet:
     """
 
     def __init__(self, width: int, folder: Path | None, each: Callable[..., list[Any]]) -> None:
-        self.parts = [Part(width, folder) for _ in range(visited.PARTS)]
+        self.parts = [Part(width, folder) for _ in range(visited.SHARDS)]
         self.each = each
 
     def insert(self, c: Candidates, rows: int, shares: list[tuple[int, int]], base: int) -> int:
@@ -76,7 +76,7 @@ class VisitedSet:
         c.late, size = True, c.size[:rows].astype(np.int64)
         ahead = np.cumsum(size) - size
         counts = self._insert_parts(
-            c, shares, ahead, base, [p for p in range(visited.PARTS) if p not in away]
+            c, shares, ahead, base, [p for p in range(visited.SHARDS) if p not in away]
         )
         before = [part.count for part in self.parts]
         for p in away:
@@ -85,7 +85,7 @@ class VisitedSet:
             self.parts[p].put_away(self.parts[p].count > before[p])
         places, fresh, after = where(self.parts), int(counts.sum()), np.cumsum(counts).tolist()
         self.each(
-            visited.number_new,
+            visited.assign_ids,
             [
                 (
                     places,
@@ -106,7 +106,7 @@ class VisitedSet:
                 for (lo, hi), count in zip(shares, [0, *after], strict=False)
             ],
         )
-        part_of = c.prints[c.new[:fresh], 0] >> visited.PART_SHIFT
+        part_of = c.prints[c.new[:fresh], 0] >> visited.SHARD_SHIFT
         for p in away:
             added = np.flatnonzero(part_of == p)
             self.parts[p].number_later(c.place[c.new[added]], (base + added).astype(np.uint32))
@@ -119,8 +119,8 @@ class VisitedSet:
         are so many of them.  How many are new, by share.
         """
         asked, moved, row = (
-            np.zeros(visited.PARTS, np.uint8),
-            np.zeros(visited.PARTS, np.uint8),
+            np.zeros(visited.SHARDS, np.uint8),
+            np.zeros(visited.SHARDS, np.uint8),
             [lo for lo, _ in shares],
         )
         asked[parts] = 1
@@ -131,7 +131,7 @@ class VisitedSet:
             )
             left = before.copy()
             done = self.each(
-                visited.insert_some,
+                visited.insert_concurrently,
                 [
                     (
                         places,
@@ -160,7 +160,7 @@ class VisitedSet:
         places = where(self.parts)
         if moved.any():
             self.each(
-                visited.place_again,
+                visited.refresh_positions,
                 [
                     (places, moved, c.prints, c.start, c.size, lo, hi, base, c.target, c.place)
                     for lo, hi in shares
@@ -168,7 +168,7 @@ class VisitedSet:
             )
         return np.array(
             self.each(
-                visited.find_first,
+                visited.resolve_duplicates,
                 [
                     (
                         places,

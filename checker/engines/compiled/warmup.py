@@ -45,9 +45,9 @@ def load() -> None:
             part.file.name = "memory"
             part.put_away()
         search.visited.insert(c, 1, [(0, 1)], 0)  # part by part
-        visited.place_again(
+        visited.refresh_positions(
             where(parts),
-            np.zeros(visited.PARTS, np.uint8),
+            np.zeros(visited.SHARDS, np.uint8),
             c.prints,
             c.start,
             c.size,

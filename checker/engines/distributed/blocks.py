@@ -121,7 +121,7 @@ def encode(
 ) -> Block:
     """Rows of this process's tables as a block."""
     marks = np.zeros(len(known.tables.values), np.uint8)
-    kernels.used(rows, marks)
+    kernels.mark_used_values(rows, marks)
     number, counts, extra = known.numbering(base, marks)
     widths = widths_of(counts)
     where = packing(widths)

@@ -64,7 +64,7 @@ class Expander:
             np.zeros(places, np.uint64),
             np.uint64(64 - (places.bit_length() - 1)),
         )
-        kernels.add_known(firings, self._table, self._shift)
+        kernels.insert_firings(firings, self._table, self._shift)
         self._noted = firings
 
     def chunk(self, block: Block) -> Chunk:
@@ -113,7 +113,7 @@ class Expander:
         fresh, fresh_row = np.empty(FRESH + steps, np.uint32), np.empty(FRESH + steps, np.uint32)
         counts, row = np.array([0, 0, len(self._noted)], np.int64), 0
         while True:
-            row = kernels.thin(
+            row = kernels.drop_sent_candidates(
                 row,
                 rows,
                 c.start,
@@ -148,7 +148,7 @@ class Expander:
         firings = (
             c.prints[at, 0]
             ^ batch.prints[origin, 0]
-            ^ (c.reaction[at].astype(np.uint64) + np.uint64(1)) * kernels.FIRING
+            ^ (c.reaction[at].astype(np.uint64) + np.uint64(1)) * kernels.FIRING_MULTIPLIER
         ) | np.uint64(1)
         new = np.array([firing not in self._met for firing in firings.tolist()], bool)
         after = self._made(batch, at[new], origin[new])
@@ -209,7 +209,7 @@ class Expander:
         c = self.search.candidates
         total = int(c.size[: len(batch)].sum())
         source, target = np.empty(total, np.uint32), np.empty(total, np.uint64)
-        n = kernels.changing(
+        n = kernels.select_edges_by_delta(
             c.prints,
             c.start,
             c.size,
@@ -236,7 +236,7 @@ class Expander:
                 numbers += [number for _, number in here]
                 begin.append(len(slots))
         out = np.zeros(len(rows), np.uint8)
-        kernels.able(
+        kernels.mark_matching_rows(
             rows,
             np.array(begin, np.int64),
             np.array(slots, np.int64),

@@ -217,10 +217,12 @@ def merge_part(job: Job, part: int, blocks: list[Block], report: Report) -> Any:
     block = unified(blocks)
     blocks.clear()
     chosen = np.empty(len(block), np.int64)
-    chosen = chosen[: kernels.least(block.prints, block.labels, np.argsort(block.prints), chosen)]
+    chosen = chosen[
+        : kernels.select_least_labels(block.prints, block.labels, np.argsort(block.prints), chosen)
+    ]
     prints, old = block.prints[chosen], np.zeros(len(chosen), np.uint8)
     for run in chain.from_iterable(read_run(job.folder, file) for file in job.visited[part]):
-        kernels.strike(prints, run, old)
+        kernels.mark_visited(prints, run, old)
     chosen, prints = chosen[old == 0], prints[old == 0]
     new = block.take(chosen[np.argsort(block.labels[chosen])])
     report["states"], report["quiescent"] = (
@@ -341,9 +343,11 @@ def load_all() -> None:
     batch = expander.chunk(block_of(first.cells()))
     candidates, _, _ = expander.expand(batch, none, [0])
     both = unified([candidates, candidates])
-    kernels.least(both.prints, both.labels, np.argsort(both.prints), np.empty(len(both), np.int64))
+    kernels.select_least_labels(
+        both.prints, both.labels, np.argsort(both.prints), np.empty(len(both), np.int64)
+    )
     # what is read from a file is not to be written to
-    kernels.strike(none, pa.array(none).to_numpy(), np.zeros(1, np.uint8))
+    kernels.mark_visited(none, pa.array(none).to_numpy(), np.zeros(1, np.uint8))
     kernels.add_ranks(none, none, none.copy())
     expander.changing(batch, none)
     expander.able(first, [[(0, 1, 2)]])

@@ -1,5 +1,8 @@
-"""The compiled loops of the search, and nothing else.
+"""The Numba kernels of the compiled and Spark engines.
 
-No module here imports another one of roamcheck from outside this folder, but for the hash in
-`compiling`.  So the folder's sources are all that the machine code depends on.
+Kernels cannot allocate, so callers pass in all output and scratch arrays. The parent package
+defines the terms used here (row, candidate, reaction, check).
+
+Apart from the source hash in `jit.py`, nothing is imported from the rest of roamcheck. The cached
+machine code therefore depends only on the sources in this folder.
 """

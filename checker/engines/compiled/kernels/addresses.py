@@ -1,71 +1,85 @@
-"""Loads and stores at addresses, for compiled loops that choose among many arrays: to
-choose in a tuple of arrays costs more than the load.
+"""LLVM intrinsics for loads, stores and atomic operations on raw addresses.
+
+Kernels use them to select one of many arrays, because indexing a tuple of arrays costs more than
+the load itself.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from llvmlite import ir
 from numba import types
+from numba.core.types import Type
 from numba.extending import intrinsic
 
-BYTE, WORD, NUMBER, TRUTH = ir.IntType(8), ir.IntType(64), ir.IntType(32), ir.IntType(1)
-EIGHT = ir.VectorType(WORD, 8)
-FOR_WRITING, NEAR, DATA = (ir.Constant(ir.IntType(32), choice) for choice in (1, 3, 1))
+Operands = Sequence[ir.Value]
+CodeGenerator = Callable[..., ir.Value]
+Intrinsic = tuple[object, CodeGenerator]  # the Numba signature and its implementation
+
+INT8, INT64, INT32, INT1 = ir.IntType(8), ir.IntType(64), ir.IntType(32), ir.IntType(1)
+BUCKET = ir.VectorType(INT64, 8)
+FOR_WRITING, HIGH_LOCALITY, DATA_CACHE = (
+    ir.Constant(ir.IntType(32), choice) for choice in (1, 3, 1)
+)
 
 
-def _pointer(builder: Any, kind: Any, address: Any, index: Any) -> Any:
-    return builder.gep(builder.inttoptr(address, kind.as_pointer()), [index])
+def _pointer(
+    builder: ir.IRBuilder, llvm_type: ir.Type, address: ir.Value, index: ir.Value
+) -> ir.Value:
+    return builder.gep(builder.inttoptr(address, llvm_type.as_pointer()), [index])
 
 
 @intrinsic
-def word_at(typingctx: Any, address: Any, index: Any) -> Any:
-    """The index-th of the 64-bit words from an address on."""
+def load_u64(typingctx: object, address: Type, index: Type) -> Intrinsic:
+    """Load element `index` of the uint64 array at `address`."""
     return types.uint64(
         types.uint64, types.int64
-    ), lambda context, builder, signature, args: builder.load(_pointer(builder, WORD, *args))
+    ), lambda context, builder, signature, args: builder.load(_pointer(builder, INT64, *args))
 
 
 @intrinsic
-def number_at(typingctx: Any, address: Any, index: Any) -> Any:
-    """The index-th of the 32-bit numbers from an address on."""
+def load_u32(typingctx: object, address: Type, index: Type) -> Intrinsic:
+    """Load element `index` of the uint32 array at `address`."""
     return types.uint32(
         types.uint64, types.int64
-    ), lambda context, builder, signature, args: builder.load(_pointer(builder, NUMBER, *args))
+    ), lambda context, builder, signature, args: builder.load(_pointer(builder, INT32, *args))
 
 
 @intrinsic
-def put_word(typingctx: Any, address: Any, index: Any, value: Any) -> Any:
-    """Write the index-th of the 64-bit words from an address on."""
-    return types.void(types.uint64, types.int64, types.uint64), _store(WORD)
+def store_u64(typingctx: object, address: Type, index: Type, value: Type) -> Intrinsic:
+    """Store `value` in element `index` of the uint64 array at `address`."""
+    return types.void(types.uint64, types.int64, types.uint64), _store(INT64)
 
 
 @intrinsic
-def put_number(typingctx: Any, address: Any, index: Any, value: Any) -> Any:
-    """Write the index-th of the 32-bit numbers from an address on."""
-    return types.void(types.uint64, types.int64, types.uint32), _store(NUMBER)
+def store_u32(typingctx: object, address: Type, index: Type, value: Type) -> Intrinsic:
+    """Store `value` in element `index` of the uint32 array at `address`."""
+    return types.void(types.uint64, types.int64, types.uint32), _store(INT32)
 
 
-def _store(kind: Any) -> Any:
-    def generate(context: Any, builder: Any, signature: Any, args: Any) -> Any:
-        builder.store(args[2], _pointer(builder, kind, args[0], args[1]))
+def _store(llvm_type: ir.Type) -> CodeGenerator:
+    def generate(
+        context: Any, builder: ir.IRBuilder, signature: object, args: Operands
+    ) -> ir.Value:
+        builder.store(args[2], _pointer(builder, llvm_type, args[0], args[1]))
         return context.get_dummy_value()
 
     return generate
 
 
 @intrinsic
-def claim_word(typingctx: Any, address: Any, index: Any, value: Any) -> Any:
-    """Write the index-th of the 64-bit words from an address on if it is 0, at
-    once for all threads; answers what it was.
-    """
+def swap_if_zero_u64(typingctx: object, address: Type, index: Type, value: Type) -> Intrinsic:
+    """Compare-and-swap an array element from 0 to `value`; return its previous value."""
 
-    def generate(context: Any, builder: Any, signature: Any, args: Any) -> Any:
-        zero = ir.Constant(WORD, 0)
+    def generate(
+        context: Any, builder: ir.IRBuilder, signature: object, args: Operands
+    ) -> ir.Value:
+        zero = ir.Constant(INT64, 0)
         return builder.extract_value(
             builder.cmpxchg(
-                _pointer(builder, WORD, args[0], args[1]), zero, args[2], "acq_rel", "acquire"
+                _pointer(builder, INT64, args[0], args[1]), zero, args[2], "acq_rel", "acquire"
             ),
             0,
         )
@@ -74,75 +88,81 @@ def claim_word(typingctx: Any, address: Any, index: Any, value: Any) -> Any:
 
 
 @intrinsic
-def lower_number(typingctx: Any, address: Any, index: Any, value: Any) -> Any:
-    """Make the index-th of the 32-bit numbers from an address on the lesser of itself and
-    this one, at once for all threads; answers what it was.
-    """
+def atomic_min_u32(typingctx: object, address: Type, index: Type, value: Type) -> Intrinsic:
+    """Atomically lower an array element to at most `value`; return its previous value."""
 
-    def generate(context: Any, builder: Any, signature: Any, args: Any) -> Any:
+    def generate(
+        context: Any, builder: ir.IRBuilder, signature: object, args: Operands
+    ) -> ir.Value:
         return builder.atomic_rmw(
-            "umin", _pointer(builder, NUMBER, args[0], args[1]), args[2], "monotonic"
+            "umin", _pointer(builder, INT32, args[0], args[1]), args[2], "monotonic"
         )
 
     return types.uint32(types.uint64, types.int64, types.uint32), generate
 
 
 @intrinsic
-def word_by_now(typingctx: Any, address: Any, index: Any) -> Any:
-    """The index-th of the 64-bit words from an address on, which another thread may be writing."""
+def atomic_load_u64(typingctx: object, address: Type, index: Type) -> Intrinsic:
+    """Load a uint64 array element that another thread may be writing."""
 
-    def generate(context: Any, builder: Any, signature: Any, args: Any) -> Any:
-        return builder.load_atomic(_pointer(builder, WORD, args[0], args[1]), "acquire", 8)
+    def generate(
+        context: Any, builder: ir.IRBuilder, signature: object, args: Operands
+    ) -> ir.Value:
+        return builder.load_atomic(_pointer(builder, INT64, args[0], args[1]), "acquire", 8)
 
     return types.uint64(types.uint64, types.int64), generate
 
 
 @intrinsic
-def number_by_now(typingctx: Any, address: Any, index: Any) -> Any:
-    """The index-th of the 32-bit numbers from an address on, which
-    another thread may be writing.
-    """
+def atomic_load_u32(typingctx: object, address: Type, index: Type) -> Intrinsic:
+    """Load a uint32 array element that another thread may be writing."""
 
-    def generate(context: Any, builder: Any, signature: Any, args: Any) -> Any:
-        return builder.load_atomic(_pointer(builder, NUMBER, args[0], args[1]), "monotonic", 4)
+    def generate(
+        context: Any, builder: ir.IRBuilder, signature: object, args: Operands
+    ) -> ir.Value:
+        return builder.load_atomic(_pointer(builder, INT32, args[0], args[1]), "monotonic", 4)
 
     return types.uint32(types.uint64, types.int64), generate
 
 
 @intrinsic
-def matches(typingctx: Any, address: Any, value: Any) -> Any:
-    """Which of the eight words at an address, a multiple of 64,
-    are this one: bit k for the k-th.
-    """
+def match_bucket(typingctx: object, address: Type, value: Type) -> Intrinsic:
+    """Compare `value` with the eight uint64 at a 64-byte-aligned address; return a bit mask."""
 
-    def generate(context: Any, builder: Any, signature: Any, args: Any) -> Any:
-        words = builder.load(builder.inttoptr(args[0], EIGHT.as_pointer()), align=64)
-        alike = ir.Constant(EIGHT, ir.Undefined)
+    def generate(
+        context: Any, builder: ir.IRBuilder, signature: object, args: Operands
+    ) -> ir.Value:
+        words = builder.load(builder.inttoptr(args[0], BUCKET.as_pointer()), align=64)
+        broadcast = ir.Constant(BUCKET, ir.Undefined)
         for k in range(8):
-            alike = builder.insert_element(alike, args[1], ir.Constant(NUMBER, k))
-        return builder.zext(builder.bitcast(builder.icmp_unsigned("==", words, alike), BYTE), WORD)
+            broadcast = builder.insert_element(broadcast, args[1], ir.Constant(INT32, k))
+        return builder.zext(
+            builder.bitcast(builder.icmp_unsigned("==", words, broadcast), INT8), INT64
+        )
 
     return types.uint64(types.uint64, types.uint64), generate
 
 
 @intrinsic
-def first_bit(typingctx: Any, bits: Any) -> Any:
-    """The place of the lowest bit that is set; there must be one."""
+def trailing_zeros(typingctx: object, bits: Type) -> Intrinsic:
+    """Return the index of the lowest set bit. `bits` must not be 0."""
     return types.int64(types.uint64), lambda context, builder, signature, args: builder.cttz(
-        args[0], ir.Constant(TRUTH, 1)
+        args[0], ir.Constant(INT1, 1)
     )
 
 
 @intrinsic
-def prefetch(typingctx: Any, address: Any) -> Any:
-    """Have the memory at an address brought near; any address will do."""
+def prefetch(typingctx: object, address: Type) -> Intrinsic:
+    """Prefetch the cache line at `address`, which need not be valid."""
 
-    def generate(context: Any, builder: Any, signature: Any, args: Any) -> Any:
-        at = builder.inttoptr(args[0], BYTE.as_pointer())
-        kind = ir.FunctionType(ir.VoidType(), [at.type, NUMBER, NUMBER, NUMBER])
+    def generate(
+        context: Any, builder: ir.IRBuilder, signature: object, args: Operands
+    ) -> ir.Value:
+        pointer = builder.inttoptr(args[0], INT8.as_pointer())
+        llvm_type = ir.FunctionType(ir.VoidType(), [pointer.type, INT32, INT32, INT32])
         builder.call(
-            builder.module.declare_intrinsic("llvm.prefetch", [at.type], kind),
-            [at, FOR_WRITING, NEAR, DATA],
+            builder.module.declare_intrinsic("llvm.prefetch", [pointer.type], llvm_type),
+            [pointer, FOR_WRITING, HIGH_LOCALITY, DATA_CACHE],
         )
         return context.get_dummy_value()
 

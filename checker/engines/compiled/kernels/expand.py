@@ -1,440 +1,458 @@
-"""The compiled loops of the expansion.  All that they know of a model are the arrays of `Arrays`.
+"""Kernels that compute successor fingerprints by table lookup and select stubborn sets.
 
-Every kernel works on a range of rows or of candidates and writes to places that no other range
-writes to, so that ranges can be given to threads. A *candidate* is a step that is enabled in a row,
-with the fingerprint of the state that it leads to.
-
-One file, since numba keeps what it has compiled file by file.
+They see the model only through `TableArrays`. Each call works on a range of rows and writes to its
+own part of the output, so ranges can run in parallel. A *candidate* is an enabled step of a row
+together with its successor's fingerprint.
 """
 
-# mypy: disable-error-code="arg-type,assignment,no-any-return,return-value"
-# (numba compiles Python's and numpy's integers alike; mypy tells them apart)
+# mypy: disable-error-code="arg-type,assignment,no-any-return,return-value,call-overload"
+# (Numba mixes Python and NumPy integers freely; mypy distinguishes them.)
 
 from __future__ import annotations
 
 from typing import Any, NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
+from numpy.typing import DTypeLike, NDArray
 
-from .jit import loop
+from .arrays import I32, I64, U8, U16, U32, U64, StateVectors
+from .jit import kernel
 
-U64 = NDArray[np.uint64]
-I64 = NDArray[np.int64]
-I32 = NDArray[np.int32]
-U32 = NDArray[np.uint32]
-U16 = NDArray[np.uint16]
-U8 = NDArray[np.uint8]
-
-# Answers of the look-up table that are no numbers.
+# Special lookup results. All others are ids, which are non-negative.
 MISS = -1
 DISABLED = -2
 FAILED = -3
-GONE = -4  # disabled, here and in every later state
+PERMANENTLY_DISABLED = -4  # disabled, here and in every later state
 
-# Why a step is disabled: nothing was put into its channel, no footprint is selected, its guard
-# refuses, or another reason.
-EMPTY, UNSELECTED, REFUSED, OTHER, NEVER = 0, 1, 2, 3, 4
-REASONS = 5
-# that are looked up of a step, at most, before it is the turn of others: guard, selector, word, and
-# eight slots
-KEYS = 11
-# Columns of `reactions`.
-# a range is two columns: from, to; checks are two ranges, one after the other
+# Why a step is disabled. The reason selects its necessary enabling set.
+CHANNEL_EMPTY, NO_FOOTPRINT, GUARD_FALSE, OTHER_REASON, NO_ENABLERS = 0, 1, 2, 3, 4
+REASON_COUNT = 5
+# The last lookup is cached for a step's guard, selector, message and eight read slots.
+CACHED_KEYS_PER_STEP = 11
+# Columns of `reactions`. A range takes two columns (start, end); CHECKS is two adjacent ranges.
 TAKES, CHANGES, APPENDS, CHECKS = 0, 1, 3, 5
-HELD = 64
-# What is enabled in a row and changes something there: steps of nodes, and steps that are owed.
-BY_NODES, IS_OWED, NEEDS_EFFECT = 1, 2, 4
-LINE = 16  # words of 64 bits that processors fetch together
-SPREAD = np.uint64(0x9E3779B97F4A7C15)
-THIRTY_TWO = np.int64(32)
-# The place of a lone bit: multiplied by a sequence in which all numbers of six bits occur, it
-# brings its own to the top.
-SEQUENCE = np.uint64(0x03F79D71B4CB0A89)
-PLACES = np.zeros(64, np.int64)
-PLACES[[(0x03F79D71B4CB0A89 << place & (1 << 64) - 1) >> 58 for place in range(64)]] = np.arange(64)
+HOLDS_BITS = 64
+# Step flags. A step with NEEDS_EFFECT counts as enabled only if it changes the state.
+IS_NODE_STEP, IS_FAIR, NEEDS_EFFECT = 1, 2, 4
+CACHE_LINE_WORDS = 16  # 64-bit words that a processor fetches together
+HASH_MULTIPLIER = np.uint64(0x9E3779B97F4A7C15)
+NODE_SHIFT = np.int64(32)
+# Multiplying a single bit by a de Bruijn sequence leaves a unique code in the top six bits.
+DE_BRUIJN = np.uint64(0x03F79D71B4CB0A89)
+BIT_INDEX = np.zeros(64, np.int64)
+BIT_INDEX[[(0x03F79D71B4CB0A89 << bit & (1 << 64) - 1) >> 58 for bit in range(64)]] = np.arange(64)
 
 
-class Arrays(NamedTuple):
-    """The tables as the kernels see them."""
+class TableArrays(NamedTuple):
+    """The memo tables as arrays. Brackets in the comments give the index of each axis."""
 
-    key: Any  # [value, word] U64: what the value contributes to a fingerprint
-    busy: Any  # [value] U8: not idle
-    head: Any  # [value] I32: the node of a channel's first word, -1 if it is empty
-    rest: Any  # [value] I32: the channel without it
-    popped: Any  # [value, word] U64: what taking it does to a fingerprint
-    suspect: Any  # [value] U8: breaches a property that looks at this slot alone, perhaps
-    local: Any  # [value] I32: which value of its slot it is
-    # [value, word] U64: the steps that are known to be disabled wherever their slot has this value
-    blocks: Any
-    gates: Any  # U32: the slots whose values may block steps
-    # [node] U64: at the last slot of a check, the values with which it is known to hold: one bit
-    # for each of the slot's first HELD
-    holds: Any
-    asked: Any  # [place, 2] I64: node << 32 | value, 0 if free; what it leads to
-    shift: Any  # 64 - log2(places)
-    selector: Any  # [step] I32: the slot that selects the footprint, or -1
-    chosen: Any  # [step] I32: the node at which its value is looked up, or the move
-    guard: Any  # [step] I32: the slot that the step's guard looks at, or -1
-    barred: Any  # [step] I32: the node at which its value is looked up
-    mouth: Any  # [step] I32: what it takes from, if that is always the same, or -1
-    # [step] U16: waits for silence, if not 0; from 2 on, but for that in slot silent - 2
-    silent: Any
-    owed: Any  # [step] U8: is a protocol step
-    kind: Any  # [step] U8: the flags BY_NODES, IS_OWED and NEEDS_EFFECT
-    takes: Any  # [move] I32: the channel it takes from, or -1
-    start: Any  # [move] I32: the node at which its look-up starts
-    reads: Any  # [move, 2] I32: a range of
-    read: Any  # U32: slots
-    # [reaction, 8] I32: takes, and ranges of changes, appends, checks; from the third number on,
-    # checks of single slots
-    reactions: Any
-    delta: Any  # [reaction, word] U64: what the changes do to a fingerprint
-    change: Any  # [n, 2] U32: slot, value
-    append: Any  # [n, 2] U32: slot, node at which its value is looked up
-    # [n, 5] I32: number of a check, the node at which its look-up goes on, a range of `looks`, and
-    # the slot if there is but one, or -1
-    check: Any
-    checks: Any  # [check, 6] I32: node, range of `looks`, property or -1, range of `members`
-    looks: Any  # U32: slots that checks look at
-    members: Any  # I32: checks of which a bundle is made
+    key: U64  # [value, word] what the value contributes to a fingerprint
+    busy: U8  # [value] not idle
+    head: I32  # [value] the id of a channel's first message, or -1 if it is empty
+    tail: I32  # [value] the channel without its first message
+    pop_delta: U64  # [value, word] the fingerprint change from removing that message
+    may_violate: U8  # [value] whether it may violate a single-slot invariant
+    index_in_slot: I32  # [value] its index among the values of its slot
+    # [value, word] the steps known to be disabled in every state that contains this value
+    disabled_steps: U64
+    gate_slots: U32  # the slots whose value alone may disable a step
+    # [node] for the last slot of a check: a bit for each of the slot's first HOLDS_BITS values, set
+    # if the check is known to hold
+    holds: U64
+    lookup: I64  # [position, 2] the key (node << 32 | value, or 0 if free) and its result
+    shift: np.uint64  # 64 - log2(len(lookup))
+    selector: I32  # [step] the slot that selects the footprint, or -1
+    selector_node: I32  # [step] the selector's trie node, or the step's only case
+    guard: I32  # [step] the slot that the step's budget guard reads, or -1
+    guard_node: I32  # [step] the guard's trie node
+    input_channel: I32  # [step] the channel that it always receives from, or -1
+    # [step] 0: no condition; 1: all slots must be idle; n >= 2: all except slot n - 2
+    needs_quiescence: U16
+    is_protocol: U8  # [step]
+    flags: U8  # [step] IS_NODE_STEP, IS_FAIR and NEEDS_EFFECT
+    takes: I32  # [case] the channel that it receives from, or -1
+    start: I32  # [case] the root of its trie
+    read_range: I32  # [case, 2] a range of `read_slots`
+    read_slots: U32
+    # [reaction, 8] the input channel, then ranges of `change`, `append` and `triggered_checks`
+    # (first the multi-slot checks, then the single-slot ones)
+    reactions: I32
+    delta: U64  # [reaction, word] the fingerprint change caused by its writes
+    change: U32  # [n, 2] slot, value
+    append: U32  # [n, 2] slot, trie node that maps its old value to the new one
+    # [n, 5] check id, trie node to continue from, range of `check_slots`, and the only remaining
+    # slot or -1
+    triggered_checks: I32
+    checks: I32  # [check, 6] trie root, range of `check_slots`, property or -1, range of `members`
+    check_slots: U32  # the slots that the checks read
+    members: I32  # the checks in each bundle
 
 
-class Stubborn(NamedTuple):
-    """What a partial order reduction knows of the steps; sets of steps are bit masks."""
+class StubbornArrays(NamedTuple):
+    """The dependency relations for stubborn sets. Sets of steps are bit masks."""
 
-    conflicts: Any  # [variant, step, word] U64: the steps that it conflicts with
-    # [variant, step, reason, word] U64: the steps that may enable it, given why it is disabled
-    enablers: Any
-    settlers: Any  # [slot, word] U64: the steps that may leave the slot idle
-    serves: Any  # [step] I32: the slot that the step serves, or -1
-    protocol: Any  # [step] U8: is a protocol step
-    narrowing: Any  # the slot whose value tells the variant, or -1
-    # [word] U64: the steps that may change it; the general variant, 0, holds while one of them may
-    # fire yet
-    changers: Any
-    numbers: Any  # [value] I32: the variant, or -1 where it is not known
+    conflicts: U64  # [variant, step, word] the steps that it conflicts with
+    # [variant, step, reason, word] the steps that may enable it, given why it is disabled
+    enablers: U64
+    drainers: U64  # [slot, word] the steps that may leave the slot idle
+    serves: I32  # [step] the slot that the step serves, or -1
+    is_protocol: U8  # [step]
+    narrowing_slot: int  # the slot whose value selects the variant, or -1
+    # [word] the steps that may change that slot; variant 0 applies while any of them can still fire
+    changers: U64
+    variant_by_value: I32  # [value] the variant, or -1 where it is not known
 
 
 class Scratch(NamedTuple):
-    """Room that `expand` needs for itself."""
+    """Per-thread working memory of `expand`."""
 
-    why: Any  # [step] I64: why it is disabled
-    enabled: Any  # [word] U64: the steps that are enabled
-    blocked: Any  # [word] U64: those that are known to be disabled
-    sets: Any  # [3, word] U64
-    # What each step's guard, selector, word and slots were answered last, and to which key:
-    # neighbours often ask the same.
-    guard_key: Any
-    guard_answer: Any
-    move_key: Any
-    move_answer: Any
-    word_key: Any
-    word_answer: Any
-    path_key: Any  # [8 * step]
-    path_answer: Any
+    reasons: I64  # [step] why it is disabled
+    enabled: U64  # [word] the steps that are enabled
+    blocked: U64  # [word] those that are known to be disabled
+    sets: U64  # [3, word]
+    # The last key and result of each of a step's lookups, which adjacent rows often repeat.
+    guard_key: I64
+    guard_result: I64
+    case_key: I64
+    case_result: I64
+    message_key: I64
+    message_result: I64
+    path_key: I64  # [8 * step]
+    path_result: I64
 
 
-def apart(shape: tuple[int, ...], kind: Any) -> Any:
-    """Zeros that lie in no cache line with anything else: what one thread writes all the
-    time would slow down others that use the same line.
+def aligned_zeros(shape: tuple[int, ...], dtype: DTypeLike) -> NDArray[Any]:
+    """Return a zeroed array on cache lines of its own, to avoid false sharing between threads."""
+    size, line = int(np.prod(shape)) * np.dtype(dtype).itemsize, 8 * CACHE_LINE_WORDS
+    buffer = np.zeros(size + 2 * line, np.uint8)
+    begin = -buffer.ctypes.data % line
+    return buffer[begin : begin + size].view(dtype).reshape(shape)
+
+
+def make_scratch(keys: I64, results: I64, words: int) -> Scratch:
+    """Allocate working memory for step masks of `words` 64-bit words.
+
+    `keys` and `results` hold the lookup cache, with CACHED_KEYS_PER_STEP entries per step.
     """
-    size, line = int(np.prod(shape)) * np.dtype(kind).itemsize, 8 * LINE
-    room = np.zeros(size + 2 * line, np.uint8)
-    begin = -room.ctypes.data % line
-    return room[begin : begin + size].view(kind).reshape(shape)
-
-
-def scratch(keys: I64, answers: I64, words: int) -> Scratch:
-    """Room for steps, and for sets of them in so many words; `keys` and
-    `answers` have KEYS places for each step.
-    """
-    steps, sets = len(keys) // KEYS, apart((5, words), np.uint64)
+    steps, sets = len(keys) // CACHED_KEYS_PER_STEP, aligned_zeros((5, words), np.uint64)
     ends = steps, 2 * steps, 3 * steps
-    memos = [
+    caches = [
         part
-        for both in zip(np.split(keys, ends), np.split(answers, ends), strict=True)
-        for part in both
+        for pair in zip(np.split(keys, ends), np.split(results, ends), strict=True)
+        for part in pair
     ]
-    return Scratch(apart((steps,), np.int64), sets[3], sets[4], sets[:3], *memos)
+    return Scratch(aligned_zeros((steps,), np.int64), sets[3], sets[4], sets[:3], *caches)
 
 
-@loop
-def look(asked: I64, shift: np.uint64, key: int) -> int:
-    """The answer to a key: node << 32 | value."""
-    mask = np.uint64(asked.shape[0] - 1)
-    place = (np.uint64(key) * SPREAD) >> shift
+@kernel
+def probe(lookup: I64, shift: np.uint64, key: int) -> int:
+    """Return the entry for `key` (node << 32 | value) by linear probing, or MISS."""
+    mask = np.uint64(lookup.shape[0] - 1)
+    position = (np.uint64(key) * HASH_MULTIPLIER) >> shift
     while True:
-        found = asked[place, 0]
-        if found == key:
-            return asked[place, 1]
-        if found == 0:
+        stored = lookup[position, 0]
+        if stored == key:
+            return lookup[position, 1]
+        if stored == 0:
             return np.int64(MISS)
-        place = (place + np.uint64(1)) & mask
+        position = (position + np.uint64(1)) & mask
 
 
-@loop
-def next_bit(bits: U64, s: int) -> int:
-    """The first bit from s on that is not set, or the number of bits."""
-    w, end = s >> 6, 64 * bits.shape[0]
-    while s < end:
-        left = ~bits[w] >> np.uint64(s & 63)
-        if left:
-            return s + PLACES[((left & (~left + np.uint64(1))) * SEQUENCE) >> np.uint64(58)]
+@kernel
+def next_clear_bit(bits: U64, step: int) -> int:
+    """Return the index of the first clear bit from `step` on, or the total number of bits."""
+    w, end = step >> 6, 64 * bits.shape[0]
+    while step < end:
+        clear = ~bits[w] >> np.uint64(step & 63)
+        if clear:
+            return (
+                step + BIT_INDEX[((clear & (~clear + np.uint64(1))) * DE_BRUIJN) >> np.uint64(58)]
+            )
         w += 1
-        s = w << 6
+        step = w << 6
     return end
 
 
-@loop
-def store_answers(answers: I64, asked: I64, shift: np.uint64) -> None:
-    """Write answers, [n, 2] as in `asked` with free places among them,
-    into the look-up table, which has room.
-    """
-    mask = asked.shape[0] - 1
-    for i in range(answers.shape[0]):
-        key = answers[i, 0]
+@kernel
+def store_entries(entries: I64, lookup: I64, shift: np.uint64) -> None:
+    """Insert (key, result) pairs into a hash table with enough capacity, skipping zero keys."""
+    mask = lookup.shape[0] - 1
+    for i in range(entries.shape[0]):
+        key = entries[i, 0]
         if key != 0:
-            place = np.int64((np.uint64(key) * SPREAD) >> shift)
-            while asked[place, 0] != 0 and asked[place, 0] != key:
-                place = (place + 1) & mask
-            asked[place, 0] = key
-            asked[place, 1] = answers[i, 1]
+            position = np.int64((np.uint64(key) * HASH_MULTIPLIER) >> shift)
+            while lookup[position, 0] != 0 and lookup[position, 0] != key:
+                position = (position + 1) & mask
+            lookup[position, 0] = key
+            lookup[position, 1] = entries[i, 1]
 
 
-@loop
-def missing(seen: I64, misses: I64, count: int, row: int, step: int, key: int) -> int:
-    """Note a miss once for each key; the number of misses noted."""
+@kernel
+def record_miss(seen: I64, misses: I64, count: int, row: int, step: int, key: int) -> int:
+    """Record a lookup miss unless its key is already recorded; return the new number of misses."""
     if count >= misses.shape[0]:
         return count
     mask = seen.shape[0] - 1
-    place = np.int64((np.uint64(key) * SPREAD) >> np.uint64(40)) & mask
-    while seen[place] != 0:
-        if seen[place] == key:
+    position = np.int64((np.uint64(key) * HASH_MULTIPLIER) >> np.uint64(40)) & mask
+    while seen[position] != 0:
+        if seen[position] == key:
             return count
-        place = (place + 1) & mask
-    seen[place] = key
+        position = (position + 1) & mask
+    seen[position] = key
     misses[count, 0] = row
     misses[count, 1] = step
     misses[count, 2] = key
     return count + 1
 
 
-@loop
+@kernel
 def expand(
-    t: Arrays,
-    p: Stubborn | None,
+    tables: TableArrays,
+    stubborn: StubbornArrays | None,
     full: U8,
-    rows: Any,
-    prints: U64,
+    rows: StateVectors,
+    fingerprints: U64,
     busy: U16,
-    only: U16,
+    only_step: U16,
     todo: U32,
     base: int,
-    print_out: U64,
+    fingerprints_out: U64,
     step_out: U16,
-    reactionout: I32,
+    reaction_out: I32,
     start: U32,
     size: U16,
-    moves: U8,
+    enabled_flags: U8,
     fired: I64,
     misses: I64,
     seen: I64,
-    again: U32,
+    retry: U32,
     scratch: Scratch,
 ) -> tuple[int, int, int, int]:
-    """Write a candidate for each step that is enabled in the rows `todo`, from place `base` on:
-    those of row r from start[r] on, size[r] of them; moves[r] is the union of their kinds.
+    """Write a candidate for each enabled step of the rows `todo`, starting at index `base`.
 
-    Answers: the place after the last candidate, how many rows must be done again (written to
-    `again`), the number of misses, and row * steps + step of the first failed reaction (or -1).  A
-    row is done again where an answer was missing, or where there was no room.
+    Row r gets size[r] candidates from start[r] on, and enabled_flags[r] is the union of their
+    flags. A row is listed in `retry` if a lookup missed or the output was full.
 
-    With a reduction, of a row that is not to be explored in full only the steps of a stubborn
-    set are left; `full` tells which rows lost none. Where `only` is not empty, no step but only[r]
-    is fired in row r.
+    With `stubborn`, a row not marked in `full` keeps only a stubborn set of its steps, and is
+    marked if none was dropped. If `only_step` is not empty, row r fires only_step[r] alone.
+
+    Returns the end of the candidates, the number of rows to retry, the number of misses, and row *
+    steps + step of the first step that raised (or -1).
     """
-    keys, heads, rests, popped, asked, shift = t.key, t.head, t.rest, t.popped, t.asked, t.shift
-    mouth, selector, chosen, silent, takes, start_of, reads, read = (
-        t.mouth,
-        t.selector,
-        t.chosen,
-        t.silent,
-        t.takes,
-        t.start,
-        t.reads,
-        t.read,
+    keys, heads, tails, pop_delta, lookup, shift = (
+        tables.key,
+        tables.head,
+        tables.tail,
+        tables.pop_delta,
+        tables.lookup,
+        tables.shift,
     )
-    guard, barred, reactions, delta, append = t.guard, t.barred, t.reactions, t.delta, t.append
-    blocks, gates, blocked, sets = t.blocks, t.gates, scratch.blocked, scratch.sets
-    words = blocks.shape[1]
-    steps, wide, room, one = (
+    (
+        input_channel,
+        selector,
+        selector_node,
+        needs_quiescence,
+        takes,
+        root_node,
+        read_range,
+        read_slots,
+    ) = (
+        tables.input_channel,
+        tables.selector,
+        tables.selector_node,
+        tables.needs_quiescence,
+        tables.takes,
+        tables.start,
+        tables.read_range,
+        tables.read_slots,
+    )
+    guard, guard_node, reactions, delta, append = (
+        tables.guard,
+        tables.guard_node,
+        tables.reactions,
+        tables.delta,
+        tables.append,
+    )
+    disabled_steps, gate_slots, blocked, sets = (
+        tables.disabled_steps,
+        tables.gate_slots,
+        scratch.blocked,
+        scratch.sets,
+    )
+    words = disabled_steps.shape[1]
+    steps, wide, capacity, one = (
         selector.shape[0],
-        print_out.shape[1] > 1,
-        print_out.shape[0],
+        fingerprints_out.shape[1] > 1,
+        fingerprints_out.shape[0],
         np.uint64(1),
     )
-    why, enabled = scratch.why, scratch.enabled
-    guard_key, guard_answer, move_key, move_answer = (
+    reasons, enabled = scratch.reasons, scratch.enabled
+    guard_key, guard_result, case_key, case_result = (
         scratch.guard_key,
-        scratch.guard_answer,
-        scratch.move_key,
-        scratch.move_answer,
+        scratch.guard_result,
+        scratch.case_key,
+        scratch.case_result,
     )
-    word_key, word_answer, path_key, path_answer = (
-        scratch.word_key,
-        scratch.word_answer,
+    message_key, message_result, path_key, path_result = (
+        scratch.message_key,
+        scratch.message_result,
         scratch.path_key,
-        scratch.path_answer,
+        scratch.path_result,
     )
-    n, lost, failed, unfinished = base, 0, np.int64(-1), 0
+    n, miss_count, failed, unfinished = base, 0, np.int64(-1), 0
     blocked[:] = 0
-    for turn in range(todo.shape[0]):
-        r = todo[turn]
-        if n + steps > room or lost >= misses.shape[0]:
-            again[unfinished] = r
+    for index in range(todo.shape[0]):
+        r = todo[index]
+        if n + steps > capacity or miss_count >= misses.shape[0]:
+            retry[unfinished] = r
             unfinished += 1
             continue
         first, complete, lowest, highest = n, True, 0, steps
-        moves[r] = 0
-        if only.shape[0] > 0:
-            lowest, highest = np.int64(only[r]), np.int64(only[r]) + 1
+        enabled_flags[r] = 0
+        if only_step.shape[0] > 0:
+            lowest, highest = np.int64(only_step[r]), np.int64(only_step[r]) + 1
         else:
             for w in range(words):
                 ruled_out = np.uint64(0)
-                for k in range(gates.shape[0]):
-                    ruled_out |= blocks[rows[r, gates[k]], w]
+                for k in range(gate_slots.shape[0]):
+                    ruled_out |= disabled_steps[rows[r, gate_slots[k]], w]
                 blocked[w] = ruled_out
         enabled[:] = 0
-        following = lowest
+        next_step = lowest
         while True:
-            s = np.uint32(next_bit(blocked, following))
-            if s >= highest:
+            step = np.uint32(next_clear_bit(blocked, next_step))
+            if step >= highest:
                 break
-            following = np.int64(s) + 1
-            if mouth[s] >= 0 and heads[rows[r, np.uint32(mouth[s])]] < 0:
-                why[s] = EMPTY
+            next_step = np.int64(step) + 1
+            if input_channel[step] >= 0 and heads[rows[r, np.uint32(input_channel[step])]] < 0:
+                reasons[step] = CHANNEL_EMPTY
                 continue
-            if silent[s] and busy[r] > (
-                0 if silent[s] == 1 else t.busy[rows[r, np.uint32(silent[s] - 2)]]
+            if needs_quiescence[step] and busy[r] > (
+                0
+                if needs_quiescence[step] == 1
+                else tables.busy[rows[r, np.uint32(needs_quiescence[step] - 2)]]
             ):
-                why[s] = NEVER
+                reasons[step] = NO_ENABLERS
                 continue
-            if guard[s] >= 0:
-                key = (np.int64(barred[s]) << THIRTY_TWO) | np.int64(rows[r, np.uint32(guard[s])])
-                if key != guard_key[s]:
-                    guard_key[s], guard_answer[s] = key, look(asked, shift, key)
-                found = guard_answer[s]
-                if found < 0:
-                    why[s] = NEVER if found == GONE else REFUSED
-                    if found == MISS:
+            if guard[step] >= 0:
+                key = (np.int64(guard_node[step]) << NODE_SHIFT) | np.int64(
+                    rows[r, np.uint32(guard[step])]
+                )
+                if key != guard_key[step]:
+                    guard_key[step], guard_result[step] = key, probe(lookup, shift, key)
+                outcome = guard_result[step]
+                if outcome < 0:
+                    reasons[step] = NO_ENABLERS if outcome == PERMANENTLY_DISABLED else GUARD_FALSE
+                    if outcome == MISS:
                         complete = False
-                        lost = missing(seen, misses, lost, r, s, key)
-                    elif found == FAILED and (failed < 0 or r * steps + s < failed):
-                        failed = r * steps + s
+                        miss_count = record_miss(seen, misses, miss_count, r, step, key)
+                    elif outcome == FAILED and (failed < 0 or r * steps + step < failed):
+                        failed = r * steps + step
                     continue
-            # The reaction, or DISABLED, GONE, FAILED, or MISS with the key that has no answer.
-            why[s], key, reaction, move = (
-                UNSELECTED,
+            # Find the reaction id or a special result. After MISS, `key` is the missing key.
+            reasons[step], key, reaction, step_case = (
+                NO_FOOTPRINT,
                 np.int64(0),
                 np.int64(DISABLED),
-                np.int64(chosen[s]),
+                np.int64(selector_node[step]),
             )
-            if selector[s] >= 0:
-                key = (move << THIRTY_TWO) | np.int64(rows[r, np.uint32(selector[s])])
-                if key != move_key[s]:
-                    move_key[s], move_answer[s] = key, look(asked, shift, key)
-                reaction = move = move_answer[s]
-            if move >= 0:
-                why[s] = OTHER
-                m = np.uint32(move)
-                taken, reaction = takes[m], np.int64(start_of[m])
+            if selector[step] >= 0:
+                key = (step_case << NODE_SHIFT) | np.int64(rows[r, np.uint32(selector[step])])
+                if key != case_key[step]:
+                    case_key[step], case_result[step] = key, probe(lookup, shift, key)
+                reaction = step_case = case_result[step]
+            if step_case >= 0:
+                reasons[step] = OTHER_REASON
+                case_id = np.uint32(step_case)
+                taken, reaction = takes[case_id], np.int64(root_node[case_id])
                 if taken >= 0:
-                    word = np.int64(heads[rows[r, np.uint32(taken)]])
-                    if word < 0:
-                        why[s] = EMPTY
+                    message = np.int64(heads[rows[r, np.uint32(taken)]])
+                    if message < 0:
+                        reasons[step] = CHANNEL_EMPTY
                         continue
-                    key = (reaction << THIRTY_TWO) | word
-                    if key != word_key[s]:
-                        word_key[s], word_answer[s] = key, look(asked, shift, key)
-                    reaction = word_answer[s]
-                k, end = reads[m, 0], reads[m, 1]
+                    key = (reaction << NODE_SHIFT) | message
+                    if key != message_key[step]:
+                        message_key[step], message_result[step] = key, probe(lookup, shift, key)
+                    reaction = message_result[step]
+                k, end = read_range[case_id, 0], read_range[case_id, 1]
                 while k < end and reaction >= 0:
-                    key = (reaction << THIRTY_TWO) | np.int64(rows[r, read[k]])
-                    at = np.uint32((s << 3) + (k & 7))
-                    if key != path_key[at]:
-                        path_key[at], path_answer[at] = key, look(asked, shift, key)
-                    reaction = path_answer[at]
+                    key = (reaction << NODE_SHIFT) | np.int64(rows[r, read_slots[k]])
+                    entry = np.uint32((step << 3) + (k & 7))
+                    if key != path_key[entry]:
+                        path_key[entry], path_result[entry] = key, probe(lookup, shift, key)
+                    reaction = path_result[entry]
                     k += 1
             if reaction < 0:
                 if reaction == MISS:
                     complete = False
-                    lost = missing(seen, misses, lost, r, s, key)
-                elif reaction == FAILED and (failed < 0 or r * steps + s < failed):
-                    failed = r * steps + s
-                elif reaction == GONE:
-                    why[s] = NEVER
+                    miss_count = record_miss(seen, misses, miss_count, r, step, key)
+                elif reaction == FAILED and (failed < 0 or r * steps + step < failed):
+                    failed = r * steps + step
+                elif reaction == PERMANENTLY_DISABLED:
+                    reasons[step] = NO_ENABLERS
                 continue
-            q = np.uint32(reaction)
-            x, y = prints[r, 0] ^ delta[q, 0], np.uint64(0)
+            reaction_id = np.uint32(reaction)
+            x, y = fingerprints[r, 0] ^ delta[reaction_id, 0], np.uint64(0)
             if wide:
-                y = prints[r, 1] ^ delta[q, 1]
-            taken = reactions[q, TAKES]
+                y = fingerprints[r, 1] ^ delta[reaction_id, 1]
+            taken = reactions[reaction_id, TAKES]
             if taken >= 0:
-                x ^= popped[rows[r, np.uint32(taken)], 0]
+                x ^= pop_delta[rows[r, np.uint32(taken)], 0]
                 if wide:
-                    y ^= popped[rows[r, np.uint32(taken)], 1]
-            longer = np.int64(0)
-            for k in range(reactions[q, APPENDS], reactions[q, APPENDS + 1]):
+                    y ^= pop_delta[rows[r, np.uint32(taken)], 1]
+            appended = np.int64(0)
+            for k in range(reactions[reaction_id, APPENDS], reactions[reaction_id, APPENDS + 1]):
                 slot = append[k, 0]
-                was = np.uint32(rows[r, slot])
+                old = np.uint32(rows[r, slot])
                 if slot == taken:
-                    was = np.uint32(rests[was])
-                key = (np.int64(append[k, 1]) << THIRTY_TWO) | np.int64(was)
-                longer = look(asked, shift, key)
-                if longer < 0:
+                    old = np.uint32(tails[old])
+                key = (np.int64(append[k, 1]) << NODE_SHIFT) | np.int64(old)
+                appended = probe(lookup, shift, key)
+                if appended < 0:
                     break
-                now = np.uint32(longer)
-                x ^= keys[was, 0] ^ keys[now, 0]
+                new = np.uint32(appended)
+                x ^= keys[old, 0] ^ keys[new, 0]
                 if wide:
-                    y ^= keys[was, 1] ^ keys[now, 1]
-            if longer == MISS:
+                    y ^= keys[old, 1] ^ keys[new, 1]
+            if appended == MISS:
                 complete = False
-                lost = missing(seen, misses, lost, r, s, key)
-            elif longer < 0:
-                failed = r * steps + s if failed < 0 else min(failed, r * steps + s)
+                miss_count = record_miss(seen, misses, miss_count, r, step, key)
+            elif appended < 0:
+                failed = r * steps + step if failed < 0 else min(failed, r * steps + step)
             else:
-                print_out[n, 0] = x
+                fingerprints_out[n, 0] = x
                 if wide:
-                    print_out[n, 1] = y
-                if x != prints[r, 0] or not t.kind[s] & NEEDS_EFFECT:
-                    moves[r] |= t.kind[s]
-                step_out[n] = s
-                reactionout[n] = reaction
+                    fingerprints_out[n, 1] = y
+                if x != fingerprints[r, 0] or not tables.flags[step] & NEEDS_EFFECT:
+                    enabled_flags[r] |= tables.flags[step]
+                step_out[n] = step
+                reaction_out[n] = reaction
                 n += 1
-                if p is not None:
-                    enabled[s >> 6] |= one << np.uint64(s & 63)
-        if p is not None and complete:  # without a reduction this is not even compiled
+                if stubborn is not None:
+                    enabled[step >> 6] |= one << np.uint64(step & 63)
+        if stubborn is not None and complete:  # Numba omits this branch for None
             if full[r] or busy[r] == 0 or n - first < 2:
                 full[r] = 1
             else:
                 variant = np.int64(0)
-                if p.narrowing >= 0:
-                    variant = variant_of(t, p, rows, r, busy, enabled, blocked, why)
+                if stubborn.narrowing_slot >= 0:
+                    variant = select_variant(
+                        tables, stubborn, rows, r, busy, enabled, blocked, reasons
+                    )
                 if variant < 0:
                     complete = False
-                    lost = missing(
+                    miss_count = record_miss(
                         seen,
                         misses,
-                        lost,
+                        miss_count,
                         r,
                         steps,
-                        (np.int64(1) << np.int64(62)) | np.int64(rows[r, p.narrowing]),
+                        (np.int64(1) << np.int64(62)) | np.int64(rows[r, stubborn.narrowing_slot]),
                     )
                 else:
                     kept = keep_stubborn(
-                        t,
-                        p,
+                        tables,
+                        stubborn,
                         variant,
                         rows,
                         r,
@@ -443,10 +461,10 @@ def expand(
                         n,
                         enabled,
                         blocked,
-                        why,
-                        print_out,
+                        reasons,
+                        fingerprints_out,
                         step_out,
-                        reactionout,
+                        reaction_out,
                         sets,
                     )
                     full[r] = kept == n
@@ -457,151 +475,188 @@ def expand(
                 fired[step_out[k]] += 1
         else:
             n = first
-            again[unfinished] = r
+            retry[unfinished] = r
             unfinished += 1
-    return n, unfinished, lost, failed
+    return n, unfinished, miss_count, failed
 
 
-@loop
-def reason(t: Arrays, rows: Any, r: int, busy: U16, blocked: U64, why: I64, s: int) -> int:
-    """Why a step is disabled in a row; one that a single value rules out was passed over there."""
-    if not blocked[s >> 6] >> np.uint64(s & 63) & np.uint64(1):
-        return why[s]
-    if t.mouth[s] >= 0 and t.head[rows[r, t.mouth[s]]] < 0:
-        return EMPTY
-    if t.silent[s] and busy[r] > (0 if t.silent[s] == 1 else t.busy[rows[r, t.silent[s] - 2]]):
-        return NEVER
-    for slot, node, refused in (
-        (t.guard[s], t.barred[s], REFUSED),
-        (t.selector[s], t.chosen[s], UNSELECTED),
+@kernel
+def disabled_reason(
+    tables: TableArrays,
+    rows: StateVectors,
+    r: int,
+    busy: U16,
+    blocked: U64,
+    reasons: I64,
+    step: int,
+) -> int:
+    """Return why a step is disabled in row r, computing the reason if `expand` skipped the step."""
+    if not blocked[step >> 6] >> np.uint64(step & 63) & np.uint64(1):
+        return reasons[step]
+    if tables.input_channel[step] >= 0 and tables.head[rows[r, tables.input_channel[step]]] < 0:
+        return CHANNEL_EMPTY
+    if tables.needs_quiescence[step] and busy[r] > (
+        0
+        if tables.needs_quiescence[step] == 1
+        else tables.busy[rows[r, tables.needs_quiescence[step] - 2]]
+    ):
+        return NO_ENABLERS
+    for slot, node, reason_code in (
+        (tables.guard[step], tables.guard_node[step], GUARD_FALSE),
+        (tables.selector[step], tables.selector_node[step], NO_FOOTPRINT),
     ):
         if slot >= 0:
-            key = (np.int64(node) << THIRTY_TWO) | np.int64(rows[r, slot])
-            found = look(t.asked, t.shift, key)
-            if found == GONE:
-                return NEVER
-            if found == DISABLED:
-                return refused
-    return OTHER
+            key = (np.int64(node) << NODE_SHIFT) | np.int64(rows[r, slot])
+            outcome = probe(tables.lookup, tables.shift, key)
+            if outcome == PERMANENTLY_DISABLED:
+                return NO_ENABLERS
+            if outcome == DISABLED:
+                return reason_code
+    return OTHER_REASON
 
 
-@loop
-def variant_of(
-    t: Arrays, p: Stubborn, rows: Any, r: int, busy: U16, enabled: U64, blocked: U64, why: I64
+@kernel
+def select_variant(
+    tables: TableArrays,
+    stubborn: StubbornArrays,
+    rows: StateVectors,
+    r: int,
+    busy: U16,
+    enabled: U64,
+    blocked: U64,
+    reasons: I64,
 ) -> int:
-    """Which relations hold in a row: 0 while a step that may change the narrowing
-    slot may fire yet; -1 if its value is not known yet.
+    """Return the variant of the dependency relations that applies in row r.
+
+    This is the general variant, 0, while the narrowing slot may still change, and -1 if the variant
+    for the slot's value has not been computed yet.
     """
     for w in range(enabled.shape[0]):
-        left = p.changers[w]
-        if left & enabled[w]:
+        remaining = stubborn.changers[w]
+        if remaining & enabled[w]:
             return 0
-        while left:
-            lowest = left & (~left + np.uint64(1))
-            s = 64 * w + PLACES[(lowest * SEQUENCE) >> np.uint64(58)]
-            if t.silent[s] or reason(t, rows, r, busy, blocked, why, s) != NEVER:
+        while remaining:
+            lowest = remaining & (~remaining + np.uint64(1))
+            step = 64 * w + BIT_INDEX[(lowest * DE_BRUIJN) >> np.uint64(58)]
+            if (
+                tables.needs_quiescence[step]
+                or disabled_reason(tables, rows, r, busy, blocked, reasons, step) != NO_ENABLERS
+            ):
                 return 0
-            left ^= lowest
-    value = np.int64(rows[r, p.narrowing])
-    return np.int64(p.numbers[value]) if value < p.numbers.shape[0] else np.int64(-1)
+            remaining ^= lowest
+    value = np.int64(rows[r, stubborn.narrowing_slot])
+    return (
+        np.int64(stubborn.variant_by_value[value])
+        if value < stubborn.variant_by_value.shape[0]
+        else np.int64(-1)
+    )
 
 
-@loop
-def next_member(grown: U64, done: U64, enabled: U64) -> int:
-    """A step of a set that is not done yet, or -1; those that are enabled come first."""
-    later = np.int64(-1)
-    for w in range(grown.shape[0]):
-        left = grown[w] & ~done[w]
-        on = left & enabled[w]
-        if on:
-            return 64 * w + PLACES[((on & (~on + np.uint64(1))) * SEQUENCE) >> np.uint64(58)]
-        if left and later < 0:
-            later = 64 * w + PLACES[((left & (~left + np.uint64(1))) * SEQUENCE) >> np.uint64(58)]
-    return later
+@kernel
+def next_member(closure: U64, done: U64, enabled: U64) -> int:
+    """Return an unprocessed step of `closure`, preferring enabled steps, or -1."""
+    disabled = np.int64(-1)
+    for w in range(closure.shape[0]):
+        pending = closure[w] & ~done[w]
+        ready = pending & enabled[w]
+        if ready:
+            return (
+                64 * w + BIT_INDEX[((ready & (~ready + np.uint64(1))) * DE_BRUIJN) >> np.uint64(58)]
+            )
+        if pending and disabled < 0:
+            disabled = (
+                64 * w
+                + BIT_INDEX[((pending & (~pending + np.uint64(1))) * DE_BRUIJN) >> np.uint64(58)]
+            )
+    return disabled
 
 
-@loop
-def leaves_more(enabled: U64, grown: U64, than: int) -> bool:
-    """A set leaves out more enabled steps than so many."""
+@kernel
+def prunes_more_than(enabled: U64, closure: U64, count: int) -> bool:
+    """Return whether more than `count` enabled steps lie outside `closure`."""
     for w in range(enabled.shape[0]):
-        left = enabled[w] & ~grown[w]
-        while left:
-            if than == 0:
+        pruned = enabled[w] & ~closure[w]
+        while pruned:
+            if count == 0:
                 return True
-            than -= 1
-            left &= left - np.uint64(1)
+            count -= 1
+            pruned &= pruned - np.uint64(1)
     return False
 
 
-@loop
+@kernel
 def keep_stubborn(
-    t: Arrays,
-    p: Stubborn,
+    tables: TableArrays,
+    stubborn: StubbornArrays,
     variant: int,
-    rows: Any,
+    rows: StateVectors,
     r: int,
     busy: U16,
     first: int,
     n: int,
     enabled: U64,
     blocked: U64,
-    why: I64,
-    print_out: U64,
+    reasons: I64,
+    fingerprints_out: U64,
     step_out: U16,
-    reactionout: I32,
+    reaction_out: I32,
     sets: U64,
 ) -> int:
-    """Of the candidates first…n-1 of row r, keep those of the stubborn set with the fewest; answers
-    the place after the last.
+    """Reduce row r's candidates [first, n) to the smallest stubborn set found; return their end.
 
-    One set is grown from what may settle each busy slot that is served here.
+    One closure is tried for each enabled protocol step that serves a busy slot, seeded with the
+    steps that may drain that slot.
     """
-    one, words, fewest, idle, reactions = (
+    one, words, fewest, is_busy, reactions = (
         np.uint64(1),
         enabled.shape[0],
         n - first,
-        t.busy,
-        t.reactions,
+        tables.busy,
+        tables.reactions,
     )
-    conflicts, enablers, settlers, serves, protocol = (
-        p.conflicts,
-        p.enablers,
-        p.settlers,
-        p.serves,
-        p.protocol,
+    conflicts, enablers, drainers, serves, is_protocol = (
+        stubborn.conflicts,
+        stubborn.enablers,
+        stubborn.drainers,
+        stubborn.serves,
+        stubborn.is_protocol,
     )
-    grown, done, best = sets[0], sets[1], sets[2]
+    closure, done, best = sets[0], sets[1], sets[2]
     for c in range(first, n):
-        s = np.int64(step_out[c])
-        slot = np.int64(reactions[reactionout[c], TAKES])
+        step = np.int64(step_out[c])
+        slot = np.int64(reactions[reaction_out[c], TAKES])
         if slot < 0:
-            slot = np.int64(serves[s])
-        if not protocol[s] or slot < 0 or not idle[rows[r, slot]]:
+            slot = np.int64(serves[step])
+        if not is_protocol[step] or slot < 0 or not is_busy[rows[r, slot]]:
             continue
         for w in range(words):
-            grown[w] = settlers[slot, w]
+            closure[w] = drainers[slot, w]
             done[w] = 0
-        grown[s >> 6] |= one << np.uint64(s & 63)
-        m = next_member(grown, done, enabled)
-        while m >= 0 and leaves_more(enabled, grown, n - first - fewest):
-            done[m >> 6] |= one << np.uint64(m & 63)
-            is_on = enabled[m >> 6] >> np.uint64(m & 63) & one
-            because = OTHER if is_on else reason(t, rows, r, busy, blocked, why, m)
+        closure[step >> 6] |= one << np.uint64(step & 63)
+        member = next_member(closure, done, enabled)
+        while member >= 0 and prunes_more_than(enabled, closure, n - first - fewest):
+            done[member >> 6] |= one << np.uint64(member & 63)
+            is_enabled = enabled[member >> 6] >> np.uint64(member & 63) & one
+            cause = (
+                OTHER_REASON
+                if is_enabled
+                else disabled_reason(tables, rows, r, busy, blocked, reasons, member)
+            )
             for v in range(words):
-                if is_on:
-                    grown[v] |= conflicts[variant, m, v]
+                if is_enabled:
+                    closure[v] |= conflicts[variant, member, v]
                 else:
-                    grown[v] |= enablers[variant, m, because, v]
-            m = next_member(grown, done, enabled)
-        if m >= 0:  # it was given up
+                    closure[v] |= enablers[variant, member, cause, v]
+            member = next_member(closure, done, enabled)
+        if member >= 0:  # abandoned: no smaller than the best set
             continue
         size = 0
         for k in range(first, n):
-            size += np.int64(grown[step_out[k] >> 6] >> np.uint64(step_out[k] & 63) & one)
+            size += np.int64(closure[step_out[k] >> 6] >> np.uint64(step_out[k] & 63) & one)
         if size < fewest:
             fewest = size
             for w in range(words):
-                best[w] = grown[w]
+                best[w] = closure[w]
             if size == 1:
                 break
     if fewest == n - first:
@@ -609,8 +664,8 @@ def keep_stubborn(
     kept = first
     for k in range(first, n):
         if best[step_out[k] >> 6] >> np.uint64(step_out[k] & 63) & one:
-            for c in range(print_out.shape[1]):
-                print_out[kept, c] = print_out[k, c]
-            step_out[kept], reactionout[kept] = step_out[k], reactionout[k]
+            for c in range(fingerprints_out.shape[1]):
+                fingerprints_out[kept, c] = fingerprints_out[k, c]
+            step_out[kept], reaction_out[kept] = step_out[k], reaction_out[k]
             kept += 1
     return kept

@@ -1,8 +1,7 @@
-"""How loops are compiled, and where their machine code is kept.
+"""Compile kernels with Numba and cache their machine code on disk.
 
-The code of a loop that is called becomes part of its caller's.  So the machine code of all loops
-is kept in one folder, whose name is a hash of the sources of all of them: after an edit there is
-another folder, and no old code runs.
+A kernel's machine code includes that of the kernels it calls. The cache folder is therefore named
+after a hash of all kernel sources, so that stale code never runs after an edit.
 """
 
 # mypy: disable-error-code="no-untyped-call"
@@ -34,95 +33,89 @@ from roamcheck.checker.sources import digest
 
 try:
     from fcntl import LOCK_EX, flock
-except ImportError:  # Windows: several processes may compile the same
+except ImportError:  # Windows: processes may compile concurrently
     flock = None  # type: ignore[assignment]
 
 log = logging.getLogger("roamcheck")
-A_MONTH = 30 * 24 * 3600
+MAX_UNUSED_SECONDS = 30 * 24 * 3600
 
 
-def loop(function: Callable[..., Any]) -> Any:
-    """Compiled when it is first used, and kept; Python goes on while it runs.
+def kernel(function: Callable[..., Any]) -> Any:
+    """Decorate a function to be compiled on first use, cached, and run without the GIL.
 
-    It cannot ask for memory, and so need not count references to arrays either: threads that
-    share these would wait for one another at every count.
+    Numba's runtime is disabled: a kernel cannot allocate, but threads do not contend for the
+    reference counts of shared arrays.
     """
-    return _kept(njit(function, nogil=True, _nrt=False))  # type: ignore[call-overload]
+    return _with_cache(njit(function, nogil=True, _nrt=False))  # type: ignore[call-overload]
 
 
-# ---- where the machine code is kept --------------------------------------------------------------
+# ---- the cache -----------------------------------------------------------------------------------
 
 
 @cache
-def folder() -> Path | None:
-    """The folder for the machine code of these sources, or None where none can
-    be written, or where others could write to it.
-    """
+def cache_folder() -> Path | None:
+    """Return the cache folder for these sources, or None unless it is writable and private."""
     try:
         path = user_cache_path("roamcheck", appauthor=False) / f"loops-{digest(__package__)}"
-        if path.is_absolute():  # without a home there is none
+        if path.is_absolute():  # it is relative if there is no home directory
             path.mkdir(mode=0o700, parents=True, exist_ok=True)
-            found = path.stat()
-            mine = os.name == "nt" or (found.st_uid == os.getuid() and not found.st_mode & 0o022)
+            status = path.stat()
+            is_private = os.name == "nt" or (
+                status.st_uid == os.getuid() and not status.st_mode & 0o022
+            )
             tempfile.TemporaryFile(dir=path).close()
-            return path if mine else None
-    except (OSError, RuntimeError):  # the latter where a user has no home
+            return path if is_private else None
+    except (OSError, RuntimeError):  # RuntimeError: no home directory
         pass
     return None
 
 
 @contextmanager
 def compiling() -> Iterator[None]:
-    """Around the first use of all loops.
-
-    If they are to be compiled it says so, and other processes wait for the machine code.
-    """
-    where = folder()
-    if where is None:
+    """Wrap the first use of all kernels: announce compilation and make other processes wait."""
+    directory = cache_folder()
+    if directory is None:
         log.warning(
-            "note: compiling the loops of the search, for some seconds and every time: no private"
-            " folder can be written; see XDG_CACHE_HOME"
+            "note: compiling the search kernels on every run, because no private cache folder is"
+            " writable; set XDG_CACHE_HOME to a folder that only you can write to"
         )
         yield
         return
-    if are_compiled():
+    if is_cache_complete():
         yield
         return
-    log.warning("note: compiling the loops of the search, once on this machine, for some seconds")
-    with locked(where / "lock"):
-        remove_old(where)
+    log.warning("note: compiling the search kernels, once on this machine; this can take a minute")
+    with locked(directory / "lock"):
+        remove_stale_caches(directory)
         yield
         with suppress(OSError):
-            mark(where).touch()
+            completion_marker(directory).touch()
 
 
-def are_compiled() -> bool:
-    """The machine code of all loops is in the folder: each is quickly there when it is used."""
-    where = folder()
-    if where is None:
+def is_cache_complete() -> bool:
+    """Return whether the cache holds the machine code of all kernels."""
+    directory = cache_folder()
+    if directory is None:
         return False
     with suppress(OSError):
-        os.utime(where)  # it is in use
-    return mark(where).exists()
+        os.utime(directory)  # protects it from `remove_stale_caches`
+    return completion_marker(directory).exists()
 
 
-def mark(where: Path) -> Path:
-    """The file that is there once all loops have been compiled."""
-    return where / f"complete-{machine()}"
+def completion_marker(directory: Path) -> Path:
+    """Return the file that is created once all kernels are compiled."""
+    return directory / f"complete-{platform_digest()}"
 
 
-def machine() -> str:
-    """What machine code depends on besides the sources."""
+def platform_digest() -> str:
+    """Return a hash of the Numba version, Python version and processor model."""
     processor = os.environ.get("NUMBA_CPU_NAME") or get_host_cpu_name()
     return sha256(f"{numba_version} {sys.version} {processor}".encode()).hexdigest()[:16]
 
 
 @contextmanager
 def locked(path: Path) -> Iterator[None]:
-    """One process at a time.
-
-    Where files cannot be locked several may do the same work, which does no harm.
-    """
+    """Hold an exclusive file lock if possible. Without it, processes merely duplicate work."""
     with ExitStack() as stack:
         with suppress(OSError):
             lock = stack.enter_context(path.open("w"))
@@ -131,78 +124,72 @@ def locked(path: Path) -> Iterator[None]:
         yield
 
 
-def remove_old(mine: Path) -> None:
-    """Folders of sources that nobody has used for a month."""
-    for other in mine.parent.glob("loops-*"):
+def remove_stale_caches(current: Path) -> None:
+    """Delete the other cache folders that have not been used for a month."""
+    for other in current.parent.glob("loops-*"):
         with suppress(OSError):
-            if other != mine and time() - other.stat().st_mtime > A_MONTH:
+            if other != current and time() - other.stat().st_mtime > MAX_UNUSED_SECONDS:
                 rmtree(other, ignore_errors=True)
 
 
-def _kept(dispatcher: Any) -> Any:
-    """Have numba look for the machine code in the folder, and put it there."""
-    if folder() is not None:
+def _with_cache(dispatcher: Any) -> Any:
+    """Attach the on-disk cache to a Numba dispatcher."""
+    if cache_folder() is not None:
         dispatcher._cache = _Cache(dispatcher.py_func)
     return dispatcher
 
 
-class _Place:
-    """Where numba is to keep a function's machine code."""
+class _CacheLocator:
+    """Points Numba at `cache_folder()`."""
 
-    def __init__(self, function: Any) -> None:
+    def __init__(self, function: Callable[..., object]) -> None:
         self.line = function.__code__.co_firstlineno
 
     @classmethod
-    def from_function(cls, function: Any, _file: str) -> _Place:
+    def from_function(cls, function: Callable[..., object], _file: str) -> _CacheLocator:
         return cls(function)
 
     def ensure_cache_path(self) -> None:
         os.makedirs(self.get_cache_path(), mode=0o700, exist_ok=True)
 
     def get_cache_path(self) -> str:
-        return str(folder())
+        return str(cache_folder())
 
     def get_source_stamp(self) -> str:
-        return "told by the folder"
+        return "constant"  # the folder name already identifies the sources
 
     def get_disambiguator(self) -> str:
         return str(self.line)
 
 
-class _Placed(CompileResultCacheImpl):
-    _locator_classes = [_Place]  # type: ignore[list-item]  # noqa: RUF012
+class _CacheImpl(CompileResultCacheImpl):
+    _locator_classes = [_CacheLocator]  # type: ignore[list-item]  # noqa: RUF012
 
 
 class _Cache(FunctionCache):
-    """Numba's cache, which does without a file that is damaged, and
-    without the disk where that is full.
-    """
+    """A Numba cache that tolerates damaged files and a full disk."""
 
-    _impl_class = _Placed
+    _impl_class = _CacheImpl
 
-    def __init__(self, function: Any) -> None:
+    def __init__(self, function: Callable[..., object]) -> None:
         super().__init__(function)
-        place = self._impl.locator
-        self._cache_file = _Files(
-            place.get_cache_path(), self._impl.filename_base, place.get_source_stamp()
+        locator = self._impl.locator
+        self._cache_file = _ChecksummedFiles(
+            locator.get_cache_path(), self._impl.filename_base, locator.get_source_stamp()
         )
 
-    def load_overload(self, signature: Any, target: Any) -> Any:
-        """Without preparing to compile, which takes longer than all the rest; a loop that asked
-        for memory would need it.
-        """
+    def load_overload(self, signature: object, target: object) -> object:
+        """Load without initializing the compiler, which is slow and needed only to allocate."""
         with self._guard_against_spurious_io_errors():
             return self._load_overload(signature, target)
 
-    def save_overload(self, signature: Any, data: Any) -> None:
+    def save_overload(self, signature: object, data: object) -> None:
         with suppress(OSError):
             super().save_overload(signature, data)
 
 
-class _Files(IndexDataCacheFile):
-    """Numba's files, each with a checksum behind what numba writes:
-    it would run damaged machine code.
-    """
+class _ChecksummedFiles(IndexDataCacheFile):
+    """Cache files with a trailing checksum; Numba itself would run damaged machine code."""
 
     @contextmanager
     def _open_for_write(self, path: str) -> Iterator[BytesIO]:
@@ -212,16 +199,16 @@ class _Files(IndexDataCacheFile):
             file.write(content.getvalue() + sha256(content.getvalue()).digest())
 
     def _load_index(self) -> Any:
-        return super()._load_index() if _sound(self._index_path) else {}
+        return super()._load_index() if _is_intact(self._index_path) else {}
 
     def _load_data(self, name: str) -> Any:
-        if not _sound(self._data_path(name)):
+        if not _is_intact(self._data_path(name)):
             raise FileNotFoundError(name)  # numba compiles again
         return super()._load_data(name)
 
 
-def _sound(path: str) -> bool:
-    """The file is there, and as it was written."""
+def _is_intact(path: str) -> bool:
+    """Return whether the file exists and matches its checksum."""
     try:
         content = Path(path).read_bytes()
     except OSError:

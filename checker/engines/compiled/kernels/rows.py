@@ -1,77 +1,83 @@
-"""The compiled loop that writes the rows of new states."""
+"""The kernel that builds the state vectors of new states."""
 
 # mypy: disable-error-code="arg-type,assignment,no-any-return,return-value"
-# (numba compiles Python's and numpy's integers alike; mypy tells them apart)
+# (Numba mixes Python and NumPy integers freely; mypy distinguishes them.)
 
 from __future__ import annotations
 
-from typing import Any
-
 import numpy as np
 
-from .expand import APPENDS, CHANGES, I32, TAKES, THIRTY_TWO, U8, U16, U32, U64, Arrays, look
-from .jit import loop
+from .arrays import I32, U8, U16, U32, U64, StateVectors
+from .expand import APPENDS, CHANGES, NODE_SHIFT, TAKES, TableArrays, probe
+from .jit import kernel
 
 
-@loop
+@kernel
 def materialise(
-    t: Arrays,
-    rows: Any,
+    tables: TableArrays,
+    rows: StateVectors,
     busy: U16,
     new: U32,
     origin: U32,
     lo: int,
     hi: int,
-    print_in: U64,
+    fingerprints_in: U64,
     step_in: U16,
-    reactionin: I32,
+    reaction_in: I32,
     first: int,
-    rows_out: Any,
-    prints_out: U64,
+    rows_out: StateVectors,
+    fingerprints_out: U64,
     busy_out: U16,
     parent_out: U32,
     arrival_out: U16,
-    suspect_out: U8,
+    may_violate_out: U8,
 ) -> int:
-    """Write the rows of the new states lo…hi-1 of a batch; `first` is the number of the
-    state in rows[0].  Answers how many are quiescent.
+    """Build the new states [lo, hi) by applying each candidate's reaction to its parent's row.
+
+    `first` is the state id of rows[0]. Returns the number of quiescent states written.
     """
-    idle, rests, suspect, asked, shift = t.busy, t.rest, t.suspect, t.asked, t.shift
-    reactions, change, append, slots = t.reactions, t.change, t.append, rows.shape[1]
-    columns, quiet = print_in.shape[1], 0
+    is_busy, tails, may_violate, lookup, shift = (
+        tables.busy,
+        tables.tail,
+        tables.may_violate,
+        tables.lookup,
+        tables.shift,
+    )
+    reactions, change, append, slots = tables.reactions, tables.change, tables.append, rows.shape[1]
+    columns, quiescent_count = fingerprints_in.shape[1], 0
     for i in range(lo, hi):
         j = new[i]
-        r, reaction = origin[i], np.uint32(reactionin[j])
-        owing, odd = np.int64(busy[r]), np.uint8(0)
+        r, reaction = origin[i], np.uint32(reaction_in[j])
+        busy_count, needs_check = np.int64(busy[r]), np.uint8(0)
         for slot in range(slots):
             rows_out[i, slot] = rows[r, slot]
         taken = reactions[reaction, TAKES]
         if taken >= 0:
             slot = np.uint32(taken)
-            was = rows[r, slot]
-            now = np.uint32(rests[was])
-            owing += np.int64(idle[now]) - np.int64(idle[was])
-            odd |= suspect[now]
-            rows_out[i, slot] = now
+            old = rows[r, slot]
+            value = np.uint32(tails[old])
+            busy_count += np.int64(is_busy[value]) - np.int64(is_busy[old])
+            needs_check |= may_violate[value]
+            rows_out[i, slot] = value
         for k in range(reactions[reaction, CHANGES], reactions[reaction, CHANGES + 1]):
-            slot, now = change[k, 0], change[k, 1]
-            owing += np.int64(idle[now]) - np.int64(idle[rows_out[i, slot]])
-            odd |= suspect[now]
-            rows_out[i, slot] = now
+            slot, value = change[k, 0], change[k, 1]
+            busy_count += np.int64(is_busy[value]) - np.int64(is_busy[rows_out[i, slot]])
+            needs_check |= may_violate[value]
+            rows_out[i, slot] = value
         for k in range(reactions[reaction, APPENDS], reactions[reaction, APPENDS + 1]):
             slot = append[k, 0]
-            was = rows_out[i, slot]
-            longer = np.uint32(
-                look(asked, shift, (np.int64(append[k, 1]) << THIRTY_TWO) | np.int64(was))
+            old = rows_out[i, slot]
+            appended = np.uint32(
+                probe(lookup, shift, (np.int64(append[k, 1]) << NODE_SHIFT) | np.int64(old))
             )
-            owing += np.int64(idle[longer]) - np.int64(idle[was])
-            odd |= suspect[longer]
-            rows_out[i, slot] = longer
+            busy_count += np.int64(is_busy[appended]) - np.int64(is_busy[old])
+            needs_check |= may_violate[appended]
+            rows_out[i, slot] = appended
         for c in range(columns):
-            prints_out[i, c] = print_in[j, c]
-        busy_out[i] = owing
-        suspect_out[i] = odd
-        quiet += owing == 0
+            fingerprints_out[i, c] = fingerprints_in[j, c]
+        busy_out[i] = busy_count
+        may_violate_out[i] = needs_check
+        quiescent_count += busy_count == 0
         parent_out[i] = first + r
         arrival_out[i] = step_in[j]
-    return quiet
+    return quiescent_count

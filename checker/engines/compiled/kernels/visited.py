@@ -1,127 +1,125 @@
-"""The compiled loops over the visited set: look candidates up, add those that are new, number them.
+"""Kernels of the visited set: a hash table from fingerprints to state ids (hash compaction).
 
-The set is in parts, told apart by the top bits of the fingerprint, so that it can grow, and be
-moved to files, part by part.  Where a part is full, the loops stop, and go on from the row that
-they name once it has grown; what they had done of that row does no harm.
-
-One file, since numba keeps what it has compiled file by file.
+The table is sharded by the top bits of the fingerprint, so that it can grow and spill to disk one
+shard at a time. When a shard is full, a kernel returns its current row, and the caller resumes
+there after growing the shard. Repeating part of a row is harmless.
 """
 
 # mypy: disable-error-code="arg-type,assignment,call-arg,no-any-return,return-value,var-annotated"
-# (numba compiles Python's and numpy's integers alike; mypy tells them apart)
+# (Numba mixes Python and NumPy integers freely; mypy distinguishes them.)
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
 from .addresses import (
-    claim_word,
-    first_bit,
-    lower_number,
-    matches,
-    number_at,
-    number_by_now,
+    atomic_load_u32,
+    atomic_load_u64,
+    atomic_min_u32,
+    load_u32,
+    load_u64,
+    match_bucket,
     prefetch,
-    put_number,
-    put_word,
-    word_at,
-    word_by_now,
+    store_u32,
+    store_u64,
+    swap_if_zero_u64,
+    trailing_zeros,
 )
-from .expand import I32, I64, U8, U16, U32, U64
-from .jit import loop
+from .arrays import I32, I64, U8, U16, U32, U64
+from .jit import kernel
 
 UNKNOWN = np.uint32(0xFFFFFFFF)
-UNTOLD = 0xFFFF  # a reaction whose number has more than 16 bits, or is this one
-PARTS = 16
-PART_SHIFT = np.uint64(64 - 4)
-AHEAD = 3  # rows
+UNKNOWN_REACTION = 0xFFFF  # stands for this and all larger reaction ids
+SHARDS = 16
+SHARD_SHIFT = np.uint64(64 - 4)
+PREFETCH_ROWS = 3
 
 
-class Places(NamedTuple):
-    """Where the hash tables of the parts are: in buckets of eight places,
-    those of one bucket in one cache line.
-    """
+class ShardAddresses(NamedTuple):
+    """The addresses of each shard's arrays. A bucket of eight keys fills one cache line."""
 
-    keys: Any  # [part] U64: the address of the fingerprints' first words; 0 marks a free place
-    seconds: Any  # [part] U64: the address of their second words, if they have any
-    numbers: Any  # [part] U64: the address of the states' numbers
-    room: Any  # [part] I64: how many places; 0 if the part is not in memory
+    keys: U64  # [shard] the first 64 bits of the fingerprints; 0 marks a free entry
+    high_keys: U64  # [shard] the other half of 128-bit fingerprints
+    ids: U64  # [shard] the state ids
+    capacity: I64  # [shard] the number of entries, or 0 if the shard is on disk
 
 
-@loop
-def home(print_: np.uint64, room: int) -> int:
-    """The bucket in which to look first: the lower half of the
-    fingerprint, spread over the buckets.
-    """
-    return np.int64(((print_ & np.uint64(0xFFFFFFFF)) * np.uint64(room >> 3)) >> np.uint64(32))
+@kernel
+def home_bucket(fingerprint: np.uint64, capacity: int) -> int:
+    """Return the first bucket to probe, by scaling the fingerprint's low 32 bits."""
+    return np.int64(
+        ((fingerprint & np.uint64(0xFFFFFFFF)) * np.uint64(capacity >> 3)) >> np.uint64(32)
+    )
 
 
-@loop
-def ask_for(places: Places, print_: np.uint64) -> None:
-    """Have the memory where a fingerprint is looked up first brought near."""
-    part = np.int64(print_ >> PART_SHIFT)
-    bucket = np.uint64(home(print_, places.room[part]))
-    prefetch(places.keys[part] + (bucket << np.uint64(6)))
-    prefetch(places.numbers[part] + (bucket << np.uint64(5)))
+@kernel
+def prefetch_bucket(shards: ShardAddresses, fingerprint: np.uint64) -> None:
+    """Prefetch the keys and ids of a fingerprint's home bucket."""
+    shard = np.int64(fingerprint >> SHARD_SHIFT)
+    bucket = np.uint64(home_bucket(fingerprint, shards.capacity[shard]))
+    prefetch(shards.keys[shard] + (bucket << np.uint64(6)))
+    prefetch(shards.ids[shard] + (bucket << np.uint64(5)))
 
 
-@loop
-def seek(places: Places, part: int, x: np.uint64, y: np.uint64, width: int) -> tuple[int, bool]:
-    """The place in a part where a fingerprint is, or that is free
-    for it; and whether it is there.
-    """
-    keys, room = places.keys[part], places.room[part]
-    bucket = home(x, room)
+@kernel
+def seek(
+    shards: ShardAddresses, shard: int, x: np.uint64, y: np.uint64, width: int
+) -> tuple[int, bool]:
+    """Return (index, True) if the shard holds fingerprint (x, y), else (free index, False)."""
+    keys, capacity = shards.keys[shard], shards.capacity[shard]
+    bucket = home_bucket(x, capacity)
     while True:
-        found = matches(keys + np.uint64(64 * bucket), x)
-        while found:
-            at = 8 * bucket + first_bit(found)
-            if width == 1 or word_at(places.seconds[part], at) == y:
-                return at, True
-            found &= found - np.uint64(1)
-        found = matches(keys + np.uint64(64 * bucket), np.uint64(0))
-        if found:
-            return 8 * bucket + first_bit(found), False
+        hits = match_bucket(keys + np.uint64(64 * bucket), x)
+        while hits:
+            index = 8 * bucket + trailing_zeros(hits)
+            if width == 1 or load_u64(shards.high_keys[shard], index) == y:
+                return index, True
+            hits &= hits - np.uint64(1)
+        hits = match_bucket(keys + np.uint64(64 * bucket), np.uint64(0))
+        if hits:
+            return 8 * bucket + trailing_zeros(hits), False
         bucket += 1
-        if bucket == room >> 3:
+        if bucket == capacity >> 3:
             bucket = 0
 
 
-@loop
-def put_key(places: Places, part: int, at: int, x: np.uint64, y: np.uint64, width: int) -> None:
-    """Write a fingerprint into a free place."""
-    put_word(places.keys[part], at, x)
+@kernel
+def store_key(
+    shards: ShardAddresses, shard: int, index: int, x: np.uint64, y: np.uint64, width: int
+) -> None:
+    """Write fingerprint (x, y) to a free entry."""
+    store_u64(shards.keys[shard], index, x)
     if width > 1:
-        put_word(places.seconds[part], at, y)
+        store_u64(shards.high_keys[shard], index, y)
 
 
-@loop
-def halves(prints: U64, j: int) -> tuple[np.uint64, np.uint64]:
-    """A fingerprint as it is stored: no word of it is 0."""
-    return max(prints[j, 0], np.uint64(1)), max(prints[j, prints.shape[1] - 1], np.uint64(1))
+@kernel
+def stored_key(fingerprints: U64, j: int) -> tuple[np.uint64, np.uint64]:
+    """Return both words of fingerprint j, with 0 replaced by 1 because it marks a free entry."""
+    return max(fingerprints[j, 0], np.uint64(1)), max(
+        fingerprints[j, fingerprints.shape[1] - 1], np.uint64(1)
+    )
 
 
-@loop
-def find(places: Places, prints: U64, lo: int, hi: int, target: U32) -> None:
-    """The numbers of the states that the candidates lo…hi-1 lead to, where they are in
-    a part that is in memory; the others keep theirs.
-    """
+@kernel
+def find(shards: ShardAddresses, fingerprints: U64, lo: int, hi: int, target: U32) -> None:
+    """Write the state ids of the candidates [lo, hi) that are in a resident shard to `target`."""
     for j in range(lo, hi):
-        part = np.int64(prints[j, 0] >> PART_SHIFT)
-        if places.room[part] > 0:
-            x, y = halves(prints, j)
-            at, there = seek(places, part, x, y, prints.shape[1])
-            if there:
-                target[j] = number_at(places.numbers[part], at)
+        shard = np.int64(fingerprints[j, 0] >> SHARD_SHIFT)
+        if shards.capacity[shard] > 0:
+            x, y = stored_key(fingerprints, j)
+            index, is_present = seek(shards, shard, x, y, fingerprints.shape[1])
+            if is_present:
+                target[j] = load_u32(shards.ids[shard], index)
 
 
-@loop
+@kernel
 def insert(
-    places: Places,
-    left: I64,
-    prints: U64,
+    shards: ShardAddresses,
+    vacancies: I64,
+    fingerprints: U64,
     start: U32,
     size: U16,
     row: int,
@@ -132,30 +130,31 @@ def insert(
     new: U32,
     origin: U32,
 ) -> tuple[int, int]:
-    """Look the candidates of the rows row…rows-1 up, all parts being in memory, and add those that
-    are new, which get the numbers from `base` + `count` on.
+    """Insert the candidates of rows [row, rows), giving new states ids from `base + count` on.
 
-    A state's number goes to `target`; the candidates of the new ones and their rows go to `new`
-    and `origin`.  `left` says how many more there may be in each part.  Answers the row at which a
-    part was full, or `rows`, and how many new ones there are by then.
+    All shards must be in memory. `target` receives each candidate's state id; `new` and `origin`
+    receive each new state's candidate and parent row. `vacancies` is each shard's free capacity.
+    Returns the row at which a shard filled up (or `rows`) and the updated `count`.
     """
-    width = prints.shape[1]
+    width = fingerprints.shape[1]
     for r in range(row, rows):
-        if r + AHEAD < rows:
-            for j in range(start[r + AHEAD], start[r + AHEAD] + size[r + AHEAD]):
-                ask_for(places, prints[j, 0])
+        if r + PREFETCH_ROWS < rows:
+            for j in range(
+                start[r + PREFETCH_ROWS], start[r + PREFETCH_ROWS] + size[r + PREFETCH_ROWS]
+            ):
+                prefetch_bucket(shards, fingerprints[j, 0])
         for j in range(start[r], start[r] + size[r]):
-            part = np.int64(prints[j, 0] >> PART_SHIFT)
-            x, y = halves(prints, j)
-            at, there = seek(places, part, x, y, width)
-            if there:
-                target[j] = number_at(places.numbers[part], at)
+            shard = np.int64(fingerprints[j, 0] >> SHARD_SHIFT)
+            x, y = stored_key(fingerprints, j)
+            index, is_present = seek(shards, shard, x, y, width)
+            if is_present:
+                target[j] = load_u32(shards.ids[shard], index)
                 continue
-            if left[part] == 0:
+            if vacancies[shard] == 0:
                 return r, count
-            left[part] -= 1
-            put_key(places, part, at, x, y, width)
-            put_number(places.numbers[part], at, np.uint32(base + count))
+            vacancies[shard] -= 1
+            store_key(shards, shard, index, x, y, width)
+            store_u32(shards.ids[shard], index, np.uint32(base + count))
             target[j] = base + count
             new[count] = j
             origin[count] = r
@@ -163,204 +162,206 @@ def insert(
     return rows, count
 
 
-@loop
-def seek_or_claim(
-    places: Places, part: int, x: np.uint64, y: np.uint64, width: int
+@kernel
+def seek_or_insert(
+    shards: ShardAddresses, shard: int, x: np.uint64, y: np.uint64, width: int
 ) -> tuple[int, bool]:
-    """As `seek`, where other threads add fingerprints too; one that is not there is added.
+    """Find or insert a fingerprint with compare-and-swap; return (index, was already present).
 
-    So the number of its state is not there yet, perhaps.
+    The entry's state id may not have been written yet.
     """
-    keys, seconds, room = places.keys[part], places.seconds[part], places.room[part]
-    bucket = home(x, room)
+    keys, high_keys, capacity = shards.keys[shard], shards.high_keys[shard], shards.capacity[shard]
+    bucket = home_bucket(x, capacity)
     while True:
-        # In this order: a free place stays so until it is claimed, and then whoever claims it has
-        # seen all that was added before it.
-        free = matches(keys + np.uint64(64 * bucket), np.uint64(0))
-        found = matches(keys + np.uint64(64 * bucket), x)
-        while found:
-            at = 8 * bucket + first_bit(found)
+        # Read the free entries first. If the swap below succeeds, the entry was free all along, so
+        # this thread has seen every key inserted before it.
+        free = match_bucket(keys + np.uint64(64 * bucket), np.uint64(0))
+        hits = match_bucket(keys + np.uint64(64 * bucket), x)
+        while hits:
+            index = 8 * bucket + trailing_zeros(hits)
             if width == 1:
-                return at, True
-            z = word_by_now(seconds, at)
-            while z == 0:  # it is about to be written
-                z = word_by_now(seconds, at)
+                return index, True
+            z = atomic_load_u64(high_keys, index)
+            while z == 0:  # another thread is about to write it
+                z = atomic_load_u64(high_keys, index)
             if z == y:
-                return at, True
-            found &= found - np.uint64(1)
+                return index, True
+            hits &= hits - np.uint64(1)
         if free:
-            at = 8 * bucket + first_bit(free)
-            if claim_word(keys, at, x) == 0:
+            index = 8 * bucket + trailing_zeros(free)
+            if swap_if_zero_u64(keys, index, x) == 0:
                 if width > 1:
-                    put_word(seconds, at, y)
-                return at, False
+                    store_u64(high_keys, index, y)
+                return index, False
         else:
             bucket += 1
-            if bucket == room >> 3:
+            if bucket == capacity >> 3:
                 bucket = 0
 
 
-@loop
-def insert_some(
-    places: Places,
-    asked: U8,
-    left: I64,
-    prints: U64,
+@kernel
+def insert_concurrently(
+    shards: ShardAddresses,
+    selected: U8,
+    vacancies: I64,
+    fingerprints: U64,
     start: U32,
     size: U16,
-    ahead: I64,
+    first_rank: I64,
     row: int,
     rows: int,
     base: int,
     target: U32,
-    place: U32,
+    position: U32,
 ) -> int:
-    """Look up those candidates of the rows row…rows-1 that belong to the parts that are asked, all
-    in memory, and add those that are new.
+    """Insert the candidates of rows [row, rows) that belong to the `selected` resident shards.
 
-    Other threads do so with other rows.  A state's number goes to `target`.  For a new one that
-    is, until all are done, `base` + the rank of a candidate that leads to it, in the order of the
-    rows; `ahead` tells the rank of each row's first.  At its place, which `place` tells, is the
-    least of these.  `left` says how many more this thread may add to each part.  Answers the row
-    from which to go on once a part has grown, or `rows`.
+    Other threads insert other rows meanwhile. `target` receives each candidate's state id. A new
+    state gets the provisional id `base` + the candidate's rank in row order; first_rank[r] is that
+    of row r's first candidate. Its table entry, recorded in `position`, keeps the least such id.
+    `vacancies` is this thread's quota per shard.
+
+    Returns the row at which to resume after growing a shard, or `rows`.
     """
-    width = prints.shape[1]
+    width = fingerprints.shape[1]
     for r in range(row, rows):
-        if r + AHEAD < rows:
-            for j in range(start[r + AHEAD], start[r + AHEAD] + size[r + AHEAD]):
-                if asked[np.int64(prints[j, 0] >> PART_SHIFT)]:
-                    ask_for(places, prints[j, 0])
-        rank = base + ahead[r] - np.int64(start[r])
+        if r + PREFETCH_ROWS < rows:
+            for j in range(
+                start[r + PREFETCH_ROWS], start[r + PREFETCH_ROWS] + size[r + PREFETCH_ROWS]
+            ):
+                if selected[np.int64(fingerprints[j, 0] >> SHARD_SHIFT)]:
+                    prefetch_bucket(shards, fingerprints[j, 0])
+        rank = base + first_rank[r] - np.int64(start[r])
         for j in range(start[r], start[r] + size[r]):
-            part = np.int64(prints[j, 0] >> PART_SHIFT)
-            if not asked[part]:
+            shard = np.int64(fingerprints[j, 0] >> SHARD_SHIFT)
+            if not selected[shard]:
                 continue
-            if left[part] == 0:
+            if vacancies[shard] == 0:
                 return r
-            x, y = halves(prints, j)
-            at, there = seek_or_claim(places, part, x, y, width)
-            number = np.int64(number_by_now(places.numbers[part], at))
-            if there and number < base:
-                target[j] = number
+            x, y = stored_key(fingerprints, j)
+            index, is_present = seek_or_insert(shards, shard, x, y, width)
+            state_id = np.int64(atomic_load_u32(shards.ids[shard], index))
+            if is_present and state_id < base:
+                target[j] = state_id
                 continue
-            left[part] -= not there
-            target[j], place[j] = rank + j, at
-            if number > rank + j:
-                lower_number(places.numbers[part], at, np.uint32(rank + j))
+            vacancies[shard] -= not is_present
+            target[j], position[j] = rank + j, index
+            if state_id > rank + j:
+                atomic_min_u32(shards.ids[shard], index, np.uint32(rank + j))
     return rows
 
 
-@loop
-def place_again(
-    places: Places,
-    moved: U8,
-    prints: U64,
+@kernel
+def refresh_positions(
+    shards: ShardAddresses,
+    rehashed: U8,
+    fingerprints: U64,
     start: U32,
     size: U16,
     row: int,
     rows: int,
     base: int,
     target: U32,
-    place: U32,
+    position: U32,
 ) -> None:
-    """Tell anew where the new states among the candidates of some rows were
-    added, in parts that have grown since.
-    """
+    """Recompute the table positions of new states whose shard has grown since their insertion."""
     for r in range(row, rows):
         for j in range(start[r], start[r] + size[r]):
-            part = np.int64(prints[j, 0] >> PART_SHIFT)
-            if moved[part] and target[j] >= base:
-                x, y = halves(prints, j)
-                place[j] = seek(places, part, x, y, prints.shape[1])[0]
+            shard = np.int64(fingerprints[j, 0] >> SHARD_SHIFT)
+            if rehashed[shard] and target[j] >= base:
+                x, y = stored_key(fingerprints, j)
+                position[j] = seek(shards, shard, x, y, fingerprints.shape[1])[0]
 
 
-@loop
-def find_first(
-    places: Places,
-    asked: U8,
-    prints: U64,
+@kernel
+def resolve_duplicates(
+    shards: ShardAddresses,
+    selected: U8,
+    fingerprints: U64,
     start: U32,
     size: U16,
-    ahead: I64,
+    first_rank: I64,
     lo: int,
     hi: int,
     base: int,
     target: U32,
-    place: U32,
+    position: U32,
 ) -> int:
-    """Have `target` tell the first candidate that leads to a new state, in the parts
-    that are asked; how many of these the rows lo…hi-1 have.
+    """Give all candidates of one new state the same, least provisional id.
+
+    Covers the `selected` shards. Returns how many states the rows [lo, hi) discover first.
     """
     count = 0
     for r in range(lo, hi):
-        rank = base + ahead[r] - np.int64(start[r])
+        rank = base + first_rank[r] - np.int64(start[r])
         for j in range(start[r], start[r] + size[r]):
             if target[j] >= base:
-                part = np.int64(prints[j, 0] >> PART_SHIFT)
-                if asked[part]:
-                    target[j] = number_at(places.numbers[part], np.int64(place[j]))
+                shard = np.int64(fingerprints[j, 0] >> SHARD_SHIFT)
+                if selected[shard]:
+                    target[j] = load_u32(shards.ids[shard], np.int64(position[j]))
                     count += target[j] == rank + j
     return count
 
 
-@loop
-def number_new(
-    places: Places,
-    prints: U64,
+@kernel
+def assign_ids(
+    shards: ShardAddresses,
+    fingerprints: U64,
     target: U32,
-    place: U32,
+    position: U32,
     start: U32,
     size: U16,
-    ahead: I64,
+    first_rank: I64,
     lo: int,
     hi: int,
     base: int,
     count: int,
-    final: U32,
+    final_ids: U32,
     new: U32,
     origin: U32,
 ) -> None:
-    """Number the new states of the rows lo…hi-1 in their order, from `base` + `count` on:
-    by rank in `final`, and in the parts that are in memory.
+    """Assign ids from `base + count` on to the states that the rows [lo, hi) discover first.
+
+    The ids are written to `final_ids`, by candidate rank, and to the resident shards.
     """
     for r in range(lo, hi):
-        rank = ahead[r] - np.int64(start[r])
+        rank = first_rank[r] - np.int64(start[r])
         for j in range(start[r], start[r] + size[r]):
             if target[j] == base + rank + j:
-                final[rank + j] = base + count
+                final_ids[rank + j] = base + count
                 new[count] = j
                 origin[count] = r
-                part = np.int64(prints[j, 0] >> PART_SHIFT)
-                if places.room[part] > 0:
-                    put_number(places.numbers[part], np.int64(place[j]), np.uint32(base + count))
+                shard = np.int64(fingerprints[j, 0] >> SHARD_SHIFT)
+                if shards.capacity[shard] > 0:
+                    store_u32(shards.ids[shard], np.int64(position[j]), np.uint32(base + count))
                 count += 1
 
 
-@loop
-def move_part(before: Places, after: Places, part: int, width: int, filled: U8) -> None:
-    """Move a part of the visited set into a larger hash table, which
-    is empty; `filled`, by bucket, is 0.
-    """
-    room = after.room[part]
-    for i in range(before.room[part]):
-        x = word_at(before.keys[part], i)
+@kernel
+def rehash_shard(
+    before: ShardAddresses, after: ShardAddresses, shard: int, width: int, filled: U8
+) -> None:
+    """Copy a shard into a larger, empty table. `filled` has a zeroed counter per bucket."""
+    capacity = after.capacity[shard]
+    for i in range(before.capacity[shard]):
+        x = load_u64(before.keys[shard], i)
         if x != 0:
-            bucket = home(x, room)
+            bucket = home_bucket(x, capacity)
             while filled[bucket] == 8:
                 bucket += 1
-                if bucket == room >> 3:
+                if bucket == capacity >> 3:
                     bucket = 0
-            at = 8 * bucket + filled[bucket]
+            index = 8 * bucket + filled[bucket]
             filled[bucket] += 1
-            put_word(after.keys[part], at, x)
+            store_u64(after.keys[shard], index, x)
             if width > 1:
-                put_word(after.seconds[part], at, word_at(before.seconds[part], i))
-            put_number(after.numbers[part], at, number_at(before.numbers[part], i))
+                store_u64(after.high_keys[shard], index, load_u64(before.high_keys[shard], i))
+            store_u32(after.ids[shard], index, load_u32(before.ids[shard], i))
 
 
-@loop
-def targets(
-    owed: U8,
+@kernel
+def write_edges(
+    is_recorded: U8,
     target: U32,
     step: U16,
     reaction: I32,
@@ -369,56 +370,56 @@ def targets(
     lo: int,
     hi: int,
     base: int,
-    final: U32,
+    final_ids: U32,
     degree: U16,
-    out: U32,
-    by: U16,
+    target_out: U32,
+    reaction_out: U16,
 ) -> int:
-    """Write the numbers of the states that the steps that are `owed` lead to from the rows lo…hi-1,
-    by which reactions (or UNTOLD), and how many those are of each row.
+    """Write the edges of the recorded steps from the rows [lo, hi), and return their number.
 
-    Where `final` is empty, `target` has the numbers already.
+    `final_ids` translates provisional state ids; it is empty if there are none.
     """
-    at, late = 0, final.shape[0] > 0
+    index, is_provisional = 0, final_ids.shape[0] > 0
     for r in range(lo, hi):
-        before = at
+        before = index
         for j in range(start[r], start[r] + size[r]):
-            if owed[step[j]]:
-                number = target[j]
-                out[at] = final[number - base] if late and number >= base else number
-                by[at] = min(reaction[j], UNTOLD)
-                at += 1
-        degree[r] = at - before
-    return at
+            if is_recorded[step[j]]:
+                state_id = target[j]
+                target_out[index] = (
+                    final_ids[state_id - base] if is_provisional and state_id >= base else state_id
+                )
+                reaction_out[index] = min(reaction[j], UNKNOWN_REACTION)
+                index += 1
+        degree[r] = index - before
+    return index
 
 
-@loop
-def unfold(
+@kernel
+def list_transitions(
     start: U32,
     size: U16,
     step: U16,
-    owed: U8,
-    known: U32,
-    only_owed: bool,
+    is_recorded: U8,
+    known_targets: U32,
+    recorded_only: bool,
     first: int,
-    row_out: Any,
+    row_out: I32,
     step_out: U16,
     target_out: U32,
 ) -> int:
-    """List the candidates of some rows, which are numbered from `first` on, with the states that
-    they lead to.
+    """Write the source, step and target of each candidate. Rows are numbered from `first`.
 
-    `known` has those by candidate or, if `only_owed`, of the steps that are owed, one after the
-    other.  Answers how many it had of these.
+    `known_targets` is indexed by candidate. With `recorded_only`, it instead lists the targets of
+    the recorded steps in order, and the return value is how many of them were consumed.
     """
     n, count = 0, 0
     for r in range(start.shape[0]):
         for j in range(start[r], start[r] + size[r]):
             row_out[n], step_out[n] = first + r, step[j]
-            if not only_owed:
-                target_out[n] = known[j]
-            elif owed[step[j]]:
-                target_out[n] = known[count]
+            if not recorded_only:
+                target_out[n] = known_targets[j]
+            elif is_recorded[step[j]]:
+                target_out[n] = known_targets[count]
                 count += 1
             n += 1
     return count

@@ -23,12 +23,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from roamcheck.checker.engines.compiled.kernels.expand import (
-    EMPTY,
-    OTHER,
-    REASONS,
-    REFUSED,
-    UNSELECTED,
-    Stubborn,
+    CHANNEL_EMPTY,
+    GUARD_FALSE,
+    NO_FOOTPRINT,
+    OTHER_REASON,
+    REASON_COUNT,
+    StubbornArrays,
 )
 from roamcheck.model.interface import Model, Predicate, PropertyKind, Slot, Step, Value, extend
 
@@ -74,7 +74,7 @@ class Reduction:
         )
         conflicts, enablers = relations(model, self.touches, self.apart)
         self.numbers = np.full(64, -1, np.int32)  # by value: the number of its relations
-        self.arrays = Stubborn(
+        self.arrays = StubbornArrays(
             conflicts[None],
             enablers[None],
             np.array(
@@ -107,7 +107,7 @@ class Reduction:
             self.numbers = np.concatenate([self.numbers, np.full(number + 1, -1, np.int32)])
         known = len(self.arrays.conflicts)
         self.numbers[number] = known if known < MOST_VARIANTS else 0
-        self.arrays = self.arrays._replace(numbers=self.numbers)
+        self.arrays = self.arrays._replace(variant_by_value=self.numbers)
         if known < MOST_VARIANTS:
             narrow, promised = [*self.touches], self.model.hints.append_bounds
             for i, step in enumerate(self.model.steps):
@@ -157,14 +157,14 @@ def relations(model: Model, touches: list[Touch], apart: Apart) -> tuple[Masks, 
         others = (j for slot in slots for j in changers.get(slot, ()) if not apart(slot, i, j))
         return mask(len(steps), {*others} - {i})
 
-    bring_about = np.zeros((len(steps), REASONS, words(len(steps))), np.uint64)
+    bring_about = np.zeros((len(steps), REASON_COUNT, words(len(steps))), np.uint64)
     for i in steps:
         step, touched = model.steps[i], touches[i]
-        bring_about[i, UNSELECTED] = enablers(i, touched.selects)
-        bring_about[i, REFUSED] = enablers(i, () if step.cost is None else step.cost[:1])
+        bring_about[i, NO_FOOTPRINT] = enablers(i, touched.selects)
+        bring_about[i, GUARD_FALSE] = enablers(i, () if step.cost is None else step.cost[:1])
         fed = mask(len(steps), (j for slot in touched.takes for j in changers.get(slot, ())))
-        bring_about[i, OTHER] = enablers(i, touched.writes) | fed
-        bring_about[i, EMPTY] = fed
+        bring_about[i, OTHER_REASON] = enablers(i, touched.writes) | fed
+        bring_about[i, CHANNEL_EMPTY] = fed
     return np.array([mask(len(steps), others) for others in conflicts]), bring_about
 
 

@@ -177,7 +177,7 @@ def test_reactions_whose_numbers_are_too_large_to_be_kept() -> None:
     model = squares(200)
     assert told(compiled.explore(model)) == told(reference.explore(model))
     search = explored(model)
-    assert len(search.tables.reactions.items) > cycle_candidates.UNTOLD
+    assert len(search.tables.reactions.items) > cycle_candidates.UNKNOWN_REACTION
     same_cycles(search, np.ones(len(search.degree), np.uint8))
 
 

@@ -26,11 +26,11 @@ BELOW = (
 def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """A folder for the machine code of this test."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    jit.folder.cache_clear()
-    found = jit.folder()
+    jit.cache_folder.cache_clear()
+    found = jit.cache_folder()
     assert found is not None
     yield found
-    jit.folder.cache_clear()
+    jit.cache_folder.cache_clear()
 
 
 def double(x: int) -> int:
@@ -39,7 +39,7 @@ def double(x: int) -> int:
 
 def used() -> tuple[int, Any]:
     """What a loop answers that is made anew, and how often its machine code was found."""
-    made = jit.loop(double)
+    made = jit.kernel(double)
     return made(21), made.stats.cache_hits
 
 
@@ -60,14 +60,14 @@ def test_damaged_machine_code_is_made_anew(place: Path, suffix: str, harm: Any) 
     sound = file.read_bytes()
     file.write_bytes(harm(sound))
     assert [used()[0], len(used()[1])] == [42, 1]
-    assert jit._sound(str(file))
+    assert jit._is_intact(str(file))
 
 
 def test_a_disk_that_is_full_is_done_without(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def full(*_: Any) -> Any:
         raise OSError(28, "No space left on device")
 
-    monkeypatch.setattr(jit._Files, "_open_for_write", full)
+    monkeypatch.setattr(jit._ChecksummedFiles, "_open_for_write", full)
     assert used()[0] == 42
     assert [*place.iterdir()] == []
 
@@ -80,8 +80,8 @@ def test_without_a_folder_of_ones_own_it_says_so(
         place.chmod(0o777)
     else:
         monkeypatch.setenv("XDG_CACHE_HOME", os.devnull)
-    jit.folder.cache_clear()
-    assert jit.folder() is None
+    jit.cache_folder.cache_clear()
+    assert jit.cache_folder() is None
     assert used()[0] == 42
     with jit.compiling():
         pass
@@ -115,8 +115,8 @@ def test_each_state_of_the_sources_has_a_folder_of_its_own(tmp_path: Path) -> No
         )
     assert len({*told}) == 3
     assert (
-        jit.folder() is None
-        or sources.digest("roamcheck.checker.engines.compiled.kernels") in jit.folder().name
+        jit.cache_folder() is None
+        or sources.digest("roamcheck.checker.engines.compiled.kernels") in jit.cache_folder().name
     )  # type: ignore[union-attr]
 
 
@@ -124,4 +124,4 @@ def test_user_without_a_home_has_no_folder(monkeypatch: pytest.MonkeyPatch) -> N
     """As in a container under any number."""
     monkeypatch.delenv("XDG_CACHE_HOME", raising=False)
     monkeypatch.setattr(os.path, "expanduser", lambda path: path)
-    assert jit.folder.__wrapped__() is None
+    assert jit.cache_folder.__wrapped__() is None

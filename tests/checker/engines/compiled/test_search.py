@@ -159,7 +159,7 @@ def test_there_is_room_for_all_edges_that_are_written(
     """Compiled loops do not look whether there is; also where a step
     failed, or a breach ended the search.
     """
-    write = visited.targets
+    write = visited.write_edges
 
     def write_within(
         owed: Any,
@@ -180,7 +180,7 @@ def test_there_is_room_for_all_edges_that_are_written(
         return int(write(owed, target, step, reaction, start, size, lo, hi, *others))
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(visited, "targets", write_within)
+        patch.setattr(visited, "write_edges", write_within)
         patch.setattr(memory, "BATCH", 2)
         agree(model, workers=threads, first=first, max_states=max_states)
 

@@ -46,7 +46,7 @@ def batches(seed: int, width: int, clustered: bool) -> list[tuple[Any, Any]]:
 @pytest.mark.parametrize("clustered", [False, True])
 @pytest.mark.parametrize("shares", [1, 2])
 @pytest.mark.parametrize(
-    "away", [(), (0, 5), range(visited.PARTS)], ids=["here", "partly away", "away"]
+    "away", [(), (0, 5), range(visited.SHARDS)], ids=["here", "partly away", "away"]
 )
 @pytest.mark.integration
 def test_new_states_are_numbered_in_order(
@@ -75,7 +75,7 @@ def test_new_states_are_numbered_in_order(
             np.arange(70_000 - n, 70_000, dtype=np.int32),
         )
         assert (
-            visited.targets(
+            visited.write_edges(
                 every,
                 c.target,
                 step,
@@ -94,7 +94,7 @@ def test_new_states_are_numbered_in_order(
         )
         assert out.tolist() == expected
         at = np.concatenate([np.arange(c.start[r], c.start[r] + size[r]) for r in range(rows)])
-        assert by.tolist() == np.minimum(reaction[at], visited.UNTOLD).tolist()
+        assert by.tolist() == np.minimum(reaction[at], visited.UNKNOWN_REACTION).tolist()
         fresh = len(known) - base
         assert [bytes(c.prints[j]) for j in c.new[:fresh]] == list(known)[base:]
         assert (c.start[c.origin[:fresh]] <= c.new[:fresh]).all()
@@ -116,7 +116,7 @@ def test_a_part_that_grows_while_another_is_fetched_keeps_its_numbers() -> None:
     # so that part 0, which is away, has to grow, and part 1 is found nearly full then
     first, second = limit + 1, limit - 1
     prints = np.random.default_rng(3).integers(0, 1 << 59, (first + second, 1), np.uint64)
-    prints[first:] |= np.uint64(1) << visited.PART_SHIFT
+    prints[first:] |= np.uint64(1) << visited.SHARD_SHIFT
     found, n = VisitedSet(1, None, each), len(prints)
     found.parts[0].put_away()
     c = Candidates(n, n, 1)

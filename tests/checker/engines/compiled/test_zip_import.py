@@ -9,7 +9,7 @@ import zipfile
 from pathlib import Path
 
 import roamcheck
-from roamcheck.checker.engines.compiled.kernels.jit import folder
+from roamcheck.checker.engines.compiled.kernels.jit import cache_folder
 
 ASK = """
 import json, sys
@@ -45,5 +45,5 @@ def test_a_search_from_an_archive(tmp_path: Path) -> None:
         str(zipped / "roamcheck" / "__init__.py"),
         34,
         len(text),
-        str(folder()),
+        str(cache_folder()),
     ]

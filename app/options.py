@@ -62,7 +62,7 @@ class EnumerationOptions(TypedDict):
     overlay: str
     kinds: str | None
     leaders: str
-    unordered: bool
+    commute: bool
     where: tuple[str, ...]
     at_most: int | None
     yes: bool

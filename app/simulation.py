@@ -24,7 +24,7 @@ from roamcheck.checker.text import format_table
 from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Counterexample, ExitCode
-from roamcheck.model.compiler.layout import Places
+from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.simulator.scheduler import Scheduler
 from roamcheck.simulator.timing import Timing
@@ -211,7 +211,7 @@ def simulate_system(
     if not isinstance(timing, Timing):
         raise UsageError(f"timing must be a roamcheck.Timing, got {timing!r}")
 
-    def simulate_model(model: Model, layout: Places) -> SimulationResult:
+    def simulate_model(model: Model, layout: NodeLayout) -> SimulationResult:
         properties = {
             p.name: Occurrences(p.kind is PropertyKind.REACHABILITY) for p in model.properties
         }

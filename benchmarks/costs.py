@@ -24,7 +24,7 @@ from typing import Any
 
 from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
-from roamcheck.model.encoding import left_out
+from roamcheck.model.encoding import is_omitted
 from roamcheck.model.interface import Disabled, Model, State, fire
 from roamcheck.model.scenario import Scenario
 from roamcheck.spec.messages import EVENTFUL, Message, Pub
@@ -53,7 +53,7 @@ def carried(message: Message) -> tuple[int, int]:
         else tuple(
             getattr(message, name)
             for name in message.__dataclass_fields__
-            if not left_out(message, name)
+            if not is_omitted(message, name)
         )
     )
     counted = [items_and_lists(part) for part in parts]

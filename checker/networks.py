@@ -13,13 +13,18 @@ from roamcheck.checker.liveness.properties import (
     LIVENESS,
 )
 from roamcheck.model import formats
-from roamcheck.model.compiler.execution import Relinks
-from roamcheck.model.compiler.layout import Places
-from roamcheck.model.compiler.properties import narrow, questions, title, within
-from roamcheck.model.compiler.steps import NetworkCompiler, TooFew
+from roamcheck.model.compiler.execution import DiallingDetected
+from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.compiler.properties import (
+    compile_constraint,
+    compile_properties,
+    partially_applied_properties,
+    title,
+)
+from roamcheck.model.compiler.steps import BranchLimitExceeded, NetworkCompiler
 from roamcheck.model.interface import Layout, Model, Step, StepContext, StepKind
 from roamcheck.model.network import ALL, Network
-from roamcheck.model.runtime.log import NodeConfig, terms_of
+from roamcheck.model.runtime.log import NodeConfig, log_codec
 from roamcheck.spec.errors import HandlerError, ModelError, RoamcheckError, UsageError
 
 from .failures import NO_EXCEPTION, format_error
@@ -101,7 +106,7 @@ class NetworkSystem(System):
             self.branch_limits[key] = max(limit, self.branch_limits.get(key, 1))
         return dict(self.branch_limits)
 
-    def with_layout(self, use: Callable[[Model, Places], T]) -> T:
+    def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
         reactions: dict[Any, Any] = {}  # a rebuilt model need not call the handlers again
         with self.imports():
             while True:
@@ -112,10 +117,10 @@ class NetworkSystem(System):
                     compiler.reactions = reactions
                     self.compilers[:] = [compiler]
                     return use(self.restricted(compile_model(compiler, self.name)), compiler)
-                except TooFew as exceeded:
+                except BranchLimitExceeded as exceeded:
                     needed, key = exceeded.args
                     self.branching({key: max(needed, 2 * self.branch_limits.get(key, 1))})
-                except Relinks:
+                except DiallingDetected:
                     self.branching({RELINKS: 1})
                 except (RoamcheckError, MemoryError):
                     raise
@@ -141,10 +146,10 @@ class NetworkSystem(System):
         if model is not None and exploration is not None and exploration.complete:
             yield from coverage_warnings(model, exploration)
         for compiler in self.compilers if holding else ():
-            for name, scope in narrow(compiler):
+            for name, scope in partially_applied_properties(compiler):
                 if name in holding:
                     yield f"{name} was {scope}: a parameter named after a node is that node"
-            for node, peer in islice(compiler.waited.items(), 1):
+            for node, peer in islice(compiler.deferred_timers.items(), 1):
                 yield (
                     f"the timer of {node} for {peer} fired only while no message was in flight"
                     " between them; Network(early=N) allows N premature timeouts"
@@ -197,11 +202,13 @@ class NetworkSystem(System):
         if [*self.network.at_once]:
             raise UsageError("at_once links cannot run over sockets; remove them, or use `check`")
 
-        def configure(_: Model, layout: Places) -> dict[str, NodeConfig]:
+        def configure(_: Model, layout: NodeLayout) -> dict[str, NodeConfig]:
             assert isinstance(layout, NetworkCompiler)
-            states = [dict(zip(layout.names, state, strict=True)) for state in layout.begin()]
-            config = NodeConfig(layout, states, terms_of(layout), format_error=format_error)
-            return {node: config for node in layout.nodes if node not in layout.witnesses}
+            states = [
+                dict(zip(layout.names, state, strict=True)) for state in layout.initial_states()
+            ]
+            config = NodeConfig(layout, states, log_codec(layout), format_error=format_error)
+            return {node: config for node in layout.nodes if node not in layout.monitors}
 
         return self.with_relinks().with_layout(configure)
 
@@ -256,7 +263,7 @@ def json_value(value: object) -> object:
 
 def compile_model(compiler: NetworkCompiler, name: str) -> Model:
     """Return the network's transition system with its properties. Raises ModelError."""
-    properties, constraint = tuple(questions(compiler)), within(compiler)
+    properties, constraint = tuple(compile_properties(compiler)), compile_constraint(compiler)
     try:
         return replace(
             compiler.model(name),
@@ -272,10 +279,10 @@ def compile_model(compiler: NetworkCompiler, name: str) -> Model:
     def start(at: StepContext) -> NoReturn:
         raise failure
 
-    before_start = next(compiler.beginnings())
+    before_start = next(compiler.states_before_start())
     return Model(
         name,
-        Layout(compiler.specs()),
+        Layout(compiler.slot_specs()),
         (tuple(before_start[slot] for slot in compiler.names),),
         (Step("start", (), StepKind.PROTOCOL, start),),
         tuple(replace(prop, predicates=()) for prop in properties),

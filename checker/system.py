@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from hashlib import sha256
 from typing import Any, ClassVar, Self, TypeVar
 
-from roamcheck.model.compiler.layout import Places
+from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Measure, Model
 from roamcheck.model.runtime.log import NodeConfig
 
@@ -90,7 +90,7 @@ class System(ABC):
         return replace(self, selected=()) if self.selected else self
 
     @abstractmethod
-    def with_layout(self, use: Callable[[Model, Places], T]) -> T:
+    def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
         """As `with_model`, and also pass the mapping of nodes and links to slots."""
 
     def with_model(self, use: Callable[[Model], T]) -> T:

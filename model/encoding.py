@@ -1,9 +1,8 @@
-"""One canonical encoding of everything that a state can hold: readable data, and a digest that is
-the same in every process.
+"""Canonical encodings of a scenario's states and messages.
 
-`to_data` is for readers: JSON with the names of the fields.  `digest` is for machines: each type
-bears its name and equal states alone encode equally, so that neither the salt of `hash()` nor the
-platform shows.  `message_from_data` takes a message back, and checks it.
+`to_data` returns readable JSON with field names, and `message_from_data` parses and validates such
+a message. `digest` hashes a type-tagged encoding that is independent of the hash seed and the
+platform.
 """
 
 from __future__ import annotations
@@ -38,28 +37,25 @@ MAPS = {
     (ArrowBroker, "greeted"),
     (Overlay, "parents"),
     (Budget, "left"),
-}  # sorted pairs of a name and a value
+}  # these fields hold sorted (name, value) pairs
 _HOPS = re.compile(r"∞(\+[1-9][0-9]{0,17})?")
 
 
-class NoMessage(ValueError):
-    """Data that is no message: `path` leads to the part that is wrong, `found`
-    is there, and `hint` says what would be right.
-    """
+class InvalidMessage(ValueError):
+    """Invalid message data: `path` locates the value `found`, and `hint` says what is expected."""
 
     def __init__(self, path: tuple[str, ...], found: str | None, problem: str, hint: str) -> None:
         super().__init__(path, found, problem, hint)
         self.path, self.found, self.problem, self.hint = path, found, problem, hint
 
 
-# ---- data, to be read ----------------------------------------------------------------------------
+# ---- readable data -------------------------------------------------------------------------------
 
 
 def to_data(value: Any) -> JSON:
-    """A value as JSON: fields by name, a message with its kind, a set as a sorted list, the hop
-    count ∞ as "∞".
+    """Convert a value to JSON: fields by name, sets as sorted lists, infinite hop counts as "∞".
 
-    Raises TypeError for a value that has no place in a state.
+    Messages also get their `kind`. Raises TypeError for a type that states cannot contain.
     """
     if isinstance(value, Enum):
         return value.name
@@ -74,7 +70,7 @@ def to_data(value: Any) -> JSON:
     if names is not None:
         data: dict[str, JSON] = {"kind": KINDS[type(value)]} if type(value) in KINDS else {}
         for name in names:
-            if not left_out(value, name):
+            if not is_omitted(value, name):
                 data[name] = field_to_data(value, name)
         return data
     if isinstance(value, tuple):
@@ -83,7 +79,7 @@ def to_data(value: Any) -> JSON:
 
 
 def field_to_data(value: Any, name: str) -> JSON:
-    """One field of a value."""
+    """Convert one field of a value to JSON."""
     item = getattr(value, name)
     if (type(value), name) in MAPS:
         return {key: to_data(part) for key, part in item}
@@ -91,39 +87,33 @@ def field_to_data(value: Any, name: str) -> JSON:
 
 
 @cache
-def _seldom(of: type) -> frozenset[str]:
-    """The fields that are left out while they are empty: what was encoded
-    before they were thought of is encoded as it was.
-    """
+def _optional_fields(cls: type) -> frozenset[str]:
+    """Return the fields that are omitted while empty, so that adding one keeps older digests."""
     return (
-        frozenset(field.name for field in fields(of) if field.metadata.get("seldom"))
-        if is_dataclass(of)
+        frozenset(field.name for field in fields(cls) if field.metadata.get("seldom"))
+        if is_dataclass(cls)
         else frozenset()
     )
 
 
-def left_out(value: Any, name: str) -> bool:
-    """The field is one of these, and empty."""
-    return not getattr(value, name) and name in _seldom(type(value))  # type: ignore[arg-type]  # types can be hashed
+def is_omitted(value: Any, name: str) -> bool:
+    """Return whether the field is optional and empty."""
+    return not getattr(value, name) and name in _optional_fields(type(value))  # type: ignore[arg-type]  # types can be hashed
 
 
 @cache
-def _field_names(of: Any) -> tuple[str, ...] | None:
-    """The fields of a dataclass or a NamedTuple that make up its value,
-    in order; None for any other type.
-    """
-    if is_dataclass(of):
-        return tuple(field.name for field in fields(of) if field.compare)
-    return getattr(of, "_fields", None) if issubclass(of, tuple) else None
+def _field_names(cls: Any) -> tuple[str, ...] | None:
+    """Return the compared fields of a dataclass or NamedTuple, or None for other types."""
+    if is_dataclass(cls):
+        return tuple(field.name for field in fields(cls) if field.compare)
+    return getattr(cls, "_fields", None) if issubclass(cls, tuple) else None
 
 
 # ---- digests -------------------------------------------------------------------------------------
 
 
 def canonical(value: Value) -> str:
-    """A text in ASCII that is the same for equal values and for no
-    others of types with different names.
-    """
+    """Return an ASCII encoding that identifies a value and the names of its types."""
     return json.dumps(_tagged(value), separators=(",", ":"))
 
 
@@ -133,8 +123,9 @@ def digest(state: State) -> str:
 
 
 def _tagged(value: Any) -> Any:
-    """What has parts becomes a list that begins with its type; none of the tags of
-    the built-in types can be the name of a class.
+    """Convert compound values to lists that start with a type tag.
+
+    The tags of built-in types are not identifiers, so they cannot collide with class names.
     """
     if isinstance(value, Enum):
         return ["enum " + type(value).__qualname__, value.name]
@@ -147,62 +138,64 @@ def _tagged(value: Any) -> Any:
     if names is not None:
         return [
             type(value).__qualname__,
-            *(_tagged(getattr(value, name)) for name in names if not left_out(value, name)),
+            *(_tagged(getattr(value, name)) for name in names if not is_omitted(value, name)),
         ]
     if isinstance(value, tuple):
         return ["()", *map(_tagged, value)]
     raise TypeError(f"a {type(value).__name__} has no place in a state")
 
 
-# ---- messages, taken back ------------------------------------------------------------------------
+# ---- parsing messages ----------------------------------------------------------------------------
 
 
 def message_from_data(data: object) -> Message:
-    """The message that `to_data` gave; raises NoMessage."""
-    table = _table((), data, None)
-    named = table.get("kind")
-    candidates = _kinds(named) if isinstance(named, str) else ()
+    """Invert `to_data` for a message. Raises InvalidMessage."""
+    table = _require_table((), data, None)
+    kind = table.get("kind")
+    candidates = _message_types(kind) if isinstance(kind, str) else ()
     if not candidates:
-        raise NoMessage(
+        raise InvalidMessage(
             ("kind",),
-            None if named is None else show(named),
+            None if kind is None else show(kind),
             "no kind of message",
             f"kinds are {', '.join(sorted(set(KINDS.values())))}",
         )
-    given = table.keys()
-    fitting = (of for of, least, most in candidates if least <= given <= most)
-    of = next(fitting, candidates[-1][0])
+    keys = table.keys()
+    matching = (cls for cls, required, allowed in candidates if required <= keys <= allowed)
+    cls = next(matching, candidates[-1][0])
     fields = {key: value for key, value in table.items() if key != "kind"}
-    return typing.cast(Message, _fields_of(of, (), fields))
+    return typing.cast(Message, _parse_record(cls, (), fields))
 
 
-def _fields_of(of: Any, path: tuple[str, ...], data: object) -> object:
-    table = _table(path, data, _field_names(of) or (), _seldom(of))
-    hints = _hints(of)
-    return of(**{name: _decoded(hints[name], (*path, name), table[name]) for name in table})
-
-
-@cache
-def _hints(of: Any) -> dict[str, Any]:
-    return get_type_hints(of)
+def _parse_record(cls: Any, path: tuple[str, ...], data: object) -> object:
+    table = _require_table(path, data, _field_names(cls) or (), _optional_fields(cls))
+    hints = _hints(cls)
+    return cls(**{name: _parse_field(hints[name], (*path, name), table[name]) for name in table})
 
 
 @cache
-def _kinds(named: str) -> tuple[tuple[Any, frozenset[str], frozenset[str]], ...]:
-    """The types that are called so, each with the keys that it has at least, and at most."""
-    kinds: list[Any] = [of for of, name in KINDS.items() if name == named]
-    every = [frozenset(("kind", *(_field_names(of) or ()))) for of in kinds]
-    return tuple((of, keys - _seldom(of), keys) for of, keys in zip(kinds, every, strict=True))
+def _hints(cls: Any) -> dict[str, Any]:
+    return get_type_hints(cls)
 
 
-def _table(
+@cache
+def _message_types(kind: str) -> tuple[tuple[Any, frozenset[str], frozenset[str]], ...]:
+    """Return the message types of this kind, each with its required and its allowed keys."""
+    kinds: list[Any] = [cls for cls, name in KINDS.items() if name == kind]
+    key_sets = [frozenset(("kind", *(_field_names(cls) or ()))) for cls in kinds]
+    return tuple(
+        (cls, keys - _optional_fields(cls), keys) for cls, keys in zip(kinds, key_sets, strict=True)
+    )
+
+
+def _require_table(
     path: tuple[str, ...],
     data: object,
     names: tuple[str, ...] | None,
     optional: frozenset[str] = frozenset(),
 ) -> dict[str, object]:
     if not isinstance(data, dict):
-        raise NoMessage(
+        raise InvalidMessage(
             path,
             show(data),
             "not a table",
@@ -212,7 +205,7 @@ def _table(
         )
     for name in data if names is not None else ():
         if names is not None and name not in names:
-            raise NoMessage(
+            raise InvalidMessage(
                 (*path, name),
                 show(data[name]),
                 "unknown key",
@@ -220,42 +213,46 @@ def _table(
             )
     for name in names or ():
         if name not in data and name not in optional:
-            raise NoMessage(path, None, f"{name} is missing", f"keys are {', '.join(names or ())}")
+            raise InvalidMessage(
+                path, None, f"{name} is missing", f"keys are {', '.join(names or ())}"
+            )
     return data
 
 
-def _decoded(hint: Any, path: tuple[str, ...], data: object) -> object:
-    """A field of a message, as its type wants it."""
+def _parse_field(hint: Any, path: tuple[str, ...], data: object) -> object:
+    """Parse a message field according to its type annotation."""
     if hint is int:
-        return _number(path, data)
+        return _parse_count(path, data)
     if hint == Message:
         return message_from_data(data)
     if hint is bool:
         if not isinstance(data, bool):
-            raise NoMessage(path, show(data), "not a truth value", "true or false")
+            raise InvalidMessage(path, show(data), "not a truth value", "true or false")
         return data
     if get_origin(hint) is tuple:
         if not isinstance(data, list):
-            raise NoMessage(path, show(data), "not a list", "a set or a sequence is a list")
+            raise InvalidMessage(path, show(data), "not a list", "a set or a sequence is a list")
         return tuple(
-            _decoded(get_args(hint)[0], (*path, str(index)), item)
+            _parse_field(get_args(hint)[0], (*path, str(index)), item)
             for index, item in enumerate(data, 1)
         )
     if isinstance(hint, type) and _field_names(hint) is not None:
-        return _fields_of(hint, path, data)
+        return _parse_record(hint, path, data)
     assert (
         hint is str
         or isinstance(hint, typing.NewType)
         or get_origin(hint) in (typing.Union, types.UnionType)
     )
-    if not isinstance(data, str) or not (data == "" or NAME.fullmatch(data)):  # "": nobody
-        raise NoMessage(path, show(data), "not a name", NAME_RULE)
+    if not isinstance(data, str) or not (data == "" or NAME.fullmatch(data)):  # "" is NOBODY
+        raise InvalidMessage(path, show(data), "not a name", NAME_RULE)
     return data
 
 
-def _number(path: tuple[str, ...], data: object) -> int:
+def _parse_count(path: tuple[str, ...], data: object) -> int:
     if isinstance(data, str) and _HOPS.fullmatch(data):
         return INFINITE + int(data[1:] or "0")
     if isinstance(data, bool) or not isinstance(data, int) or not 0 <= data < INFINITE:
-        raise NoMessage(path, show(data), "not a count", 'a count is an integer from 0, or "∞"')
+        raise InvalidMessage(
+            path, show(data), "not a count", 'a count is an integer from 0, or "∞"'
+        )
     return data

@@ -9,7 +9,7 @@ from typing import Any, cast
 
 from roamcheck.spec.errors import ModelError
 
-from .compiler.channels import shown
+from .compiler.channels import stable_repr
 
 MAX_ITEMS = 100_000
 
@@ -25,7 +25,9 @@ def materialize(value: Any, where: str, depth: int = 1) -> Any:
         return value
     if isinstance(value, set | frozenset):  # traces number the items, whatever the hash seed
         return (
-            value if depth == 1 else sorted(value, key=lambda v: getattr(v, "__name__", shown(v)))
+            value
+            if depth == 1
+            else sorted(value, key=lambda v: getattr(v, "__name__", stable_repr(v)))
         )
     items = value if isinstance(value, list | tuple) else drain(cast(Hashable, iter(value)))
     if items is not value and len(items) > MAX_ITEMS:

@@ -1,13 +1,12 @@
-"""A network of nodes: who is there, what can happen, and what is asked.
+"""The user's vocabulary: a `Network` of nodes, its environment's moves, and its properties.
 
     def cafe():
         nodes = {"b1": Broker("b2", guests=("s",)), "b2": Broker("b1"), "s": Subscriber()}
         moves = [Tell("b1", "news"), Walk("s", leaves="b1", joins="b2")]
         return Network(nodes, [("b1", "b2"), ("b1", "s")], moves, always=[once], at_last=[arrives])
 
-Nobody says when a run ends or what is fair: both follow from what is possible.  What nodes do, and
-what is listed in `moves`, is owed: if it stays possible, it happens.  Losses, duplicates and `may`
-are not.
+Fairness is implicit. Node steps and the entries of `moves` are weakly fair: one that stays enabled
+eventually happens. Losses, duplicates and the entries of `may` need never happen.
 """
 
 from __future__ import annotations
@@ -19,16 +18,16 @@ from typing import Any, TypeAlias
 
 from .iterables import materialize
 
-ALL = inf  # losses, duplicates, at_most: without limit
+ALL = inf  # an unlimited budget for losses, duplicates, early or at_most
 
 
 class Move:
-    """What happens from outside."""
+    """An action of the environment."""
 
 
 @dataclass(frozen=True, slots=True)
 class Tell(Move):
-    """Somebody outside hands a node a message: it receives it from None."""
+    """Inject a message from the environment. The node receives it with sender None."""
 
     to: str
     message: Any
@@ -36,56 +35,58 @@ class Tell(Move):
 
 @dataclass(frozen=True, slots=True)
 class Walk(Move):
-    """A node leaves a neighbour, or nobody, and links up with another, or with nobody."""
+    """Disconnect `who` from `leaves` and connect it to `joins` in one step. Either may be None."""
 
     who: str
     leaves: str | None
     joins: str | None
 
 
-def LinkUp(who: str, other: str) -> Move:  # noqa: N802  # a word of the language
-    """A node opens a link."""
+def LinkUp(who: str, other: str) -> Move:  # noqa: N802  # used like the Move classes
+    """Return a move in which `who` opens a link to `other`."""
     return Walk(who, leaves=None, joins=other)
 
 
 def LinkDown(who: str, other: str) -> Move:  # noqa: N802
-    """A link falls; `who` notices first."""
+    """Return a move in which the link between two nodes goes down. `who` detects it first."""
     return Walk(who, leaves=other, joins=None)
 
 
 @dataclass(frozen=True, slots=True)
 class Crash(Move):
-    """A node hears nothing until it restarts: what arrives there is lost."""
+    """Stop a node. Messages that reach it before it restarts are lost."""
 
     who: str
 
 
 @dataclass(frozen=True, slots=True)
 class Restart(Move):
-    """A node that has crashed begins again."""
+    """Restart a crashed node."""
 
     who: str
 
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """All that a move does, in this order: links fall, all at once; links open; nodes are told.
+    """The effect of a move: links go down together, then links open, then messages are injected.
 
-    A move of one's own is a function that answers with a Change, or with a text that says why it
-    cannot happen now.  Its parameter is `ground`, or a node, whose neighbours it is given.
+    A user-defined move is a function that returns a Change, or a string that says why it is
+    disabled. A parameter named `ground` receives the environment state. A parameter named after a
+    node receives that node's neighbours.
     """
 
-    falls: Sequence[tuple[str, str]] = ()  # who notices first, and the other
-    # Who opens it, the other, and whom it followed before: if that is not said, whom it leaves.
+    falls: Sequence[tuple[str, str]] = ()  # links that go down: (first to detect it, peer)
+    # Links that open: (initiator, peer), optionally followed by `instead_of` for `opened`. That
+    # defaults to the peer that the initiator leaves in `falls`.
     opens: Sequence[tuple[Any, ...]] = ()
     tells: Sequence[tuple[str, Any]] = ()
-    ground: Any = None  # as it is after that; None: as it was
-    cuts: Sequence[tuple[str, str]] = ()  # links that fall, and nobody notices first
-    forgets: Sequence[str] = ()  # nodes that lose their memory, and begin anew at once
-    # Who follows another from now on over a link that was there, and whom it followed before.
+    ground: Any = None  # the new environment state; None: unchanged
+    cuts: Sequence[tuple[str, str]] = ()  # links that go down; either end may detect it first
+    forgets: Sequence[str] = ()  # nodes that lose their state and restart immediately
+    # Calls of `opened` for a link that is already up: (node, peer, instead_of).
     follows: Sequence[tuple[str, str, str | None]] = ()
-    meets: Sequence[tuple[str, str]] = ()  # links that come up, and neither end has opened them
-    parts: Sequence[tuple[str, str]] = ()  # as `falls`; but what is under way still arrives
+    meets: Sequence[tuple[str, str]] = ()  # links that come up; both ends get `link_up`
+    parts: Sequence[tuple[str, str]] = ()  # graceful closes: messages in flight still arrive
     failed_opens: Sequence[tuple[str, str]] = ()  # the dialler, which gets `open_failed`; its peer
 
     def __post_init__(self) -> None:
@@ -98,19 +99,19 @@ class Change:
 
     @property
     def required_nodes(self) -> list[str]:
-        """The nodes that are told something or dial. The change waits while one of them is down."""
+        """The nodes that receive a message or dial. The change waits while one is down."""
         return [node for node, *_ in (*self.tells, *self.opens)]
 
 
 CHANGE_LISTS = tuple(field.name for field in fields(Change) if field.name != "ground")
 
 
-class Never(str):
-    """Why a move cannot happen, nor ever will."""
+class PermanentReason(str):
+    """The reason why a move is disabled in this state and in every later one."""
 
 
 def change_of(move: Move) -> Change:
-    """What a move does, and to whom."""
+    """Return the effect of a built-in move."""
     match move:
         case Tell(to, message):
             return Change(tells=[(to, message)])
@@ -124,49 +125,49 @@ def change_of(move: Move) -> Change:
 
 @dataclass(frozen=True, slots=True)
 class Net:
-    """What a property sees that asks for `net`."""
+    """The global state, as passed to a property's `net` parameter."""
 
     nodes: Mapping[str, Any]
-    links: frozenset[tuple[str, str]]  # (a, b): a takes its link to b for up
+    links: frozenset[tuple[str, str]]  # (a, b): a believes that its link to b is up
     down: frozenset[str]  # crashed
-    under_way: tuple[tuple[str, str, Any], ...]  # sender, to, message
+    under_way: tuple[tuple[str, str, Any], ...]  # in flight: (sender, receiver, message)
 
 
 Property: TypeAlias = Callable[..., bool | str | None]  # None only if it uses assert
-Happening: TypeAlias = Callable[[Any], Change | str]
-Moves: TypeAlias = Iterable[Move | Happening | Iterable[Move | Happening]]
+MoveFunction: TypeAlias = Callable[[Any], Change | str]
+Moves: TypeAlias = Iterable[Move | MoveFunction | Iterable[Move | MoveFunction]]
 NETWORK_LISTS = ("moves", "may", "always", "at_rest", "at_last", "sometimes", "leads_to", "settles")
 
 
 @dataclass(frozen=True)
 class Network:
-    """Who is there, what can happen, and what is asked.
+    """A model: nodes and links, the environment's moves, fault budgets, and properties.
 
-    A property's parameters name the nodes that it looks at, as a pytest test names its fixtures;
-    `net` is all of them.  One that names no node and is annotated with a class stands for each node
-    of that class.  One that has a value is left alone.
+    A property's parameters name the nodes that it reads, as a pytest test names its fixtures; `net`
+    receives the global state. Any other parameter that is annotated with a class ranges over the
+    nodes of that class. Parameters with default values keep them.
     """
 
-    nodes: Mapping[str, Any] | Iterable[Mapping[str, Any]]  # several: each is a possible beginning
-    links: Iterable[tuple[str, str]] | None = None  # None: everybody with everybody
-    moves: Moves = ()  # each happens once, at any time; a list among them happens in its order
-    may: Iterable[Move | Happening] = ()  # these may happen or not, again and again,
-    at_most: float = ALL  # or so often, all together
-    order: str = "fifo"  # "any": whatever is under way may arrive next
+    nodes: Mapping[str, Any] | Iterable[Mapping[str, Any]]  # several: alternative initial states
+    links: Iterable[tuple[str, str]] | None = None  # None: fully connected
+    moves: Moves = ()  # each happens once, at any time; a nested list happens in order
+    may: Iterable[Move | MoveFunction] = ()  # optional, repeatable moves
+    at_most: float = ALL  # the total budget for `may`
+    order: str = "fifo"  # "any": channels may reorder messages
     duplicates: float = 0
     losses: float = 0
-    loss_told: bool = False  # the sender learns of each loss: the message comes back
-    at_once: Iterable[tuple[str, str]] = ()  # links: what is sent there is handled in the same step
-    early: float = 0  # how often a wait for a neighbour ends although something is under way
-    world: str = "real"  # each end of a link notices its fall by itself; "ideal": both at once
-    ground: Any = None  # who may link up with whom, say: only moves read and change it
-    settles: Iterable[Happening] = ()  # what the ground does by itself, while it can
-    within: Property | None = None  # where it is false, nothing more is looked at
-    always: Iterable[Property] = ()
-    at_rest: Iterable[Property] = ()  # wherever the nodes have nothing to do; moves may be left
-    at_last: Iterable[Property] = ()  # from some point on, for good
-    rests: bool = False  # is every run to end, once moves are over?
-    sometimes: Iterable[Property] = ()  # can this come about?
+    loss_told: bool = False  # each lost message is passed to its sender's `returned`
+    at_once: Iterable[tuple[str, str]] = ()  # synchronous links: delivery in the sending step
+    early: float = 0  # the budget for peer timers that fire while a message is in flight
+    world: str = "real"  # each end detects a disconnect separately; "ideal": both at once
+    ground: Any = None  # the environment state, which only moves read and write
+    settles: Iterable[MoveFunction] = ()  # fair moves that repeat while enabled
+    within: Property | None = None  # state constraint: states that violate it are not expanded
+    always: Iterable[Property] = ()  # invariants
+    at_rest: Iterable[Property] = ()  # hold in every quiescent state, even if moves remain
+    at_last: Iterable[Property] = ()  # liveness: eventually always
+    rests: bool = False  # termination: every fair execution ends once the moves are over
+    sometimes: Iterable[Property] = ()  # reachability
     leads_to: Iterable[tuple[Property, Property]] = ()
 
     def __post_init__(self) -> None:

@@ -17,7 +17,7 @@ from typing import Any
 from roamcheck.model.compiler.dialling import Queue, enqueue, serve
 from roamcheck.model.network import Change
 from roamcheck.model.runtime.log import NodeConfig
-from roamcheck.model.runtime.moves import Outside, Possible, part_of, possible
+from roamcheck.model.runtime.moves import Environment, RuntimeMove, local_change, runtime_moves
 from roamcheck.spec.errors import (
     ModelError,
 )
@@ -70,7 +70,7 @@ class ControlConnection:
                 if not reply.done():  # an interrupt cancels it
                     reply.set_result(data)
             elif kind == "noticed":
-                self.driver.view.noticed(self.name, data)
+                self.driver.view.record_detection(self.name, data)
             elif kind == "raised":
                 self.driver.has_raised = True
             elif kind == "failed":
@@ -103,14 +103,14 @@ class Driver:
         self, config: NodeConfig, addresses: Mapping[str, Address], timing: RunTiming
     ) -> None:
         self.config, self.addresses, self.timing = config, addresses, timing
-        self.moves, self.codec = possible(config.of), control_codec(config.of)
+        self.moves, self.codec = runtime_moves(config.layout), control_codec(config.layout)
         self.nodes = {name: ControlConnection(name, self) for name in addresses}
         self.reset(0)
 
     def reset(self, initial: int) -> None:
         """Reset the driver's view to the initial state with index `initial`."""
         self.has_raised = False  # a handler has raised, which ends the run
-        self.view = Outside(self.config.of, self.config.initial[initial], self.nodes)
+        self.view = Environment(self.config.layout, self.config.initial[initial], self.nodes)
         self.connected = set[frozenset[str]]()
         self.requests: dict[str, Queue] = {
             name: self.config.initial[initial].get(("wish", name, ""), ()) for name in self.nodes
@@ -159,7 +159,7 @@ class Driver:
         is_quiescent = await self.apply_moves(start + timing.time_limit)
         reports = (await self.broadcast("report", self.nodes)).values()
         steps, lost = (sum(report[key] for report in reports) for key in ("steps", "lost"))
-        logs, moves = await self.broadcast("end", self.nodes), [move.words for move in view.taken]
+        logs, moves = await self.broadcast("end", self.nodes), [move.label for move in view.history]
         return RunRecord(logs, is_quiescent, steps, loop.time() - start, lost, moves)
 
     async def dial(self, pairs: Iterable[Sequence[str]]) -> None:
@@ -180,14 +180,14 @@ class Driver:
                 if self.requests[name] and self.rng.random() < 0.75:
                     await self.relink(name)
                     pause = 0.001
-            enabled = [move for move in self.moves if self.view.what(move) is not None]
+            enabled = [move for move in self.moves if self.view.effect_of(move) is not None]
             options, is_immediate = (
-                [move for move in enabled if not move.quiet],
+                [move for move in enabled if not move.only_when_quiescent],
                 self.rng.random() < 0.5,
             )
             if not options:
                 is_quiescent, deferred = await self.poll_quiescence()
-                enabled = [move for move in self.moves if self.view.what(move) is not None]
+                enabled = [move for move in self.moves if self.view.effect_of(move) is not None]
                 if is_quiescent and not enabled and not any(self.requests.values()):
                     return True
                 options, is_immediate = enabled if is_quiescent and not deferred else [], True
@@ -203,7 +203,9 @@ class Driver:
     async def poll_quiescence(self) -> tuple[bool, int]:
         """Return whether the network is quiescent, and the number of deferred messages."""
         reports = await self.broadcast("report", self.nodes)
-        is_idle = not self.view.fallen and not any(report["busy"] for report in reports.values())
+        is_idle = not self.view.half_open_ends and not any(
+            report["busy"] for report in reports.values()
+        )
         arrived = all(
             reports[to]["came"].get(sender) == number
             for sender, report in reports.items()
@@ -213,11 +215,13 @@ class Driver:
 
     # ---- Moves -----------------------------------------------------------------------------------
 
-    async def apply_random(self, options: Sequence[Possible]) -> bool:
+    async def apply_random(self, options: Sequence[RuntimeMove]) -> bool:
         """Apply a random move, perhaps with concurrent `Tell`s; return whether any took place."""
         first = self.rng.choice(options)
         injections = {
-            move.who: move for move in options if move.who != first.who and self.is_injection(move)
+            move.actor: move
+            for move in options
+            if move.actor != first.actor and self.is_injection(move)
         }
         # A concurrent `Tell` would release a node that is held for a change of its links.
         others = [
@@ -227,20 +231,20 @@ class Driver:
         ]
         return any(await asyncio.gather(*map(self.try_move, (first, *others))))
 
-    def is_injection(self, move: Possible) -> bool:
+    def is_injection(self, move: RuntimeMove) -> bool:
         """Return whether the move only injects messages."""
-        change = self.view.what(move)
+        change = self.view.effect_of(move)
         return isinstance(change, Change) and change == Change(tells=change.tells)
 
-    async def try_move(self, move: Possible) -> bool:
+    async def try_move(self, move: RuntimeMove) -> bool:
         """Apply a move, and return False if it is disabled or a node defers its message."""
-        change = self.view.what(move)
+        change = self.view.effect_of(move)
         if change is None:
             return False
-        self.view.take(move)
-        done = await self.apply_change(change, move.who, move.action)
+        self.view.record(move)
+        done = await self.apply_change(change, move.actor, move.action)
         if not done:
-            self.view.take_back(move)
+            self.view.undo(move)
         return done
 
     async def relink(self, node: str) -> None:
@@ -248,7 +252,9 @@ class Driver:
         view = self.view
         await self.nodes[node].request("hold")  # its queue and its links are now up to date
         change, rest = serve(node, self.requests[node], view.links[node], view.down)
-        if not any(view.fallen & {(u, v), (v, u)} for u, v in (*change.falls, *change.opens)):
+        if not any(
+            view.half_open_ends & {(u, v), (v, u)} for u, v in (*change.falls, *change.opens)
+        ):
             self.requests[node] = rest
             await self.apply_change(change, node, "relink")
         await self.nodes[node].request("go")
@@ -263,12 +269,12 @@ class Driver:
                 self.requests[actor] = ()
             return bool(is_done)
         falls = [pair for pair in change.falls if pair[1] in self.view.links[pair[0]]]
-        parts = {name: part_of(change, falls, name) for name in self.nodes}
+        parts = {name: local_change(change, falls, name) for name in self.nodes}
         parts = {name: part for name, part in parts.items() if part != Change()}
         if change != Change(tells=change.tells):
             await self.broadcast("hold", parts)
         self.requests |= dict.fromkeys(change.forgets, ())
-        closed, undetected = self.view.changes(change)
+        closed, undetected = self.view.apply_change(change)
         ends = [end for u, v in closed for end in ((u, v), (v, u))]
         self.connected -= {frozenset(end) for end in ends}
         taken = await asyncio.gather(*(self.nodes[v].request("unplug", of=u) for u, v in ends))

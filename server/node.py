@@ -11,12 +11,12 @@ from collections.abc import Callable
 from random import Random
 from typing import Any
 
-from roamcheck.model.compiler.layout import ORIGIN, Places
+from roamcheck.model.compiler.layout import ORIGIN, NodeLayout
 from roamcheck.model.network import Change, Crash, Restart
 from roamcheck.model.pubsub.world import World
-from roamcheck.model.runtime.codec import Words, network_definitions
+from roamcheck.model.runtime.codec import MessageCodec, network_definitions
 from roamcheck.model.runtime.log import RAISED, NodeConfig
-from roamcheck.model.runtime.node import Alone, Done, timer_durations
+from roamcheck.model.runtime.node import NodeRunner, StepOutput, timer_durations
 from roamcheck.spec.errors import (
     HandlerError,
     ModelError,
@@ -30,9 +30,9 @@ BATCH_SIZE = 100  # rounds of deliveries before yielding to the event loop
 DRIVER = "(driver)"  # the name in the driver's greeting
 
 
-def control_codec(layout: Places) -> Words:
+def control_codec(layout: NodeLayout) -> MessageCodec:
     """Return the codec for the values in the driver's commands."""
-    return Words(
+    return MessageCodec(
         [
             Change,
             Crash,
@@ -47,10 +47,10 @@ class Node:
     """One node, its links, and its log."""
 
     def __init__(self, name: str, config: NodeConfig) -> None:
-        self.name, self.config, self.layout = name, config, config.of
+        self.name, self.config, self.layout = name, config, config.layout
         key = (lambda message: message) if isinstance(self.layout, World) else identity
-        self.codec = LineCodec(config.terms.encode, config.terms.decode, key)
-        self.control_codec = control_codec(config.of)
+        self.codec = LineCodec(config.codec.encode, config.codec.decode, key)
+        self.control_codec = control_codec(config.layout)
         self.driver: Connection | None = None
         self.links: dict[str, Link] = {}
         self.timers: dict[str, asyncio.TimerHandle] = {}
@@ -92,18 +92,18 @@ class Node:
 
     def handle(self, event: str, *arguments: Any) -> bool:
         """Call the handler for `event`, and return False if it defers the event."""
-        return self.apply(self.node.reacts(self.rng.choice, event, *arguments))
+        return self.apply(self.node.handle(self.rng.choice, event, *arguments))
 
-    def apply(self, effects: Done | None) -> bool:
+    def apply(self, effects: StepOutput | None) -> bool:
         """Send and log a handler's effects. Return False if there was no step."""
         if effects is None:
             return False
         for to, messages in effects.sends.items():
             for message in messages:
                 self.send(to, message)
-        self.undelivered.extend(effects.back)
-        if effects.wishes:
-            self.notify_driver(wish=self.control_codec.encode(tuple(effects.wishes)))
+        self.undelivered.extend(effects.undelivered)
+        if effects.link_requests:
+            self.notify_driver(wish=self.control_codec.encode(tuple(effects.link_requests)))
         if effects.line is not None:
             self.log.append(json_line(effects.line))
         self.steps += 1
@@ -151,10 +151,10 @@ class Node:
             if link.up and not (self.undelivered and self.layout.net.loss_told)
             else 0
         )
-        for position in range(min(available, 1) if self.layout.in_order else available):
+        for position in range(min(available, 1) if self.layout.is_fifo else available):
             message = link.inbox[position]
             if link.delivered < link.stale_count:
-                message = self.layout.outdated(message)
+                message = self.layout.after_graceful_close(message)
             lost = not self.layout.net.loss_told and self.draws_loss()
             if lost or self.handle("receive", other, message):
                 self.reset_peer_timer(other)
@@ -168,7 +168,7 @@ class Node:
 
     def update_timers(self) -> None:
         """Start the timers that the node lists, and cancel the others."""
-        durations = timer_durations(self.layout, self.node.place)
+        durations = timer_durations(self.layout, self.node.state)
         for name in [name for name in self.timers if name not in durations]:
             self.timers.pop(name).cancel()
         for name in durations.keys() - self.timers.keys() - self.idle_timers:
@@ -184,8 +184,8 @@ class Node:
     def fire_timer(self, name: str) -> None:
         """Fire a timer. One without effect is suspended until the node's next step."""
         del self.timers[name]
-        is_due = not self.is_paused and name in self.layout.timers(self.node.place)
-        if is_due and not self.apply(self.node.times_out(self.rng.choice, name)):
+        is_due = not self.is_paused and name in self.layout.timers(self.node.state)
+        if is_due and not self.apply(self.node.fire_timer(self.rng.choice, name)):
             self.idle_timers.add(name)
         self.process_inboxes()
 
@@ -243,7 +243,7 @@ class Node:
         wire.delay = self.delay
         self.link(wire.peer).connect(wire, self.codec)
         # In a driven run, the driver's `part` order opens the link.
-        if not self.run and not self.node.place.linked(wire.peer):
+        if not self.run and not self.node.state.linked(wire.peer):
             self.guarded(self.apply_move, Change(opens=((wire.peer, self.name, None),)))
 
     def connection_lost(self, wire: Connection | None) -> None:
@@ -261,7 +261,7 @@ class Node:
             self.schedule(0.001, self.detect_disconnect, other, link)
             return
         self.unlink(other)
-        self.apply(self.node.notices(other, link.unacknowledged))
+        self.apply(self.node.detect_disconnect(other, link.unacknowledged))
         self.notify_driver(noticed=other)
         self.process_inboxes()
 
@@ -276,8 +276,8 @@ class Node:
         """Apply this node's part in a move. Return False if it defers the injected message."""
         closed = [v for _, v in change.falls] if isinstance(change, Change) else []
         in_flight = {other: link.unacknowledged for other, link in self.links.items()}
-        effects = self.node.takes_part(change, in_flight, moves, self.rng.choice)
-        if isinstance(change, Change) and change.forgets and self.node.place.up:
+        effects = self.node.apply_move(change, in_flight, moves, self.rng.choice)
+        if isinstance(change, Change) and change.forgets and self.node.state.up:
             self.undelivered.clear()
         for other in closed:
             self.unlink(other)
@@ -314,8 +314,8 @@ class Node:
         for timer in self.timers.values():
             timer.cancel()
         state = self.config.initial[initial]
-        terms = self.config.terms if self.config.keeps_log else None
-        self.node = Alone(self.name, self.layout, terms, state[self.name], state.get(ORIGIN))
+        terms = self.config.codec if self.config.keeps_log else None
+        self.node = NodeRunner(self.name, self.layout, terms, state[self.name], state.get(ORIGIN))
         self.is_paused, self.has_raised, self.rng = True, False, Random(f"{seed} {self.name}")
         self.loss_rate, self.delay, self.steps, self.lost = loses, delay, 0, 0
         self.undelivered, self.log = deque[tuple[str, Any]](), list[bytes]()

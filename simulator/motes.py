@@ -15,7 +15,7 @@ from itertools import count
 from random import Random
 from typing import Any, NamedTuple, Protocol
 
-from roamcheck.model.encoding import left_out
+from roamcheck.model.encoding import is_omitted
 from roamcheck.spec.aodv import Packet
 from roamcheck.spec.heartbeats import Heartbeat, Member, Station
 from roamcheck.spec.messages import Pub, Rep
@@ -366,6 +366,6 @@ def count_fields(payload: Any) -> int:
     if isinstance(payload, tuple | frozenset):
         return sum(map(count_fields, payload))
     if hasattr(payload, "__slots__") and not isinstance(payload, str):
-        names = [name for name in payload.__slots__ if not left_out(payload, name)]
+        names = [name for name in payload.__slots__ if not is_omitted(payload, name)]
         return sum(count_fields(getattr(payload, name)) for name in names)
     return 1

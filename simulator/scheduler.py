@@ -11,7 +11,7 @@ from collections.abc import Hashable, Mapping, Sequence
 from random import Random
 from typing import Any, NamedTuple, TypeVar
 
-from roamcheck.model.compiler.layout import Places
+from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Model, Slot, State, Step, StepKind, step_input
 from roamcheck.model.runtime.node import timer_durations
 from roamcheck.spec.errors import HandlerError
@@ -32,7 +32,7 @@ class Event(NamedTuple):
 class Scheduler:
     """The scheduler of one run."""
 
-    def __init__(self, model: Model, layout: Places, timing: Timing, seed: str) -> None:
+    def __init__(self, model: Model, layout: NodeLayout, timing: Timing, seed: str) -> None:
         self.model, self.layout, self.timing, self.rng = model, layout, timing, Random(seed)
         self.now, self.end, self.simultaneous = 0.0, timing.most, 0
         self.moves_made: set[Event] = set()

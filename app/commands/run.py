@@ -117,7 +117,7 @@ def run(
             if not isinstance(error.__cause__, HandlerError):
                 raise
             sys.exit(report_failed_start(name, system, error, lines))
-        if noted := getattr(next(iter(configs.values())).of, "noted", None):
+        if noted := getattr(next(iter(configs.values())).layout, "noted", None):
             report.warn(f"note: {', '.join(noted)}: a Note is no message, and nobody sends it")
         if tasks:
             reject_options(["peers"], "does not go with --tasks, which runs every node here")

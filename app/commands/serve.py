@@ -132,7 +132,7 @@ async def serve_forever(
     to_dial = [
         peer
         for peer in names
-        if node.node.place.linked(peer) and names.index(peer) < names.index(node.name)
+        if node.node.state.linked(peer) and names.index(peer) < names.index(node.name)
     ]
     tasks = [
         asyncio.ensure_future(dial_until_connected(node, other, addresses[other]))

@@ -9,8 +9,8 @@ from operator import eq
 from typing import Any, NamedTuple
 
 from roamcheck.checker.failures import format_error, is_handler_failure, summarize
-from roamcheck.model.compiler.channels import Gone
-from roamcheck.model.compiler.layout import GROUND, Places
+from roamcheck.model.compiler.channels import Removal
+from roamcheck.model.compiler.layout import GROUND, NodeLayout
 from roamcheck.model.interface import (
     Disabled,
     Model,
@@ -22,7 +22,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.codec import matches
-from roamcheck.model.runtime.log import RAISED, Terms, actor_of, line_of
+from roamcheck.model.runtime.log import RAISED, LogCodec, actor_of, log_line
 from roamcheck.spec.errors import HandlerError
 from roamcheck.spec.identity import ExactTuple
 
@@ -96,8 +96,8 @@ class Matcher:
     def __init__(
         self,
         model: Model,
-        layout: Places,
-        terms: Terms,
+        layout: NodeLayout,
+        terms: LogCodec,
         logs: Mapping[str, Log],
     ) -> None:
         self.model, self.layout, self.terms, self.logs = model, layout, terms, logs
@@ -119,7 +119,7 @@ class Matcher:
         self.loss_steps = {
             tuple(value for _, value in step.arguments): number
             for number, step in enumerate(model.steps)
-            if step.action == "lose" and len(step.arguments) == 2 and layout.in_order
+            if step.action == "lose" and len(step.arguments) == 2 and layout.is_fifo
         }
         links = {layout.slot[name] for name in (GROUND, *layout.channels) if name in layout.slot}
         # A crashed node drops messages without logging them.
@@ -257,17 +257,17 @@ class Matcher:
         for node in dict.fromkeys([name for name, *_ in context.events if name in self.logs]):
             slot = self.layout.slot[node]
             before, after = (
-                self.layout.dressed(node, value) for value in (values[slot], context[slot])
+                self.layout.wrap_node(node, value) for value in (values[slot], context[slot])
             )
             action = step.action if node == actor else ""
-            line = line_of(node, context.events, after, action, self.terms.encode)
+            line = log_line(node, context.events, after, action, self.terms.encode)
             sends = {
                 channel[1]: messages
                 for slot, words in context.sent.items()
                 if isinstance(channel := self.layout.names[slot], tuple)
                 and len(channel) == 2
                 and channel[0] == node
-                if (messages := [self.terms.encode(w) for w in words if not isinstance(w, Gone)])
+                if (messages := [self.terms.encode(w) for w in words if not isinstance(w, Removal)])
             }
             if line is not None:
                 yield ExpectedLine(node, line, sends, self.terms.changes(before, after), after)

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from roamcheck.checker.filenames import LOG_SUFFIX, log_file_name
 from roamcheck.checker.files import FileError, detect_encoding, read_text
 from roamcheck.checker.jsonlines import parse_object, without_comments
-from roamcheck.model.runtime.log import DO
+from roamcheck.model.runtime.log import ACTION_KEYS
 from roamcheck.spec.filters import show
 
 from .marker import reject_newer_log
@@ -25,7 +25,7 @@ MAX_TOTAL_BYTES = 4 << 30
 MAX_CONVERTED_BYTES = 256 << 20  # of a log that has to be converted in memory
 MAX_CACHED_LINES = 10_000
 COMMON_KEYS = {"do", "sends", "state", "changes"}
-KEYS = {do: frozenset((*names, *COMMON_KEYS)) for do, names in DO.items()}
+KEYS = {do: frozenset((*names, *COMMON_KEYS)) for do, names in ACTION_KEYS.items()}
 
 
 class Line(NamedTuple):
@@ -96,13 +96,13 @@ class Log:
         if not keys:
             return False
         do = data.get("do")
-        if not isinstance(do, str) or do not in DO:
-            raise self.error(number, f"do = {show(do)}", f"there are {', '.join(DO)}")
+        if not isinstance(do, str) or do not in ACTION_KEYS:
+            raise self.error(number, f"do = {show(do)}", f"there are {', '.join(ACTION_KEYS)}")
         for key in sorted(keys - KEYS[do]):
             raise self.error(number, f"{key} says nothing to {do}", "begin a remark with x-")
-        for key in DO[do]:
+        for key in ACTION_KEYS[do]:
             if key not in keys:
-                raise self.error(number, f"{do} has no {key}", f"give {', '.join(DO[do])}")
+                raise self.error(number, f"{do} has no {key}", f"give {', '.join(ACTION_KEYS[do])}")
             name, allowed = data[key], self.valid_names.get(key)
             is_injected = key == "from" and do == "take" and name is None
             if key == "message" or is_injected:

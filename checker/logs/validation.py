@@ -23,10 +23,10 @@ from roamcheck.checker.system import System
 from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import ExitCode
-from roamcheck.model.compiler.layout import Places
+from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.model.pubsub.world import World
-from roamcheck.model.runtime.log import terms_of
+from roamcheck.model.runtime.log import log_codec
 from roamcheck.spec.violation import Violation
 
 from .reader import read_logs
@@ -156,7 +156,7 @@ def validate_logs(system: System, folder: Path) -> ValidationResult:
 
 
 def validate_model(
-    system: System, folder: Path, start_time: float, model: Model, layout: Places
+    system: System, folder: Path, start_time: float, model: Model, layout: NodeLayout
 ) -> ValidationResult:
     search, explanation = match_logs(folder, None, start_time, model, layout)
     divergence = search.divergence
@@ -186,16 +186,16 @@ def validate_model(
         findings,
         exception=exception,
         truncated=tuple(log.path.name for log in search.logs.values() if log.is_truncated),
-        unlogged=tuple(n for n in layout.nodes if n not in (*layout.witnesses, *search.logs)),
+        unlogged=tuple(n for n in layout.nodes if n not in (*layout.monitors, *search.logs)),
     )
 
 
 def match_logs(
-    folder: Path, max_choice_points: int | None, start_time: float, model: Model, layout: Places
+    folder: Path, max_choice_points: int | None, start_time: float, model: Model, layout: NodeLayout
 ) -> tuple[LogSearch, LogMatch]:
     """Search for the longest execution of `model` that matches the logs."""
     logs = read_logs(folder, valid_names(layout))
-    search = LogSearch(model, layout, terms_of(layout), logs)
+    search = LogSearch(model, layout, log_codec(layout), logs)
     size = sum(len(log.text) for log in logs.values())
     search.max_choice_points = max_choice_points or search.max_choice_points
     search.deadline = deadline = start_time + BASE_TIMEOUT + size / MIN_BYTES_PER_SECOND
@@ -204,7 +204,7 @@ def match_logs(
     return search, search.best_match()
 
 
-def valid_names(layout: Places) -> dict[str, Collection[str]]:
+def valid_names(layout: NodeLayout) -> dict[str, Collection[str]]:
     """Return the names that each key of a log line may have as its value."""
     nodes = dict.fromkeys(("by", "from"), layout.nodes)
     if not isinstance(layout, World):  # `to` is then a timer's name, which is arbitrary
@@ -218,7 +218,7 @@ def valid_names(layout: Places) -> dict[str, Collection[str]]:
     }
 
 
-def check_properties(model: Model, layout: Places, explanation: LogMatch) -> dict[str, Finding]:
+def check_properties(model: Model, layout: NodeLayout, explanation: LogMatch) -> dict[str, Finding]:
     """Check the properties in every state of the execution that matches the logs."""
     if not model.properties:
         return {}

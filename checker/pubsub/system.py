@@ -12,13 +12,13 @@ from roamcheck.checker.failures import NO_EXCEPTION, format_error
 from roamcheck.checker.system import System, T, json_digest
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Exploration, NotApplicable, Verdict
-from roamcheck.model.compiler.layout import Places
+from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Measure, Model, StepKind
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.initial import initial_state
 from roamcheck.model.pubsub.measures import measures
 from roamcheck.model.pubsub.world import World, in_force
-from roamcheck.model.runtime.log import NodeConfig, terms_of
+from roamcheck.model.runtime.log import NodeConfig, log_codec
 from roamcheck.model.scenario import as_data, to_toml
 from roamcheck.model.scenario import warnings as scenario_warnings
 from roamcheck.spec.errors import UsageError
@@ -102,7 +102,7 @@ class ScenarioSystem(System):
         world = self.new_world()
         return build(world, self.config.properties), world
 
-    def with_layout(self, use: Callable[[Model, Places], T]) -> T:
+    def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
         return use(*self.compiled)
 
     def why_not_applicable(self) -> str | None:
@@ -195,17 +195,17 @@ class ScenarioSystem(System):
     def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
         plain = self.node_config()
         name, _, only = (mutant or "").partition("@")
-        if only and only not in plain.of.nodes:
+        if only and only not in plain.layout.nodes:
             raise UsageError(f"--mutant {mutant}: the scenario has no {only}")
         mutated = replace(self, mutant=name).node_config() if name else plain
-        return {node: mutated if only in ("", node) else plain for node in plain.of.nodes}
+        return {node: mutated if only in ("", node) else plain for node in plain.layout.nodes}
 
     def node_config(self) -> NodeConfig:
         world = self.new_world()
         world.family = replace(world.family, notes=False)  # notes exist only in the checker
         state = zip(world.names, initial_state(world), strict=True)
-        initial = {name: world.dressed(name, value) for name, value in state}
-        return NodeConfig(world, [initial], terms_of(world), format_error=format_error)
+        initial = {name: world.wrap_node(name, value) for name, value in state}
+        return NodeConfig(world, [initial], log_codec(world), format_error=format_error)
 
     @property
     def tolerates_loss(self) -> bool:

@@ -23,7 +23,7 @@ from roamcheck.checker.traces.recording import (
 )
 from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.model import formats
-from roamcheck.model.encoding import DIGEST, NoMessage, digest, message_from_data, to_data
+from roamcheck.model.encoding import DIGEST, InvalidMessage, digest, message_from_data, to_data
 from roamcheck.model.interface import State
 from roamcheck.model.pubsub.bounds import possible_links, possible_visitors
 from roamcheck.model.scenario import (
@@ -538,7 +538,7 @@ def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> Recorde
     stored = upgrade_message(data["message"]) if is_legacy else data["message"]
     try:
         message = None if stored is None else message_from_data(stored)
-    except NoMessage as problem:
+    except InvalidMessage as problem:
         raise Problem(
             ("message", *problem.path), problem.found, problem.problem, problem.hint
         ) from None

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from roamcheck.model.compiler.channels import in_words
+from roamcheck.model.compiler.channels import stable_str
 from roamcheck.model.interface import Model, State, Value
 from roamcheck.model.pubsub.budget import Budget
 from roamcheck.model.pubsub.heartbeats import Heartbeats
@@ -62,7 +62,7 @@ def diff_slot(old: Value, new: Value) -> Iterator[str]:
 
 def display_value(value: Any) -> str:
     """Format a value for display. Messages of the published protocols use their own notation."""
-    return describe(value) if type(value) in KINDS else in_words(value)
+    return describe(value) if type(value) in KINDS else stable_str(value)
 
 
 def format_timestamp(value: Timestamp) -> str:

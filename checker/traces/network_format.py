@@ -18,7 +18,7 @@ from roamcheck.checker import jsonlines
 from roamcheck.checker.files import FileError
 from roamcheck.checker.manifests import reject_newer
 from roamcheck.checker.verdict import NOT_QUIESCENT
-from roamcheck.model.compiler.channels import as_text
+from roamcheck.model.compiler.channels import digest_text
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.formats import NETWORK_TRACE
 from roamcheck.model.interface import Model, State
@@ -70,9 +70,9 @@ class NetworkRecording(Recording):
         key = type(value) in (int, str), value
         try:
             if key not in self.text_cache:
-                self.text_cache[key] = as_text(value, self.text_by_equality)
+                self.text_cache[key] = digest_text(value, self.text_by_equality)
         except TypeError:  # not hashable
-            return as_text(value)
+            return digest_text(value)
         return self.text_cache[key]
 
 
@@ -82,7 +82,7 @@ def short_hash(data: bytes) -> str:
 
 def state_digest(state: State) -> str:
     """Return the digest that every release stores. It ignores the class of a NamedTuple."""
-    return short_hash(as_text(without_origin(state)).encode())
+    return short_hash(digest_text(without_origin(state)).encode())
 
 
 def exact_digest(state: State) -> str:

@@ -8,8 +8,8 @@ from typing import Any
 
 from roamcheck.checker.failures import INDENT
 from roamcheck.model.compiler.budget import Left
-from roamcheck.model.compiler.channels import shown
-from roamcheck.model.compiler.validation import NUMBERS
+from roamcheck.model.compiler.channels import stable_repr
+from roamcheck.model.compiler.validation import BUDGETS
 from roamcheck.model.interface import Model, State, Step, Value, extend, step_input
 from roamcheck.spec.identity import identity, index_of, is_same, node_identity
 from roamcheck.spec.node import Place
@@ -89,7 +89,7 @@ class NodePresenter(Presenter):
             links = f"links: {', '.join(sorted(value.links))}"
             return [display_value(value.node), links, *([] if value.up else ["crashed"])]
         if isinstance(value, Left):
-            budgets = [f"{name}={getattr(value, name)}" for name in NUMBERS]
+            budgets = [f"{name}={getattr(value, name)}" for name in BUDGETS]
             return [
                 f"remaining: moves={len(value.moves)}, {', '.join(budgets).replace('inf', 'ALL')}"
             ]
@@ -136,7 +136,7 @@ def diff_values(old: Value, new: Value) -> Iterator[str]:
         case Left(), Left():
             return
         case frozenset(), frozenset():
-            yield from diff_multiset(sorted(old, key=shown), sorted(new, key=shown))
+            yield from diff_multiset(sorted(old, key=stable_repr), sorted(new, key=stable_repr))
         case tuple(), tuple() if type(old) is type(new) is tuple and is_queue_update(old, new):
             yield from diff_slot(old, new)
         case _ if (

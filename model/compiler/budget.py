@@ -1,4 +1,4 @@
-"""What may still happen in a network, and what a step takes of it."""
+"""The remaining moves and fault budgets of a network, and what each step consumes."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from roamcheck.model.network import ALL
 
 @dataclass(frozen=True, slots=True)
 class Left:
-    """What may still happen."""
+    """The indices of the moves that have not happened yet, and the remaining fault budgets."""
 
     moves: tuple[int, ...]
     at_most: float = ALL
@@ -21,26 +21,27 @@ class Left:
 
 
 @dataclass(frozen=True, slots=True)
-class Takes:
-    """What a step takes of what may still happen: a move of the network, after another one, or one
-    more of what is counted.
+class BudgetCost:
+    """The cost of a step: a move by index, or one unit of a budget by name.
+
+    `after` is the index of a move that must happen first.
     """
 
-    what: int | str
+    resource: int | str
     after: int | None = None
 
-    def __call__(self, left: Any) -> Left | Disabled:
-        """What is left then."""
-        if isinstance(self.what, str):
-            n = getattr(left, self.what)
-            spent: Left = replace(left, **{self.what: n - 1})
-            return spent if n else Disabled(f"{self.what} are left", permanent=True)
-        if self.what not in left.moves:
+    def __call__(self, budget: Any) -> Left | Disabled:
+        """Return the budget after paying this cost, or why it cannot be paid."""
+        if isinstance(self.resource, str):
+            n = getattr(budget, self.resource)
+            spent: Left = replace(budget, **{self.resource: n - 1})
+            return spent if n else Disabled(f"{self.resource} are left", permanent=True)
+        if self.resource not in budget.moves:
             return Disabled("it has not happened yet", permanent=True)
-        if self.after in left.moves:
+        if self.after in budget.moves:
             return Disabled("what comes before it has happened")
-        return replace(left, moves=tuple(n for n in left.moves if n != self.what))  # type: ignore[no-any-return]
+        return replace(budget, moves=tuple(n for n in budget.moves if n != self.resource))  # type: ignore[no-any-return]
 
-    def apart_from(self, other: Takes) -> bool:
-        """Neither changes what the other looks at."""
-        return not {self.what} & {other.what, other.after} and self.after != other.what
+    def is_independent_of(self, other: BudgetCost) -> bool:
+        """Return whether neither cost changes a part of the budget that the other reads."""
+        return not {self.resource} & {other.resource, other.after} and self.after != other.resource

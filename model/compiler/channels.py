@@ -1,4 +1,4 @@
-"""Links in no order: what is under way there is sorted, whatever came first."""
+"""Unordered channels, stored as sorted tuples so that equal multisets are equal states."""
 
 from __future__ import annotations
 
@@ -15,47 +15,46 @@ ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+(?=>)")
 
 
 @dataclass(frozen=True, slots=True)
-class Gone:
-    """Among the words that are added to a link in no order: this one is taken away."""
+class Removal:
+    """Appended to an unordered channel to remove one copy of `message`."""
 
-    word: Any
+    message: Any
 
 
-def in_any_order(value: Value, words: tuple[Any, ...]) -> Value:
-    """How words are added to a link in no order: it does not matter which came first."""
+def append_unordered(value: Value, items: tuple[Any, ...]) -> Value:
+    """Return an unordered channel after adding messages and applying removals."""
     assert isinstance(value, tuple)
-    there = [*value]
-    for word in words:
-        if isinstance(word, Gone):
-            del there[index_of(there, word.word)]
+    messages = [*value]
+    for item in items:
+        if isinstance(item, Removal):
+            del messages[index_of(messages, item.message)]
         else:
-            there.append(word)
-    return tuple(sorted(there, key=sort_key))
+            messages.append(item)
+    return tuple(sorted(messages, key=sort_key))
 
 
-def different(value: Any) -> tuple[Any, ...]:
-    """The messages on a link, each once."""
+def distinct_messages(value: Any) -> tuple[Any, ...]:
     return distinct(value)
 
 
-def once_each(adds: Callable[..., Value], value: Value, words: tuple[Any, ...]) -> Value:
-    """Where what is under way arrives again and again, it is there once."""
+def append_distinct(append: Callable[..., Value], value: Value, items: tuple[Any, ...]) -> Value:
+    """Append and drop repeats: with unlimited duplication, one copy of a message is enough."""
     assert isinstance(value, tuple)
-    return different(adds(value, words))
+    return distinct_messages(append(value, items))
 
 
 @memoize
 def sort_key(value: Any) -> tuple[str, str]:
-    """Order messages by `as_text`, since stored traces refer to that order, and then exactly."""
-    return as_text(value), identity(value)
+    """Order messages by `digest_text`, since stored traces refer to that order, and then exactly."""
+    return digest_text(value), identity(value)
 
 
-def as_text(value: Any, of_part: Callable[[Any], str] | None = None) -> str:
+def digest_text(value: Any, format_part: Callable[[Any], str] | None = None) -> str:
     """Return a text that is the same in every process, but does not tell all types apart.
 
     Stored traces depend on it. Use `identity` to compare values.
     """
-    text = of_part or as_text
+    text = format_part or digest_text
     if isinstance(value, frozenset):
         return f"{{{', '.join(sorted(map(text, value)))}}}"
     if isinstance(value, tuple):
@@ -71,24 +70,24 @@ def as_text(value: Any, of_part: Callable[[Any], str] | None = None) -> str:
     return repr(value) if is_stable else canonical(value).decode()
 
 
-def in_words(value: Any) -> str:
-    """As Python prints it; but what is in a set is in order, in every process."""
-    own: Any = type(value).__str__
-    return shown(value) if own is object.__str__ else str(value)
+def stable_str(value: Any) -> str:
+    """Return `str(value)` with sets sorted, so that it is the same in every process."""
+    str_method: Any = type(value).__str__
+    return stable_repr(value) if str_method is object.__str__ else str(value)
 
 
-def shown(value: Any) -> str:
-    """The same of what is inside something else."""
+def stable_repr(value: Any) -> str:
+    """Return `repr(value)` with sets sorted and memory addresses removed."""
     kind = type(value)
     if kind is frozenset and value:
-        return f"frozenset({{{', '.join(sorted(map(shown, value)))}}})"
+        return f"frozenset({{{', '.join(sorted(map(stable_repr, value)))}}})"
     if kind is tuple:
-        return f"({', '.join(map(shown, value))}{',' if len(value) == 1 else ''})"
-    if is_dataclass(value) and hasattr(kind.__repr__, "__wrapped__"):  # nobody has written another
-        named = [field.name for field in fields(value) if field.repr]
-        inside = ", ".join(f"{name}={shown(getattr(value, name))}" for name in named)
+        return f"({', '.join(map(stable_repr, value))}{',' if len(value) == 1 else ''})"
+    if is_dataclass(value) and hasattr(kind.__repr__, "__wrapped__"):  # the generated repr
+        names = [field.name for field in fields(value) if field.repr]
+        inside = ", ".join(f"{name}={stable_repr(getattr(value, name))}" for name in names)
         return f"{kind.__qualname__}({inside})"
     if isinstance(value, tuple) and getattr(kind.__repr__, "__module__", "") == "collections":
-        pairs = zip(kind._fields, map(shown, value), strict=True)
+        pairs = zip(kind._fields, map(stable_repr, value), strict=True)
         return f"{kind.__name__}({', '.join(map('='.join, pairs))})"
     return repr(value) if kind in SCALARS else ADDRESS.sub("", repr(value))

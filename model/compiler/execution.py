@@ -1,7 +1,7 @@
-"""One step as it happens: nodes react in turn, and what they send goes on its way.
+"""Execute one atomic step: call the handlers involved and route what they send.
 
-The checker tries every scene that is possible; whoever plays a network in time plays the same.  A
-node that runs by itself plays a scene in which there is nobody else: its own part.
+The checker explores every branch of a step, and the simulator picks one. A node that runs in its
+own process executes the same code on a state that contains only that node.
 """
 
 from __future__ import annotations
@@ -17,229 +17,257 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.node import Close, Note, Open
 
 from .dialling import make_request
-from .layout import ORIGIN, Name, Places, Way
+from .layout import ORIGIN, Channel, NodeLayout, SlotName
 
-Event = tuple[str, str, tuple[Any, ...]]  # a node, what happens to it, and with what
+Event = tuple[str, str, tuple[Any, ...]]  # a handler call: node, handler, arguments
 
 
-class Relinks(RebuildModel):
-    """A node changes its links by itself, and there is no room for that."""
+class DiallingDetected(RebuildModel):
+    """A node sent Open or Close, so the model must be rebuilt with slots for such requests."""
 
 
 class Outcome(NamedTuple):
-    """One way in which a step can end."""
+    """One possible result of a step."""
 
-    changed: Mapping[Name, Any]  # slots that it reads
-    words: Mapping[Name, Sequence[Any]]  # added to others
-    due: Hashable = None  # what was owed and has happened; None: the step itself
-    heard: Sequence[Event] = ()  # what happened to nodes
+    values: Mapping[SlotName, Any]  # the new values of the slots that it reads
+    appended: Mapping[SlotName, Sequence[Any]]  # by slot
+    fairness_key: Hashable = None  # tells the step's fairness classes apart; None: it has one
+    events: Sequence[Event] = ()
     error: Exception | None = None  # the step raises this instead
 
 
-class Scene:
-    """The slots that a step reads, and what it adds to others."""
+class StepExecution:
+    """A step in progress: the current values of the slots it reads, and its pending appends."""
 
     def __init__(
         self,
-        of: Places,
-        at: Mapping[Name, Any],
-        words: Mapping[Name, Sequence[Any]] | None = None,
-        waiting: Sequence[tuple[str, str, Any]] = (),
-        heard: Sequence[Event] = (),
+        layout: NodeLayout,
+        values: Mapping[SlotName, Any],
+        appended: Mapping[SlotName, Sequence[Any]] | None = None,
+        sync_queue: Sequence[tuple[str, str, Any]] = (),
+        events: Sequence[Event] = (),
     ) -> None:
-        self.of, self.at = of, dict(at)
-        self.words = {name: [*some] for name, some in (words or {}).items()}
-        self.waiting = [*waiting]  # what passes at once, and has yet to be handled
-        self.heard = [*heard]
+        self.layout, self.values = layout, dict(values)
+        self.appended = {name: [*items] for name, items in (appended or {}).items()}
+        self.sync_queue = [*sync_queue]  # undelivered messages on synchronous links
+        self.events = [*events]
 
-    def again(self) -> Scene:
-        """The same, to go on in another way."""
-        return Scene(self.of, self.at, self.words, self.waiting, self.heard)
+    def fork(self) -> StepExecution:
+        """Return an independent copy, for another nondeterministic branch."""
+        return StepExecution(self.layout, self.values, self.appended, self.sync_queue, self.events)
 
-    def outcome(self, due: Hashable = None) -> Outcome:
-        """How the step ends."""
-        words = {name: some for name, some in self.words.items() if some}
-        return Outcome(self.at, words, due, self.heard)
+    def outcome(self, fairness_key: Hashable = None) -> Outcome:
+        appended = {name: items for name, items in self.appended.items() if items}
+        return Outcome(self.values, appended, fairness_key, self.events)
 
     # ---- nodes -----------------------------------------------------------------------------------
 
-    def reacts(self, me: str, event: str, *arguments: Any, settle: bool = True) -> Iterator[Scene]:
-        """A scene for each possible answer, and for each way to handle what passes at once."""
-        answers = self.of.react(me, self.at[me], event, *arguments)
-        self.heard.append((me, event, arguments))
-        for left, (then, sends) in enumerate(answers, 1 - len(answers)):
-            scene = self.again() if left else self
-            scene.at[me] = then
-            scene.send(me, sends)
-            yield from scene.settled() if settle else (scene,)
-
-    def asked(self, me: str, event: str, *arguments: Any) -> Sequence[Any]:
-        """What a node sends that has but one answer; one that is down, or not in this scene, does
-        not react.
+    def call_branching(
+        self, node: str, event: str, *arguments: Any, settle: bool = True
+    ) -> Iterator[StepExecution]:
+        """Call a handler and yield a branch per outcome. `settle` also delivers synchronous
+        sends.
         """
-        place = self.at.get(me)
-        if place is None or not place.up:
+        outcomes = self.layout.react(node, self.values[node], event, *arguments)
+        self.events.append((node, event, arguments))
+        for remaining, (state, sends) in enumerate(outcomes, 1 - len(outcomes)):
+            branch = self.fork() if remaining else self
+            branch.values[node] = state
+            branch.send(node, sends)
+            yield from branch.deliver_synchronous() if settle else (branch,)
+
+    def call_unrouted(self, node: str, event: str, *arguments: Any) -> Sequence[Any]:
+        """Call a deterministic handler and return its sends. Crashed or absent nodes are
+        skipped.
+        """
+        state = self.values.get(node)
+        if state is None or not state.up:
             return ()
-        self.heard.append((me, event, arguments))
-        self.at[me], sends = self.of.once(me, self.at[me], event, *arguments)
+        self.events.append((node, event, arguments))
+        self.values[node], sends = self.layout.react_deterministically(
+            node, self.values[node], event, *arguments
+        )
         return sends  # type: ignore[no-any-return]
 
-    def tell(self, me: str, event: str, *arguments: Any) -> None:
-        """A node reacts that has but one answer."""
-        self.send(me, self.asked(me, event, *arguments))
+    def call(self, node: str, event: str, *arguments: Any) -> None:
+        """Call a deterministic handler and route its sends."""
+        self.send(node, self.call_unrouted(node, event, *arguments))
 
-    def add(self, name: Name, *words: Any) -> None:
-        """Words for a slot."""
-        self.words.setdefault(name, []).extend(words)
+    def append(self, name: SlotName, *items: Any) -> None:
+        """Record items to append to a slot."""
+        self.appended.setdefault(name, []).extend(items)
 
-    def arrived(self, sender: str | None, to: str, message: Any) -> None:
-        """Witnesses hear of it."""
-        for witness in self.of.witnesses:
-            self.add(witness, ("arrived", sender, to, message))
+    def notify_arrival(self, sender: str | None, to: str, message: Any) -> None:
+        """Report a delivery to the monitors."""
+        for monitor in self.layout.monitors:
+            self.append(monitor, ("arrived", sender, to, message))
 
-    def send(self, me: str, sends: Sequence[Any]) -> None:
-        """What a node sends goes on its way."""
+    def send(self, node: str, sends: Sequence[Any]) -> None:
+        """Route a handler's messages, notes and link requests."""
         if dials := [send for send in sends if isinstance(send, Open | Close)]:
             for dial in dials:
-                self.of.see_that_it_is_there(dial.other, f"{me} sends {dial}")
-            if Close(me) in dials:
-                raise ModelError(f"{me} sends {Close(me)}: a node cannot close its link to itself")
-            if not self.of.relinks:
-                raise Relinks
-            self.add(("wish", me, ""), make_request(dials))
+                self.layout.require_node(dial.other, f"{node} sends {dial}")
+            if Close(node) in dials:
+                raise ModelError(
+                    f"{node} sends {Close(node)}: a node cannot close its link to itself"
+                )
+            if not self.layout.has_dialling:
+                raise DiallingDetected
+            self.append(("wish", node, ""), make_request(dials))
         for send in sends:
             if isinstance(send, Note):
-                self.of.see_that_it_is_there(send.to, f"{me} sends {send}")
-                if not self.of.has(send.to, "noted"):
-                    raise ModelError(f"{me} sends {send}, but {send.to} has no method `noted`")
-                self.add(send.to, ("noted", send.word))
+                self.layout.require_node(send.to, f"{node} sends {send}")
+                if not self.layout.has_handler(send.to, "noted"):
+                    raise ModelError(f"{node} sends {send}, but {send.to} has no method `noted`")
+                self.append(send.to, ("noted", send.word))
             elif not isinstance(send, Open | Close):
-                self.transmit(me, *send)
+                self.transmit(node, *send)
 
-    def transmit(self, me: str, to: str, message: Any) -> None:
-        """A message goes over a link."""
-        if not self.at[me].linked(to):
-            self.give_back(me, to, message)
+    def transmit(self, node: str, to: str, message: Any) -> None:
+        """Put a message on its channel, or return it to the sender if the link is down."""
+        if not self.values[node].linked(to):
+            self.return_to_sender(node, to, message)
             return
-        if not self.of.has(to, "receive"):
-            raise ModelError(f"{me} sends {message!r} to {to}, which has no method `receive`")
-        for witness in self.of.witnesses:
-            self.add(witness, ("sent", me, to, message))
-        if (me, to) in self.of.at_once and not self.at.get(("fallen", me, to)):
-            if to in self.at:
-                self.waiting.append((me, to, message))
-            else:  # whoever only takes note need not take part in the step
-                self.add(to, ("receive", me, message))
-        elif (me, to) in self.of.slot:  # or else it is lost
-            self.add((me, to), message)
+        if not self.layout.has_handler(to, "receive"):
+            raise ModelError(f"{node} sends {message!r} to {to}, which has no method `receive`")
+        for monitor in self.layout.monitors:
+            self.append(monitor, ("sent", node, to, message))
+        if (node, to) in self.layout.synchronous and not self.values.get(("fallen", node, to)):
+            if to in self.values:
+                self.sync_queue.append((node, to, message))
+            else:  # a receiver that never replies need not be read by the step
+                self.append(to, ("receive", node, message))
+        elif (node, to) in self.layout.slot:  # otherwise the message is lost
+            self.append((node, to), message)
 
-    def settled(self) -> Iterator[Scene]:
-        """What passes at once is handled, one after the other.  Who says LATER keeps the step from
-        happening at all.
+    def deliver_synchronous(self) -> Iterator[StepExecution]:
+        """Deliver the messages on synchronous links in order, and yield each resulting branch.
+
+        A receiver that returns LATER cancels the whole branch.
         """
-        if not self.waiting:
+        if not self.sync_queue:
             yield self
             return
-        (sender, to, message), *self.waiting = self.waiting
-        if self.at[to].up:
-            self.arrived(sender, to, message)
-            yield from self.reacts(to, "receive", sender, message)
+        (sender, to, message), *self.sync_queue = self.sync_queue
+        if self.values[to].up:
+            self.notify_arrival(sender, to, message)
+            yield from self.call_branching(to, "receive", sender, message)
         else:
-            yield from self.settled()
+            yield from self.deliver_synchronous()
 
     # ---- links -----------------------------------------------------------------------------------
 
-    def unnoticed(self, *pairs: Sequence[Any]) -> bool:
-        """Somebody has yet to notice that one of these links has fallen."""
-        return any(self.at.get(("fallen", *way)) for u, v, *_ in pairs for way in ((u, v), (v, u)))
+    def has_half_open_link(self, *pairs: Sequence[Any]) -> bool:
+        """Return whether an end of one of these links has yet to detect a disconnect."""
+        return any(
+            self.values.get(("fallen", *end)) for u, v, *_ in pairs for end in ((u, v), (v, u))
+        )
 
-    def give_back(self, me: str, other: str, message: Any) -> None:
-        """A node learns, now or later, that something did not arrive."""
-        if ("back", me, other) not in self.of.slot:
-            self.tell(me, "returned", other, message)
-        elif self.of.comes_back(message):
-            self.add(("back", me, other), message)
+    def return_to_sender(self, node: str, other: str, message: Any) -> None:
+        """Pass an undelivered message to the sender's `returned`, now or in a later step."""
+        if ("back", node, other) not in self.layout.slot:
+            self.call(node, "returned", other, message)
+        elif self.layout.is_returnable(message):
+            self.append(("back", node, other), message)
 
-    def hang_up(self, ends: Sequence[Way], arrives: bool = False) -> None:
-        """These ends of links notice that they have fallen, all at once; then they learn what did
-        not arrive, unless it does so yet.
+    def disconnect(self, ends: Sequence[Channel], is_graceful: bool = False) -> None:
+        """Make these link ends detect a disconnect simultaneously.
+
+        Their messages in flight are then returned or lost; after a graceful close they still
+        arrive.
         """
-        ends = [(me, other) for me, other in ends if me in self.at]
-        linked = [(me, other) for me, other in ends if self.at[me].linked(other)]
-        for me, other in linked:
-            self.at[me] = self.at[me].without_link(other)
-        sent = [(me, self.asked(me, "link_down", other)) for me, other in linked]
-        for me, sends in sent:
-            self.send(me, sends)
-        for me, other in ends:
-            under_way = self.at.get((me, other), ())
-            self.at[me, other] = tuple(map(self.of.outdated, under_way)) if arrives else ()
-            for message in under_way if self.of.returns and not arrives else ():
-                self.give_back(me, other, message)
+        ends = [(node, other) for node, other in ends if node in self.values]
+        linked = [(node, other) for node, other in ends if self.values[node].linked(other)]
+        for node, other in linked:
+            self.values[node] = self.values[node].without_link(other)
+        sent = [(node, self.call_unrouted(node, "link_down", other)) for node, other in linked]
+        for node, sends in sent:
+            self.send(node, sends)
+        for node, other in ends:
+            in_flight = self.values.get((node, other), ())
+            self.values[node, other] = (
+                tuple(map(self.layout.after_graceful_close, in_flight)) if is_graceful else ()
+            )
+            for message in in_flight if self.layout.returns_in_flight and not is_graceful else ():
+                self.return_to_sender(node, other, message)
 
-    def restarts(self, who: str) -> None:
-        """A node has lost its memory."""
-        self.heard.append((who, "restart", ()))
-        self.at[who] = self.of.afresh(who, self.at[who], self.at.get(ORIGIN))
+    def reset(self, name: str) -> None:
+        """Replace a node's state by its state after a restart."""
+        self.events.append((name, "restart", ()))
+        self.values[name] = self.layout.restarted_state(
+            name, self.values[name], self.values.get(ORIGIN)
+        )
 
-    def link(self, me: str, other: str) -> None:
-        """This end of a link is up."""
-        if me in self.at:
-            self.at[me] = self.at[me].with_link(other)
+    def link(self, node: str, other: str) -> None:
+        """Mark the node's end of its link to `other` as up."""
+        if node in self.values:
+            self.values[node] = self.values[node].with_link(other)
 
-    def changes(self, change: Change) -> Iterator[Scene]:
-        """Links fall, all at once; links open; nodes are told something."""
-        there = [(u, v) for u, v in change.falls if self.at[u].linked(v)]
-        now, later = self.of.ends(there, change.cuts)
-        had_fallen = [end for end in later if self.at.get(("fallen", *end[::-1]))]
-        self.at |= {("fallen", *end): end not in had_fallen for end in later}
-        self.at |= {("fallen", *end): False for end in now}
+    def apply_change(self, change: Change) -> Iterator[StepExecution]:
+        """Apply a move's effect, and yield each resulting branch."""
+        closed = [(u, v) for u, v in change.falls if self.values[u].linked(v)]
+        now, later = self.layout.split_by_detection(closed, change.cuts)
+        already_down = [end for end in later if self.values.get(("fallen", *end[::-1]))]
+        self.values |= {("fallen", *end): end not in already_down for end in later}
+        self.values |= {("fallen", *end): False for end in now}
         for end in later:
-            self.add(end[0], *(self.of.unheard(*end) if end not in had_fallen else ()))
-        self.hang_up(now)
-        self.hang_up([end for u, v in change.parts for end in ((u, v), (v, u))], arrives=True)
-        reset = [who for who in change.forgets if self.at[who].up]
+            self.append(
+                end[0], *(self.layout.half_open_notes(*end) if end not in already_down else ())
+            )
+        self.disconnect(now)
+        self.disconnect(
+            [end for u, v in change.parts for end in ((u, v), (v, u))], is_graceful=True
+        )
+        reset = [who for who in change.forgets if self.values[who].up]
         for who in reset:
-            self.restarts(who)
+            self.reset(who)
             for end in [end for end in later if end[0] == who]:
-                self.at |= {end: (), ("fallen", *end): False}
-                if self.at[who].linked(end[1]):
-                    self.at[who] = self.at[who].without_link(end[1])
-            for name in self.of.memory(who):
-                self.at[name] = ()
-                self.words.pop(name, None)
-        for scene in self.start(reset if self.of.calls_start else ()):
-            yield from scene.open_and_tell(change, there)
+                self.values |= {end: (), ("fallen", *end): False}
+                if self.values[who].linked(end[1]):
+                    self.values[who] = self.values[who].without_link(end[1])
+            for name in self.layout.volatile_slots(who):
+                self.values[name] = ()
+                self.appended.pop(name, None)
+        for branch in self.start(reset if self.layout.calls_start else ()):
+            yield from branch.open_and_inject(change, closed)
 
-    def start(self, nodes: Sequence[str]) -> list[Scene]:
+    def start(self, nodes: Sequence[str]) -> list[StepExecution]:
         """Call `start` on each node. No `at_once` message reaches a node before it has started."""
-        scenes = [self]
+        branches = [self]
         for done, name in enumerate(nodes, 1):
-            reached = self.of.company(*nodes[:done])
-            settle = not any(v in reached and self.of.has(v, "start") for v in nodes[done:])
-            scenes = [s for scene in scenes for s in scene.reacts(name, "start", settle=settle)]
-        return scenes
-
-    def open_and_tell(self, change: Change, closed: Sequence[Way]) -> Iterator[Scene]:
-        """Apply the rest of a change, after the links `closed` have gone down."""
-        for me, other in [end for u, v in change.meets for end in ((u, v), (v, u))]:
-            self.link(me, other)
-            self.tell(me, "link_up", other)
-        for who, to, *instead in change.opens:
-            self.link(who, to)
-            self.link(to, who)
-            self.tell(to, "link_up", who)
-            left = next((v for u, v in closed if u == who), None)
-            self.tell(who, "opened", to, *(instead or [left]))
-        for who, to in change.failed_opens:
-            self.tell(who, "open_failed", to)
-        for who, to, instead_of in change.follows:
-            self.tell(who, "opened", to, instead_of)
-        scenes = [*self.settled()]
-        for to, message in change.tells:
-            for scene in scenes:
-                scene.arrived(None, to, message)
-            scenes = [
-                after for scene in scenes for after in scene.reacts(to, "receive", None, message)
+            reached = self.layout.synchronous_closure(*nodes[:done])
+            settle = not any(
+                v in reached and self.layout.has_handler(v, "start") for v in nodes[done:]
+            )
+            branches = [
+                s
+                for branch in branches
+                for s in branch.call_branching(name, "start", settle=settle)
             ]
-        yield from scenes
+        return branches
+
+    def open_and_inject(self, change: Change, closed: Sequence[Channel]) -> Iterator[StepExecution]:
+        """Apply the rest of a change, after the links `closed` have gone down."""
+        for node, other in [end for u, v in change.meets for end in ((u, v), (v, u))]:
+            self.link(node, other)
+            self.call(node, "link_up", other)
+        for name, to, *instead in change.opens:
+            self.link(name, to)
+            self.link(to, name)
+            self.call(to, "link_up", name)
+            previous_peer = next((v for u, v in closed if u == name), None)
+            self.call(name, "opened", to, *(instead or [previous_peer]))
+        for name, to in change.failed_opens:
+            self.call(name, "open_failed", to)
+        for name, to, instead_of in change.follows:
+            self.call(name, "opened", to, instead_of)
+        branches = [*self.deliver_synchronous()]
+        for to, message in change.tells:
+            for branch in branches:
+                branch.notify_arrival(None, to, message)
+            branches = [
+                after
+                for branch in branches
+                for after in branch.call_branching(to, "receive", None, message)
+            ]
+        yield from branches

@@ -1,7 +1,7 @@
-"""The questions of a network, as properties over its slots.
+"""Compile a network's property functions into predicates over slots.
 
-A question is a plain function.  Its parameters name the nodes that it looks at; `net` is all of
-them; one that names no node and is annotated with a class stands for each node of that class.
+A function's parameters name the nodes that it reads, and `net` receives the global state. Any other
+parameter that is annotated with a class ranges over the nodes of that class.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ from roamcheck.spec.errors import (
 )
 from roamcheck.spec.violation import Violation
 
-from .channels import in_words
+from .channels import stable_str
 from .steps import NetworkCompiler
 
-Ask = Callable[..., bool | str | None]
-ANSWERS = (bool, str)
-BEYOND = Violation("beyond the bound")
+PropertyFunction = Callable[..., bool | str | None]
+RESULT_TYPES = (bool, str)
+OUTSIDE_CONSTRAINT = Violation("beyond the bound")
 OTHER_CLASS = Violation("the nodes have other classes in this execution")
 NO_MATCH = "it matches no nodes; each class parameter needs a different node of its class"
 KINDS = {
@@ -39,115 +39,126 @@ KINDS = {
 }
 
 
-def questions(closing: NetworkCompiler) -> Iterator[Property]:
-    """All that the network asks, each under a name of its own.  Raises ModelError."""
+def compile_properties(compiler: NetworkCompiler) -> Iterator[Property]:
+    """Yield the network's properties, numbering repeated names. Raises ModelError."""
     names: Counter[str] = Counter()
-    for of in asked(closing):
-        names[of.name] += 1
-        times = names[of.name]
-        yield of if times == 1 else replace(of, name=f"{of.name} ({times})")
+    for prop in declared_properties(compiler):
+        names[prop.name] += 1
+        count = names[prop.name]
+        yield prop if count == 1 else replace(prop, name=f"{prop.name} ({count})")
 
 
-def asked(closing: NetworkCompiler) -> Iterator[Property]:
-    """Kind by kind."""
-    net = closing.net
-    for kind, scope in KINDS.items():
-        for ask in getattr(net, kind):
-            yield make_property(closing, title(ask), scope, ask)
-    for first, then in net.leads_to:
-        name = f"{title(first)} leads to {title(then)}"
-        yield make_property(closing, name, PropertyKind.LEADS_TO, first, then)
+def declared_properties(compiler: NetworkCompiler) -> Iterator[Property]:
+    """Yield the network's properties, grouped by `Network` keyword."""
+    net = compiler.net
+    for keyword, property_kind in KINDS.items():
+        for func in getattr(net, keyword):
+            yield make_property(compiler, title(func), property_kind, func)
+    for trigger, response in net.leads_to:
+        name = f"{title(trigger)} leads to {title(response)}"
+        yield make_property(compiler, name, PropertyKind.LEADS_TO, trigger, response)
     if net.rests:
         yield Property("rests", PropertyKind.TERMINATION, ())
 
 
-def make_property(closing: NetworkCompiler, name: str, scope: PropertyKind, *asks: Ask) -> Property:
+def make_property(
+    compiler: NetworkCompiler, name: str, property_kind: PropertyKind, *funcs: PropertyFunction
+) -> Property:
     """Return a property with one predicate per function and choice of nodes."""
-    predicates = tuple(instantiate(closing, scope, *asks))
-    return Property(name, scope, predicates, vacuity_note=None if predicates else NO_MATCH)
+    predicates = tuple(instantiate(compiler, property_kind, *funcs))
+    return Property(name, property_kind, predicates, vacuity_note=None if predicates else NO_MATCH)
 
 
-def within(closing: NetworkCompiler) -> tuple[Predicate, ...]:
-    """Where to look no further."""
-    ask = closing.net.within
-    if ask is None:
+def compile_constraint(compiler: NetworkCompiler) -> tuple[Predicate, ...]:
+    """Return the predicates of the state constraint `within`."""
+    func = compiler.net.within
+    if func is None:
         return ()
-    return tuple(instantiate(closing, None, ask))
+    return tuple(instantiate(compiler, None, func))
 
 
-def title(ask: Any) -> str:
-    """How a question is called: by its function, and the values that it was given."""
-    given = ", ".join(f"{name}={value}" for name, value in getattr(ask, "keywords", {}).items())
-    function = getattr(ask, "func", ask)
-    if not callable(ask) or not hasattr(function, "__name__"):
+def title(func: Any) -> str:
+    """Return the function's name, with the keywords that `functools.partial` has bound."""
+    keywords = ", ".join(f"{name}={value}" for name, value in getattr(func, "keywords", {}).items())
+    function = getattr(func, "func", func)
+    if not callable(func) or not hasattr(function, "__name__"):
         raise ModelError(
-            f"{ask!r} is no question: a function that answers True, False or what is wrong"
+            f"{func!r} is no question: a function that answers True, False or what is wrong"
         )
-    return str(function.__name__) + (f"({given})" if given else "")
+    return str(function.__name__) + (f"({keywords})" if keywords else "")
 
 
-def parameters(ask: Ask) -> dict[str, type | None]:
-    """Those that are to be filled, and of which class they are, if they say so."""
-    name = title(ask)
+def required_parameters(func: PropertyFunction) -> dict[str, type | None]:
+    """Return the parameters without a default, each with its annotated class or None."""
+    name = title(func)
     try:
-        found = signature(ask, eval_str=True).parameters.values()
+        params = signature(func, eval_str=True).parameters.values()
     except NameError as error:
         raise ModelError(f"{name}: an annotation cannot be read: {error}") from None
-    return {p.name: class_of(p.annotation) for p in found if p.default is p.empty}
+    return {p.name: class_of(p.annotation) for p in params if p.default is p.empty}
 
 
 def class_of(annotation: Any) -> type | None:
-    """The class that nodes are told apart by."""
-    protocol = getattr(annotation, "_is_protocol", False)  # which says nothing of a value
-    every = protocol or annotation in (Parameter.empty, Any, object)
-    return annotation if isinstance(annotation, type) and not every else None
+    """Return the class by which an annotation selects nodes, or None if it selects none."""
+    protocol = getattr(annotation, "_is_protocol", False)  # cannot be used with isinstance
+    matches_any = protocol or annotation in (Parameter.empty, Any, object)
+    return annotation if isinstance(annotation, type) and not matches_any else None
 
 
-def nodes_of_class(closing: NetworkCompiler, kind: type) -> list[str]:
+def nodes_of_class(compiler: NetworkCompiler, kind: type) -> list[str]:
     """Return the nodes that have this class in at least one initial state."""
-    return [v for v in closing.nodes if any(isinstance(nodes[v], kind) for nodes in closing.first)]
+    return [
+        v
+        for v in compiler.nodes
+        if any(isinstance(nodes[v], kind) for nodes in compiler.initial_nodes)
+    ]
 
 
-def class_parameters(closing: NetworkCompiler, *asks: Ask) -> list[tuple[str, type]]:
+def class_parameters(compiler: NetworkCompiler, *funcs: PropertyFunction) -> list[tuple[str, type]]:
     """Return the parameters that name no node, with their classes. Raises ModelError."""
     params = []
-    for ask in asks:
-        for name, kind in parameters(ask).items():
-            node = closing.nodes.get(name)
-            if node is not None and kind is not None and name not in nodes_of_class(closing, kind):
-                what = f"{name} is a node, a {type(node).__name__} and no {kind.__name__}"
-                raise ModelError(f"{title(ask)}: {what}: call the parameter otherwise")
+    for func in funcs:
+        for name, kind in required_parameters(func).items():
+            node = compiler.nodes.get(name)
+            if node is not None and kind is not None and name not in nodes_of_class(compiler, kind):
+                problem = f"{name} is a node, a {type(node).__name__} and no {kind.__name__}"
+                raise ModelError(f"{title(func)}: {problem}: call the parameter otherwise")
             if name == "net" or node is not None:
                 continue
             if kind is None:
-                there = ", ".join(closing.nodes)
-                raise ModelError(f"{title(ask)}: there is no node {name!r}, only {there} and `net`")
-            if not nodes_of_class(closing, kind):
-                raise ModelError(f"{title(ask)}: no node is a {kind.__name__}")
+                choices = ", ".join(compiler.nodes)
+                raise ModelError(
+                    f"{title(func)}: there is no node {name!r}, only {choices} and `net`"
+                )
+            if not nodes_of_class(compiler, kind):
+                raise ModelError(f"{title(func)}: no node is a {kind.__name__}")
             params.append((name, kind))
     return params
 
 
 def instantiate(
-    closing: NetworkCompiler, scope: PropertyKind | None, *asks: Ask
+    compiler: NetworkCompiler, property_kind: PropertyKind | None, *funcs: PropertyFunction
 ) -> Iterator[Predicate]:
     """Yield each function's predicate for every assignment of distinct nodes to class parameters.
 
     An assignment applies only to executions in which its nodes have those classes.
     """
-    params = class_parameters(closing, *asks)
-    candidates = {name: nodes_of_class(closing, kind) for name, kind in params}
+    params = class_parameters(compiler, *funcs)
+    candidates = {name: nodes_of_class(compiler, kind) for name, kind in params}
     for names in product(*candidates.values()):
         chosen = dict(zip(candidates, names, strict=True))
         classes = [(chosen[name], kind) for name, kind in params]
-        fits = [all(isinstance(nodes[v], kind) for v, kind in classes) for nodes in closing.first]
+        fits = [
+            all(isinstance(nodes[v], kind) for v, kind in classes)
+            for nodes in compiler.initial_nodes
+        ]
         if len(set(names)) < len(names) or not any(fits):
             continue
-        for index, ask in enumerate(asks):
-            result = predicate(closing, ask, chosen, scope)
+        for index, func in enumerate(funcs):
+            result = make_predicate(compiler, func, chosen, property_kind)
             if not all(fits):
-                is_premise = scope is PropertyKind.LEADS_TO and index == 0
-                slots = [(closing.slot[node], kind) for node, kind in classes]
+                is_premise = property_kind is PropertyKind.LEADS_TO and index == 0
+                slots = [(compiler.slot[node], kind) for node, kind in classes]
                 result = guard_by_class(result, slots, OTHER_CLASS if is_premise else None)
             yield result
 
@@ -167,78 +178,100 @@ def guard_by_class(
     return replace(inner, reads=reads, check=check)
 
 
-def narrow(closing: NetworkCompiler) -> Iterator[tuple[str, str]]:
-    """Questions that name some nodes of a class, and what to say in case each is meant."""
-    net = closing.net
-    pairs = [ask for pair in net.leads_to for ask in pair]
-    for ask in dict.fromkeys([*(ask for kind in KINDS for ask in getattr(net, kind)), *pairs]):
-        given = {name: kind for name, kind in parameters(ask).items() if name in closing.nodes}
-        for kind in dict.fromkeys(kind for kind in given.values() if kind is not None):
-            of_kind = set(nodes_of_class(closing, kind))
-            if of_kind - given.keys():
-                here = " and ".join(name for name in given if name in of_kind)
-                yield title(ask), f"asked of {here} alone, and not of each {kind.__name__}"
+def partially_applied_properties(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
+    """Yield the properties that name only some nodes of a class, each with a warning."""
+    net = compiler.net
+    pairs = [func for pair in net.leads_to for func in pair]
+    for func in dict.fromkeys([*(func for kind in KINDS for func in getattr(net, kind)), *pairs]):
+        named = {
+            name: kind for name, kind in required_parameters(func).items() if name in compiler.nodes
+        }
+        for kind in dict.fromkeys(kind for kind in named.values() if kind is not None):
+            instances = set(nodes_of_class(compiler, kind))
+            if instances - named.keys():
+                checked = " and ".join(name for name in named if name in instances)
+                yield title(func), f"asked of {checked} alone, and not of each {kind.__name__}"
 
 
-def predicate(
-    closing: NetworkCompiler, ask: Ask, chosen: dict[str, str], scope: PropertyKind | None
+def make_predicate(
+    compiler: NetworkCompiler,
+    func: PropertyFunction,
+    chosen: dict[str, str],
+    property_kind: PropertyKind | None,
 ) -> Predicate:
-    """The question of these nodes; without a scope it is a bound."""
-    looks = {name: chosen.get(name, name) for name in parameters(ask)}
-    if "net" in looks:
-        every = tuple(range(len(closing.names)))
-        return Predicate(every, partial(of_all, closing, ask, looks, scope), reads_lazily=True)
-    reads = tuple(closing.slot[node] for node in looks.values())
-    return Predicate(reads, partial(of_some, ask, looks, scope))
+    """Bind a function to the `chosen` nodes. The kind None marks a state constraint."""
+    bindings = {name: chosen.get(name, name) for name in required_parameters(func)}
+    if "net" in bindings:
+        all_slots = tuple(range(len(compiler.names)))
+        return Predicate(
+            all_slots,
+            partial(evaluate_on_network, compiler, func, bindings, property_kind),
+            reads_lazily=True,
+        )
+    reads = tuple(compiler.slot[node] for node in bindings.values())
+    return Predicate(reads, partial(evaluate_on_nodes, func, bindings, property_kind))
 
 
-def of_some(
-    ask: Ask, looks: dict[str, str], scope: PropertyKind | None, values: tuple[Any, ...]
-) -> Violation | None:
-    """Ask about the nodes that are named."""
-    nodes = {name: place.node for name, place in zip(looks, values, strict=True)}
-    return judged(ask, nodes, looks, scope)
-
-
-def of_all(
-    closing: NetworkCompiler,
-    ask: Ask,
-    looks: dict[str, str],
-    scope: PropertyKind | None,
+def evaluate_on_nodes(
+    func: PropertyFunction,
+    bindings: dict[str, str],
+    property_kind: PropertyKind | None,
     values: tuple[Any, ...],
 ) -> Violation | None:
-    """Ask about the whole network."""
-    net = Seen.of(closing, values)
-    given = {name: net if name == "net" else net.nodes[node] for name, node in looks.items()}
-    return judged(ask, given, looks, scope)
+    """Evaluate a function that reads only the nodes it names."""
+    nodes = {name: state.node for name, state in zip(bindings, values, strict=True)}
+    return evaluate(func, nodes, bindings, property_kind)
 
 
-def judged(
-    ask: Ask, given: dict[str, Any], looks: dict[str, str], scope: PropertyKind | None
+def evaluate_on_network(
+    compiler: NetworkCompiler,
+    func: PropertyFunction,
+    bindings: dict[str, str],
+    property_kind: PropertyKind | None,
+    values: tuple[Any, ...],
 ) -> Violation | None:
-    """What the question answers; of what is wanted, that it is there."""
+    """Evaluate a function that has a `net` parameter."""
+    net = LazyNet.from_state(compiler, values)
+    arguments = {name: net if name == "net" else net.nodes[node] for name, node in bindings.items()}
+    return evaluate(func, arguments, bindings, property_kind)
+
+
+def evaluate(
+    func: PropertyFunction,
+    arguments: dict[str, Any],
+    bindings: dict[str, str],
+    property_kind: PropertyKind | None,
+) -> Violation | None:
+    """Call a property function and return its violation, or None.
+
+    A reachability property returns a Violation where it is true, which marks the goal.
+    """
     try:
-        said = ask(**given)
+        result = func(**arguments)
     except AssertionError as error:
-        if scope is None:  # in a state constraint, a failed assertion must not prune silently
+        if (
+            property_kind is None
+        ):  # in a state constraint, a failed assertion must not prune silently
             raise
-        said = str(error).strip().partition("\n")[0]
-    if not isinstance(said, ANSWERS):
-        code = getattr(unwrap(getattr(ask, "func", ask)), "__code__", None)
-        if said is not None or scope is None or code is None or not has_assert(code):
+        result = str(error).strip().partition("\n")[0]
+    if not isinstance(result, RESULT_TYPES):
+        code = getattr(unwrap(getattr(func, "func", func)), "__code__", None)
+        if result is not None or property_kind is None or code is None or not has_assert(code):
             raise ModelError(
-                f"{title(ask)} returned {said!r}; a property must return True, False or a text"
+                f"{title(func)} returned {result!r}; a property must return True, False or a text"
                 " that describes the violation, or use assert"
             )
-        said = True
-    if scope is PropertyKind.REACHABILITY:
-        return Violation(meaning(ask)) if said is True else None
-    if said is True:
+        result = True
+    if property_kind is PropertyKind.REACHABILITY:
+        return Violation(description(func)) if result is True else None
+    if result is True:
         return None
-    if scope is None:
-        return BEYOND
-    shown = [(looks[name], in_words(node)) for name, node in given.items() if name != "net"]
-    return Violation(said or meaning(ask), tuple(shown))
+    if property_kind is None:
+        return OUTSIDE_CONSTRAINT
+    node_texts = [
+        (bindings[name], stable_str(node)) for name, node in arguments.items() if name != "net"
+    ]
+    return Violation(result or description(func), tuple(node_texts))
 
 
 @lru_cache(256)
@@ -251,58 +284,61 @@ def has_assert(code: CodeType) -> bool:
     )
 
 
-def meaning(ask: Any) -> str:
-    """What a question asks, in its author's words."""
-    function = getattr(ask, "func", ask)
-    says = function.__doc__ or function.__name__.replace("_", " ")
-    return str(says).strip().splitlines()[0]
+def description(func: Any) -> str:
+    """Return the first line of the function's docstring, or else its name."""
+    function = getattr(func, "func", func)
+    text = function.__doc__ or function.__name__.replace("_", " ")
+    return str(text).strip().splitlines()[0]
 
 
-class Seen(Net):
-    """The whole network, as a question sees it: what it does not look at is not worked out."""
+class LazyNet(Net):
+    """A `Net` that computes each attribute on first use, so that unused slots are not read."""
 
-    __slots__ = ("closing", "values")
-    closing: NetworkCompiler
+    __slots__ = ("compiler", "values")
+    compiler: NetworkCompiler
     values: Sequence[Any]
 
     @classmethod
-    def of(cls, closing: NetworkCompiler, values: Sequence[Any]) -> Seen:
-        """In a state."""
+    def from_state(cls, compiler: NetworkCompiler, values: Sequence[Any]) -> LazyNet:
         net = object.__new__(cls)
-        object.__setattr__(net, "closing", closing)
+        object.__setattr__(net, "compiler", compiler)
         object.__setattr__(net, "values", values)
         return net
 
     def __getattr__(self, name: str) -> Any:
-        """What is not there yet, when it is first looked at."""
-        if name not in PARTS:
-            raise AttributeError(f"{name!r}: a question sees {', '.join(PARTS)} of the network")
-        object.__setattr__(self, name, found := PARTS[name](self.closing, self.values))
-        return found
+        if name not in NET_ATTRIBUTES:
+            raise AttributeError(
+                f"{name!r}: a question sees {', '.join(NET_ATTRIBUTES)} of the network"
+            )
+        object.__setattr__(self, name, value := NET_ATTRIBUTES[name](self.compiler, self.values))
+        return value
 
 
-def nodes(closing: NetworkCompiler, values: Sequence[Any]) -> dict[str, Any]:
-    """By name."""
-    return {name: values[slot].node for slot, name in enumerate(closing.nodes)}
+def nodes(compiler: NetworkCompiler, values: Sequence[Any]) -> dict[str, Any]:
+    return {name: values[slot].node for slot, name in enumerate(compiler.nodes)}
 
 
-def links(closing: NetworkCompiler, values: Sequence[Any]) -> frozenset[tuple[str, str]]:
-    """That are up, as the first of the two sees it."""
-    places = [(name, values[slot]) for slot, name in enumerate(closing.nodes)]
+def links(compiler: NetworkCompiler, values: Sequence[Any]) -> frozenset[tuple[str, str]]:
+    """Return the pairs (a, b) in which a believes that its link to b is up."""
+    states = [(name, values[slot]) for slot, name in enumerate(compiler.nodes)]
     return frozenset(
-        (name, other) for name, place in places for other in place.links if name != other
+        (name, other) for name, state in states for other in state.links if name != other
     )
 
 
-def down(closing: NetworkCompiler, values: Sequence[Any]) -> frozenset[str]:
-    """Who has crashed."""
-    return frozenset(name for slot, name in enumerate(closing.nodes) if not values[slot].up)
+def down(compiler: NetworkCompiler, values: Sequence[Any]) -> frozenset[str]:
+    """Return the crashed nodes."""
+    return frozenset(name for slot, name in enumerate(compiler.nodes) if not values[slot].up)
 
 
-def under_way(closing: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[str, str, Any], ...]:
-    """What has been sent and has not arrived."""
-    closing.observe_channels()
-    return tuple((*way, word) for way in closing.channels for word in values[closing.slot[way]])
+def under_way(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[str, str, Any], ...]:
+    """Return the messages in flight, as (sender, receiver, message)."""
+    compiler.observe_channels()
+    return tuple(
+        (*channel, message)
+        for channel in compiler.channels
+        for message in values[compiler.slot[channel]]
+    )
 
 
-PARTS = {of.__name__: of for of in (nodes, links, down, under_way)}
+NET_ATTRIBUTES = {getter.__name__: getter for getter in (nodes, links, down, under_way)}

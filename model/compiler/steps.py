@@ -34,7 +34,7 @@ from roamcheck.model.network import (
     Crash,
     Move,
     Network,
-    Never,
+    PermanentReason,
     Restart,
     Tell,
     Walk,
@@ -48,44 +48,49 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.identity import ExactTuple, distinct, identity, is_same, memoize
 from roamcheck.spec.node import Place
 
-from .budget import Left, Takes
-from .channels import Gone, different, in_words
+from .budget import BudgetCost, Left
+from .channels import Removal, distinct_messages, stable_str
 from .dialling import Queue, serve
-from .execution import Outcome, Scene
+from .execution import Outcome, StepExecution
 from .hints import ReductionHints
-from .layout import GROUND, LEFT, ORIGIN, Name, Places, Touched, Way, without_origin
+from .layout import BUDGET, GROUND, ORIGIN, Accesses, Channel, NodeLayout, SlotName, without_origin
 
 
-class TooFew(RebuildModel):
-    """There are so many of something, by its name in `many`, and fewer steps for it."""
+class BranchLimitExceeded(RebuildModel):
+    """An action has more outcomes than allocated steps, so the model must be rebuilt.
+
+    The arguments are the number needed and its key in the branch limits.
+    """
 
 
 # Other modules recognize built-in steps by these actions, so such a function move gets a suffix.
 RESERVED_ACTIONS = ("deliver", "lose", "timeout", "notice", "relink", "repeat", "doubt", "hear")
 MOVE_SUFFIX = " (move)"
-RECENT = 100_000  # outcomes of a step that are remembered
-Here = Mapping[Name, Any]  # what a step sees, by name
-Act = Callable[[Here, Any], Iterator[Outcome | Disabled]]
+OUTCOME_CACHE_SIZE = 100_000
+SlotValues = Mapping[SlotName, Any]  # the slots that a step reads
+Act = Callable[[SlotValues, Any], Iterator[Outcome | Disabled]]
 Outcomes = tuple[Outcome | Disabled, ...]
-BranchLimits = Mapping[str, int]  # by action, in how many ways it can end; and one for WORDS
-WORDS = "different messages on a link in no order"
-# Keys of `many` that force one of the two encodings of unlimited duplicates; see `Closing.stays`.
+BranchLimits = Mapping[str, int]  # the most outcomes by action, and DISTINCT_MESSAGES
+DISTINCT_MESSAGES = "different messages on a link in no order"
+# Branch limits that force an encoding of unlimited duplicates; see `LinkPolicy.keeps_delivered`.
 EXPLICIT, PERSISTENT = "explicit duplicates", "persistent messages"
-FORGETS = "moves that reset a node"  # in `many` once such a move has needed the ORIGIN slot
-ONE: BranchLimits = MappingProxyType({})
+RESETS = "moves that reset a node"  # a branch limit, set once the ORIGIN slot is needed
+NO_BRANCHING: BranchLimits = MappingProxyType({})
 
 
-class NetworkCompiler(Places):
-    """The steps of a network."""
+class NetworkCompiler(NodeLayout):
+    """Builds the steps and initial states of a user-defined network."""
 
-    def __init__(self, net: Network, many: BranchLimits = ONE, relinks: bool = False) -> None:
-        super().__init__(net, relinks, FORGETS in many)
-        self.many = many
-        self.waited: dict[str, str] = {}  # waits that silence alone has ended: who, and for whom
-        self.narrower: dict[Any, Any] = {}  # as in Promises
+    def __init__(
+        self, net: Network, branch_limits: BranchLimits = NO_BRANCHING, has_dialling: bool = False
+    ) -> None:
+        super().__init__(net, has_dialling, RESETS in branch_limits)
+        self.branch_limits = branch_limits
+        self.deferred_timers: dict[str, str] = {}  # by node, a peer timer that waited for a message
+        self.dynamic_footprints: dict[Any, Any] = {}  # see ReductionHints
 
     @cached_property
-    def stays(self) -> bool:
+    def keeps_delivered(self) -> bool:
         """Whether messages stay on their channel after delivery, instead of being duplicated.
 
         That encoding has far fewer states. It is exact only while nothing observes whether a
@@ -93,38 +98,38 @@ class NetworkCompiler(Places):
         `net.under_way`. The last two are detected during the search (`observe_channels`).
         """
         net = self.net
-        if not self.channels_are_sets or EXPLICIT in self.many:
+        if not self.channels_are_sets or EXPLICIT in self.branch_limits:
             return False
-        observers = (net.at_rest, net.at_last, net.leads_to, net.rests, self.falls)
-        return PERSISTENT in self.many or not any(observers)
+        observers = (net.at_rest, net.at_last, net.leads_to, net.rests, self.breakable_links)
+        return PERSISTENT in self.branch_limits or not any(observers)
 
     def observe_channels(self) -> None:
         """Have the model rebuilt with explicit duplicates, if it does not have them."""
-        if self.stays and PERSISTENT not in self.many:
-            raise TooFew(1, EXPLICIT)
+        if self.keeps_delivered and PERSISTENT not in self.branch_limits:
+            raise BranchLimitExceeded(1, EXPLICIT)
 
     def steps(self) -> Iterator[Step]:
-        """All of them, in a fixed order."""
+        """Yield all steps, in a fixed order."""
         net = self.net
-        for way in self.channels:
-            yield from self.deliver(way)
-        for way in self.back:
-            yield from self.come_back(way)
-        for way in self.fallen:
-            yield from self.notice(way)
+        for channel in self.channels:
+            yield from self.deliver(channel)
+        for channel in self.return_channels:
+            yield from self.return_message(channel)
+        for channel in self.half_open_ends:
+            yield from self.detect_disconnect(channel)
         for name in self.nodes:
-            if self.has(name, "timers"):
+            if self.has_handler(name, "timers"):
                 yield from self.timeout(name, early=False)
                 if net.early:
                     yield from self.timeout(name, early=True)
-            if self.relinks:
+            if self.has_dialling:
                 yield from self.relink(name)
         yield from self.move_steps()
-        for way in self.channels:
+        for channel in self.channels:
             if net.losses:
-                yield from self.lose(way)
-            if net.duplicates and not self.stays:
-                yield from self.deliver(way, twice=True)
+                yield from self.lose(channel)
+            if net.duplicates and not self.keeps_delivered:
+                yield from self.deliver(channel, duplicate=True)
 
     def make_steps(
         self,
@@ -132,299 +137,338 @@ class NetworkCompiler(Places):
         arguments: tuple[tuple[str, str], ...],
         kind: StepKind,
         act: Act,
-        touched: Touched = ([], []),
-        takes: Name | None = None,
-        serves: Name | None = None,
-        claim: Callable[[Any], Any] | None = None,
+        accesses: Accesses = ([], []),
+        takes: SlotName | None = None,
+        serves: SlotName | None = None,
+        cost: Callable[[Any], Any] | None = None,
     ) -> Iterator[Step]:
-        """A step for each way in which `act` can end.  It may claim something of what is left."""
+        """Yield one step per possible outcome of `act`, up to the action's branch limit."""
 
-        def outcomes(seen: tuple[Any, ...]) -> Outcomes:
-            head, values = seen[1], zip(seen[0], seen[2:], strict=True)
-            at = {self.names[slot]: self.dressed(self.names[slot], value) for slot, value in values}
-            return tuple(act(at, head))
+        def outcomes(key: tuple[Any, ...]) -> Outcomes:
+            head, values = key[1], zip(key[0], key[2:], strict=True)
+            slots = {
+                self.names[slot]: self.wrap_node(self.names[slot], value) for slot, value in values
+            }
+            return tuple(act(slots, head))
 
-        few = self.many.get(action, 1)
-        if self.remembers and few > 1:
-            outcomes = lru_cache(RECENT)(outcomes)  # for the other ways in which it can end
+        limit = self.branch_limits.get(action, 1)
+        if self.caches_outcomes and limit > 1:
+            outcomes = lru_cache(OUTCOME_CACHE_SIZE)(outcomes)  # shared by the branches
 
-        def choose(choice: int, at: StepContext) -> Disabled | None:
-            found = outcomes(ExactTuple((tuple(at), at.head, *at.values())))
-            if len(found) > few:
-                raise TooFew(len(found), action)
-            one = found[choice] if choice < len(found) else Disabled("it can happen now")
-            if isinstance(one, Disabled):
-                return one
-            if one.error is not None:
-                raise one.error.with_traceback(None)
-            for slot in at:
-                at[slot] = self.bare(one.changed[self.names[slot]])
-            for name, words in one.words.items():
-                at.send(self.slot[name], *words)
-            at.events = one.heard
+        def choose(choice: int, slots: StepContext) -> Disabled | None:
+            results = outcomes(ExactTuple((tuple(slots), slots.head, *slots.values())))
+            if len(results) > limit:
+                raise BranchLimitExceeded(len(results), action)
+            outcome = results[choice] if choice < len(results) else Disabled("it can happen now")
+            if isinstance(outcome, Disabled):
+                return outcome
+            if outcome.error is not None:
+                raise outcome.error.with_traceback(None)
+            for slot in slots:
+                slots[slot] = self.unwrap_node(outcome.values[self.names[slot]])
+            for name, messages in outcome.appended.items():
+                slots.send(self.slot[name], *messages)
+            slots.events = outcome.events
             return None
 
         is_fair_loss = action == "lose" and self.net.losses == ALL
         # A message's class does not depend on its position in an unordered channel.
         subject = tuple(pair for pair in arguments if pair[0] != "which")
 
-        def due(choice: int, at: StepContext) -> Hashable:
-            one = outcomes(ExactTuple((tuple(at), at.head, *at.values())))[choice]
-            detail = None if isinstance(one, Disabled) else one.due
+        def fairness_class(choice: int, slots: StepContext) -> Hashable:
+            outcome = outcomes(ExactTuple((tuple(slots), slots.head, *slots.values())))[choice]
+            detail = None if isinstance(outcome, Disabled) else outcome.fairness_key
             return ExactTuple(("deliver" if is_fair_loss else action, subject, detail))
 
-        for choice in range(few):
+        for choice in range(limit):
             yield Step(
                 action,
                 (*arguments, ("way", str(choice + 1))) if choice else arguments,
                 kind,
                 partial(choose, choice),
-                self.footprint(touched, takes),
-                cost=None if claim is None else (self.slot[LEFT], claim),
+                self.footprint(accesses, takes),
+                cost=None if cost is None else (self.slot[BUDGET], cost),
                 serves=None if serves is None else self.slot.get(serves),
-                fairness_class=partial(due, choice),
+                fairness_class=partial(fairness_class, choice),
                 is_fair_loss=is_fair_loss,
-                needs_effect=action == "deliver" and self.stays,
+                needs_effect=action == "deliver" and self.keeps_delivered,
             )
 
-    def footprint(self, touched: Touched, takes: Name | None = None) -> Footprint:
-        """The slots of these names, if there are any."""
-        reads = dict.fromkeys(self.slot[name] for name in touched[0] if name in self.slot)
-        appends = sorted({self.slot[name] for name in touched[1] if name in self.slot})
+    def footprint(self, accesses: Accesses, takes: SlotName | None = None) -> Footprint:
+        """Translate slot names to indices, skipping those that this layout does not have."""
+        reads = dict.fromkeys(self.slot[name] for name in accesses[0] if name in self.slot)
+        appends = sorted({self.slot[name] for name in accesses[1] if name in self.slot})
         return Footprint(None if takes is None else self.slot[takes], tuple(reads), tuple(appends))
 
     # ---- messages --------------------------------------------------------------------------------
 
-    def deliver(self, way: Way, twice: bool = False) -> Iterator[Step]:
-        """deliver(u, v): v receives what u has sent; in order the first, or else any.
+    def deliver(self, channel: Channel, duplicate: bool = False) -> Iterator[Step]:
+        """Yield the steps that deliver a FIFO channel's head, or any message of an unordered one.
 
-        `twice`: and it will arrive again.
+        With `duplicate`, the message also stays in flight.
         """
-        (u, v), net = way, self.net
-        stays, in_order = twice or self.stays, self.in_order and not twice
+        (u, v), net = channel, self.net
+        keeps_message, takes_head = (
+            duplicate or self.keeps_delivered,
+            self.is_fifo and not duplicate,
+        )
 
-        def act(at: Here, word: Any) -> Iterator[Outcome | Disabled]:
-            if at.get(("fallen", u, v)):
+        def act(slots: SlotValues, message: Any) -> Iterator[Outcome | Disabled]:
+            if slots.get(("fallen", u, v)):
                 yield Disabled(f"the link between {u} and {v} is up")
                 return
-            scene = Scene(self, at)
-            if not in_order and not stays:
-                scene.add(way, Gone(word))
-            due = None if in_order and net.losses < ALL else word
-            if not at[v].up:
-                yield scene.outcome(due)
+            execution = StepExecution(self, slots)
+            if not takes_head and not keeps_message:
+                execution.append(channel, Removal(message))
+            fairness_key = None if takes_head and net.losses < ALL else message
+            if not slots[v].up:
+                yield execution.outcome(fairness_key)
                 return
-            scene.arrived(u, v, word)
+            execution.notify_arrival(u, v, message)
             if ("in doubt", u, v) in self.slot:
-                scene.add(("in doubt", u, v), word)
-            for after in scene.reacts(v, "receive", u, word):
-                yield after.outcome(due)
+                execution.append(("in doubt", u, v), message)
+            for after in execution.call_branching(v, "receive", u, message):
+                yield after.outcome(fairness_key)
 
-        reads, appends = self.touches(v, u)
-        kind = StepKind.LOSS if twice else StepKind.PROTOCOL
-        action = "deliver again later" if twice else "deliver"
-        touched = [*reads, ("fallen", u, v)], [*appends, ("in doubt", *way)]
-        ends, claim = (("from", u), ("to", v)), self.spends("duplicates" * twice)
-        if in_order:
-            yield from self.make_steps(action, ends, kind, act, touched, way, way, claim)
+        reads, appends = self.handler_accesses(v, u)
+        kind = StepKind.LOSS if duplicate else StepKind.PROTOCOL
+        action = "deliver again later" if duplicate else "deliver"
+        accesses = [*reads, ("fallen", u, v)], [*appends, ("in doubt", *channel)]
+        ends, cost = (("from", u), ("to", v)), self.budget_cost("duplicates" * duplicate)
+        if takes_head:
+            yield from self.make_steps(action, ends, kind, act, accesses, channel, channel, cost)
         else:
-            yield from self.one_of(way, action, kind, act, touched, way, claim)
+            yield from self.steps_per_message(channel, action, kind, act, accesses, channel, cost)
 
-    def lose(self, way: Way) -> Iterator[Step]:
-        """lose(u, v): something that is under way is lost, and u may learn of it."""
-        (u, v), told = way, self.net.loss_told
+    def lose(self, channel: Channel) -> Iterator[Step]:
+        """Yield the steps that lose a message in flight, and return it under `loss_told`."""
+        (u, v), is_reported = channel, self.net.loss_told
 
-        def lost(scene: Scene, word: Any) -> Iterator[Outcome]:
-            if told:
-                scene.tell(u, "returned", v, word)
-            yield from (after.outcome(word) for after in scene.settled())
+        def report_loss(execution: StepExecution, message: Any) -> Iterator[Outcome]:
+            if is_reported:
+                execution.call(u, "returned", v, message)
+            yield from (after.outcome(message) for after in execution.deliver_synchronous())
 
-        def act(at: Here, _: Any) -> Iterator[Outcome]:
-            words = at[way]
-            for k, word in enumerate(() if at.get(("fallen", u, v)) else words):
-                if not k or not is_same(word, words[k - 1]):
-                    scene = Scene(self, at)
-                    scene.at[way] = words[:k] + words[k + 1 :]
-                    yield from lost(scene, word)
+        def lose_from_fifo(slots: SlotValues, _: Any) -> Iterator[Outcome]:
+            messages = slots[channel]
+            for k, message in enumerate(() if slots.get(("fallen", u, v)) else messages):
+                if not k or not is_same(message, messages[k - 1]):
+                    execution = StepExecution(self, slots)
+                    execution.values[channel] = messages[:k] + messages[k + 1 :]
+                    yield from report_loss(execution, message)
 
-        def act_on(at: Here, word: Any) -> Iterator[Outcome]:
-            if not at.get(("fallen", u, v)):
-                scene = Scene(self, at)
-                scene.add(way, Gone(word))
-                yield from lost(scene, word)
+        def lose_from_unordered(slots: SlotValues, message: Any) -> Iterator[Outcome]:
+            if not slots.get(("fallen", u, v)):
+                execution = StepExecution(self, slots)
+                execution.append(channel, Removal(message))
+                yield from report_loss(execution, message)
 
-        reads, appends = self.touches(u) if told else ([], [])
-        touched, ends = ([("fallen", u, v), *reads], appends), (("from", u), ("to", v))
-        claim = self.spends("losses")
-        if self.in_order:
-            touched = [way, *touched[0]], appends
-            yield from self.make_steps("lose", ends, StepKind.LOSS, act, touched, claim=claim)
+        reads, appends = self.handler_accesses(u) if is_reported else ([], [])
+        accesses, ends = ([("fallen", u, v), *reads], appends), (("from", u), ("to", v))
+        cost = self.budget_cost("losses")
+        if self.is_fifo:
+            accesses = [channel, *accesses[0]], appends
+            yield from self.make_steps(
+                "lose", ends, StepKind.LOSS, lose_from_fifo, accesses, cost=cost
+            )
         else:
-            yield from self.one_of(way, "lose", StepKind.LOSS, act_on, touched, None, claim)
+            yield from self.steps_per_message(
+                channel, "lose", StepKind.LOSS, lose_from_unordered, accesses, None, cost
+            )
 
-    def one_of(
+    def steps_per_message(
         self,
-        way: Way,
+        channel: Channel,
         action: str,
         kind: StepKind,
         act: Act,
-        touched: Touched,
-        serves: Name | None,
-        claim: Callable[[Any], Any] | None,
+        accesses: Accesses,
+        serves: SlotName | None,
+        cost: Callable[[Any], Any] | None,
     ) -> Iterator[Step]:
-        """A step for each of the messages on a link that may come next.  Which one it is depends on
-        what is there, and nothing else does.
+        """Yield steps for each distinct message that may leave the channel next.
+
+        The channel only selects the message, so the dynamic footprint does not read it.
         """
-        few = 1 if self.in_order else self.many.get(WORDS, 1)
-        slot, (reads, appends) = self.slot[way], touched
+        limit = 1 if self.is_fifo else self.branch_limits.get(DISTINCT_MESSAGES, 1)
+        slot, (reads, appends) = self.slot[channel], accesses
 
-        def narrower(number: int, value: Any) -> Footprint | Disabled:
-            words = different(value)[: 1 if self.in_order else None]
-            if len(words) > few:
-                raise TooFew(len(words), WORDS)
-            if number >= len(words):
-                return Disabled(f"so many messages are on their way to {way[1]}")
-            return replace(narrow, message=words[number])
+        def dynamic_footprint(number: int, value: Any) -> Footprint | Disabled:
+            messages = distinct_messages(value)[: 1 if self.is_fifo else None]
+            if len(messages) > limit:
+                raise BranchLimitExceeded(len(messages), DISTINCT_MESSAGES)
+            if number >= len(messages):
+                return Disabled(f"so many messages are on their way to {channel[1]}")
+            return replace(narrowed, message=messages[number])
 
-        def picks(number: int, at: Here, head: Any) -> Iterator[Outcome | Disabled]:
-            if way not in at:  # as it was narrowed
-                yield from act(at, head)
-            elif isinstance(picked := narrower(number, at[way]), Disabled):
+        def act_on_message(
+            number: int, slots: SlotValues, head: Any
+        ) -> Iterator[Outcome | Disabled]:
+            if channel not in slots:  # the dynamic footprint has selected the message
+                yield from act(slots, head)
+            elif isinstance(picked := dynamic_footprint(number, slots[channel]), Disabled):
                 yield picked
             else:
-                yield from act(at, picked.message)
+                yield from act(slots, picked.message)
 
-        narrow = self.footprint((reads, [*appends, way]))
-        for number in range(few):
-            ends = (("from", way[0]), ("to", way[1]), ("which", str(number + 1)))
+        narrowed = self.footprint((reads, [*appends, channel]))
+        for number in range(limit):
+            ends = (("from", channel[0]), ("to", channel[1]), ("which", str(number + 1)))
             arguments = ends if number else ends[:2]
-            touched, picked = ([*reads, way], [*appends, way]), partial(picks, number)
+            accesses, picked = (
+                ([*reads, channel], [*appends, channel]),
+                partial(act_on_message, number),
+            )
             for step in self.make_steps(
-                action, arguments, kind, picked, touched, None, serves, claim
+                action, arguments, kind, picked, accesses, None, serves, cost
             ):
-                self.narrower[step.action, step.arguments] = slot, partial(narrower, number)
+                self.dynamic_footprints[step.action, step.arguments] = (
+                    slot,
+                    partial(dynamic_footprint, number),
+                )
                 yield step
 
-    def timeout(self, me: str, early: bool) -> Iterator[Step]:
-        """timeout(me): a wait of this node is over.
+    def timeout(self, node: str, early: bool) -> Iterator[Step]:
+        """Yield the steps that fire a node's timers.
 
-        A wait for a neighbour ends once nothing is under way between the two, or `early`.
+        A timer named after a neighbour fires only while no message is in flight between the two.
+        The `early` steps fire it in the opposite case.
         """
-        near = [way for v in self.ever[me] if v != me for way in ((me, v), (v, me))]
-        ways = [way for way in near if way in self.slot]
-        reads, appends = self.touches(me)
+        adjacent = [
+            channel
+            for v in self.possible_peers[node]
+            if v != node
+            for channel in ((node, v), (v, node))
+        ]
+        channels = [channel for channel in adjacent if channel in self.slot]
+        reads, appends = self.handler_accesses(node)
 
-        def act(at: Here, _: Any) -> Iterator[Outcome]:
-            for name in self.timers(at[me]):
+        def act(slots: SlotValues, _: Any) -> Iterator[Outcome]:
+            for name in self.timers(slots[node]):
                 try:
-                    yield from expire(at, name)
+                    yield from expire(slots, name)
                 except HandlerError as error:  # the node's other timers can still fire
-                    yield Outcome(at, {}, name, error=error)
+                    yield Outcome(slots, {}, name, error=error)
 
-        def expire(at: Here, name: str) -> Iterator[Outcome]:
-            busy = name != me and any(at[way] for way in ways if name in way)
+        def expire(slots: SlotValues, name: str) -> Iterator[Outcome]:
+            busy = name != node and any(slots[channel] for channel in channels if name in channel)
             if busy:
                 self.observe_channels()
                 if not self.net.early:
-                    self.waited[me] = name
+                    self.deferred_timers[node] = name
             if busy == early:
-                for after in Scene(self, at).reacts(me, "timeout", name):
+                for after in StepExecution(self, slots).call_branching(node, "timeout", name):
                     yield after.outcome(name)
 
-        def narrower(value: Value) -> Footprint | Disabled:
-            waits = self.timers(self.dressed(me, value))
-            if waits == {}:
-                return Disabled(f"{me} waits for something")
-            near = [way for way in ways if any(name != me and name in way for name in waits)]
-            return self.footprint(([*reads, *near], appends))
+        def dynamic_footprint(value: Value) -> Footprint | Disabled:
+            timers = self.timers(self.wrap_node(node, value))
+            if timers == {}:
+                return Disabled(f"{node} waits for something")
+            adjacent = [
+                channel
+                for channel in channels
+                if any(name != node and name in channel for name in timers)
+            ]
+            return self.footprint(([*reads, *adjacent], appends))
 
         action, kind = (
             ("timeout too early", StepKind.LOSS) if early else ("timeout", StepKind.PROTOCOL)
         )
-        claim, serves = self.spends("early" * early), None if early else me
-        touched, who = ([*reads, *ways], appends), (("node", me),)
-        for step in self.make_steps(action, who, kind, act, touched, serves=serves, claim=claim):
-            self.narrower[step.action, step.arguments] = self.slot[me], narrower
+        cost, serves = self.budget_cost("early" * early), None if early else node
+        accesses, arguments = ([*reads, *channels], appends), (("node", node),)
+        for step in self.make_steps(
+            action, arguments, kind, act, accesses, serves=serves, cost=cost
+        ):
+            self.dynamic_footprints[step.action, step.arguments] = (
+                self.slot[node],
+                dynamic_footprint,
+            )
             yield step
 
     # ---- links -----------------------------------------------------------------------------------
 
-    def come_back(self, way: Way) -> Iterator[Step]:
-        """return(u, v): u learns that something did not arrive at v."""
-        u, v = way
+    def return_message(self, channel: Channel) -> Iterator[Step]:
+        """Yield the steps that pass an undelivered message to its sender's `returned`."""
+        u, v = channel
 
-        def act(at: Here, head: Any) -> Iterator[Outcome]:
-            scene = Scene(self, at)
-            scene.tell(u, "returned", v, head)
-            yield from (after.outcome() for after in scene.settled())
+        def act(slots: SlotValues, head: Any) -> Iterator[Outcome]:
+            execution = StepExecution(self, slots)
+            execution.call(u, "returned", v, head)
+            yield from (after.outcome() for after in execution.deliver_synchronous())
 
-        ends, back = (("from", v), ("to", u)), ("back", u, v)
+        ends, queue = (("from", v), ("to", u)), ("back", u, v)
         yield from self.make_steps(
-            "return", ends, StepKind.PROTOCOL, act, self.touches(u), back, back
+            "return", ends, StepKind.PROTOCOL, act, self.handler_accesses(u), queue, queue
         )
 
-    def notice(self, way: Way) -> Iterator[Step]:
-        """notice(u, v): u notices that its link to v has fallen."""
-        (u, v), flag = way, ("fallen", *way)
-        not_yet = Disabled(f"{u} has yet to notice that its link to {v} has fallen")
+    def detect_disconnect(self, channel: Channel) -> Iterator[Step]:
+        """Yield the steps in which the channel's sender detects that its link is down."""
+        (u, v), flag = channel, ("fallen", *channel)
+        disabled = Disabled(f"{u} has yet to notice that its link to {v} has fallen")
 
-        def act(at: Here, _: Any) -> Iterator[Outcome | Disabled]:
-            if not at[flag]:
-                yield not_yet
+        def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
+            if not slots[flag]:
+                yield disabled
                 return
-            scene = Scene(self, {**at, flag: False})
-            scene.hang_up([way])
-            yield from (after.outcome() for after in scene.settled())
+            execution = StepExecution(self, {**slots, flag: False})
+            execution.disconnect([channel])
+            yield from (after.outcome() for after in execution.deliver_synchronous())
 
-        reads, appends = self.touches(u)
-        touched = [flag, *reads, way], [*appends, ("back", *way)]
-        arguments, kind = self.noticing(way)
-        for step in self.make_steps("notice", arguments, kind, act, touched, serves=flag):
-            narrower = partial(noticed, step.footprint, not_yet)
-            self.narrower[step.action, step.arguments] = self.slot[flag], narrower
+        reads, appends = self.handler_accesses(u)
+        accesses = [flag, *reads, channel], [*appends, ("back", *channel)]
+        arguments, kind = self.detection_arguments(channel)
+        for step in self.make_steps("notice", arguments, kind, act, accesses, serves=flag):
+            dynamic_footprint = partial(footprint_if_half_open, step.footprint, disabled)
+            self.dynamic_footprints[step.action, step.arguments] = (
+                self.slot[flag],
+                dynamic_footprint,
+            )
             yield step
 
-    def noticing(self, way: Way) -> tuple[tuple[tuple[str, str], ...], StepKind]:
+    def detection_arguments(self, channel: Channel) -> tuple[tuple[tuple[str, str], ...], StepKind]:
         """The arguments and the kind of the step in which the fall of a link is noticed."""
-        return (("node", way[0]), ("of", way[1])), StepKind.PROTOCOL
+        return (("node", channel[0]), ("of", channel[1])), StepKind.PROTOCOL
 
-    def relink(self, me: str) -> Iterator[Step]:
+    def relink(self, node: str) -> Iterator[Step]:
         """relink(me): serve the node's first `Close` and `Open` request.
 
         The step reads the whole queue: whether a new request is dropped depends on what is pending,
         so serving does not commute with appending as it does on a channel.
         """
-        requests, idle = ("wish", me, ""), Disabled(f"{me} has a pending Open or Close")
+        requests, idle = ("wish", node, ""), Disabled(f"{node} has a pending Open or Close")
 
-        def act(at: Here, _: Any) -> Iterator[Outcome | Disabled]:
-            if not at[requests]:
+        def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
+            if not slots[requests]:
                 yield idle
                 return
-            down = [name for name in self.nodes if name in at and not at[name].up]
-            change, rest = serve(me, at[requests], at[me].links, down)
-            scene = Scene(self, {**at, requests: rest})
-            if not scene.unnoticed(*change.falls, *change.opens):
-                yield from (after.outcome() for after in scene.changes(change))
+            down = [name for name in self.nodes if name in slots and not slots[name].up]
+            change, rest = serve(node, slots[requests], slots[node].links, down)
+            execution = StepExecution(self, {**slots, requests: rest})
+            if not execution.has_half_open_link(*change.falls, *change.opens):
+                yield from (after.outcome() for after in execution.apply_change(change))
 
         @cache
-        def narrower(queue: Queue) -> Footprint | Disabled:
+        def dynamic_footprint(queue: Queue) -> Footprint | Disabled:
             if not queue:
                 return idle
-            links = [(me, peer) for peers in queue[0] for peer in peers]
-            reads, appends = self.touched(Change(falls=links, opens=links))
+            links = [(node, peer) for peers in queue[0] for peer in peers]
+            reads, appends = self.change_accesses(Change(falls=links, opens=links))
             return self.footprint(([requests, *reads], appends))
 
         for step in self.make_steps(
-            "relink", (("node", me),), StepKind.PROTOCOL, act, self.everything()
+            "relink", (("node", node),), StepKind.PROTOCOL, act, self.all_accesses()
         ):
-            self.narrower[step.action, step.arguments] = self.slot[requests], narrower
+            self.dynamic_footprints[step.action, step.arguments] = (
+                self.slot[requests],
+                dynamic_footprint,
+            )
             yield step
 
     # ---- moves -----------------------------------------------------------------------------------
 
-    def spends(self, name: str) -> Takes | None:
-        """Something happens once more that may happen so often; None where nobody counts."""
-        return Takes(name) if name and getattr(self.net, name) < ALL else None
+    def budget_cost(self, name: str) -> BudgetCost | None:
+        """Return the cost of one unit of the named budget, or None if it is unlimited."""
+        return BudgetCost(name) if name and getattr(self.net, name) < ALL else None
 
     def move_steps(self) -> Iterator[Step]:
         """Yield the steps of `settles`, `moves` and `may`.
@@ -440,147 +484,158 @@ class NetworkCompiler(Places):
         ):
             for index, move in enumerate(list[Any](moves)):
                 action, arguments = label = move_label(move)
-                claim = self.spends("at_most") if kind is StepKind.MAY else None
+                cost = self.budget_cost("at_most") if kind is StepKind.MAY else None
                 is_numbered = label in labels
                 if kind is StepKind.ENVIRONMENT:
-                    claim = Takes(index, self.before[index])
+                    cost = BudgetCost(index, self.predecessors[index])
                     is_numbered |= not isinstance(move, Move) or self.moves.index(move) != index
                 if is_numbered:
                     arguments = (*arguments, ("move", f"{prefix}{index + 1}"))
                 labels.add((action, arguments))
                 if isinstance(move, Move) and kind is not StepKind.PROTOCOL:
-                    act, touched = partial(self.move_outcomes, move), self.touched_by(move)
-                    yield from self.make_steps(action, arguments, kind, act, touched, claim=claim)
+                    act, accesses = partial(self.move_outcomes, move), self.move_accesses(move)
+                    yield from self.make_steps(action, arguments, kind, act, accesses, cost=cost)
                 else:
-                    asks, happens = self.asked_by(move), partial(self.evaluate_move, move)
-                    yield from self.happening(action, arguments, kind, asks, happens, claim)
+                    input_slot, effect = (
+                        self.move_input_slot(move),
+                        partial(self.evaluate_move, move),
+                    )
+                    yield from self.change_steps(action, arguments, kind, input_slot, effect, cost)
 
-    def move_outcomes(self, move: Move, at: Here, _: object) -> Iterator[Outcome]:
-        return (after.outcome() for after in self.played(move, Scene(self, at)))
+    def move_outcomes(self, move: Move, slots: SlotValues, _: object) -> Iterator[Outcome]:
+        return (after.outcome() for after in self.apply_move(move, StepExecution(self, slots)))
 
-    def touched_by(self, move: Move) -> Touched:
+    def move_accesses(self, move: Move) -> Accesses:
         """Return the slots that a built-in move reads, and those that it appends to."""
         if not isinstance(move, Crash | Restart):
-            return self.touched(change_of(move))
-        reads, appends = self.touches(move.who)
+            return self.change_accesses(change_of(move))
+        reads, appends = self.handler_accesses(move.who)
         return [*reads, ("wish", move.who, "") if isinstance(move, Crash) else ORIGIN], appends
 
-    def played(self, move: Move, scene: Scene) -> Iterator[Scene]:
-        """How a move can end; in no way where it cannot happen."""
+    def apply_move(self, move: Move, execution: StepExecution) -> Iterator[StepExecution]:
+        """Yield each branch of a built-in move, or none if it is disabled."""
         match move:
-            case Restart(who) if not scene.at[who].up:
-                scene.restarts(who)
-                scene.at[who] = replace(scene.at[who], up=True)
-                yield from scene.reacts(who, "start")
-            case Tell(who) if scene.at[who].up:
-                yield from scene.changes(change_of(move))
-            case Crash(who) if scene.at[who].up:
-                scene.at[who] = replace(scene.at[who], up=False)
-                scene.at["wish", who, ""] = ()
-                yield scene
-            case Walk(who, leaves, joins) if scene.at[who].up:
-                links, change = scene.at[who].links, change_of(move)
+            case Restart(who) if not execution.values[who].up:
+                execution.reset(who)
+                execution.values[who] = replace(execution.values[who], up=True)
+                yield from execution.call_branching(who, "start")
+            case Tell(who) if execution.values[who].up:
+                yield from execution.apply_change(change_of(move))
+            case Crash(who) if execution.values[who].up:
+                execution.values[who] = replace(execution.values[who], up=False)
+                execution.values["wish", who, ""] = ()
+                yield execution
+            case Walk(who, leaves, joins) if execution.values[who].up:
+                links, change = execution.values[who].links, change_of(move)
                 possible = leaves in (None, *links) and joins not in links
-                if possible and not scene.unnoticed(*change.falls, *change.opens):
-                    yield from scene.changes(change)
+                if possible and not execution.has_half_open_link(*change.falls, *change.opens):
+                    yield from execution.apply_change(change)
 
     def evaluate_move(self, move: Callable[[Any], object], argument: object) -> Change | str:
         change = super().evaluate_move(move, argument)
         for name in change.forgets if isinstance(change, Change) else ():
             if name not in self.origin_nodes and self.depends_on_origin(name):
-                raise TooFew(1, FORGETS)
+                raise BranchLimitExceeded(1, RESETS)
         return change
 
-    def happening(
+    def change_steps(
         self,
         action: str,
         arguments: tuple[tuple[str, str], ...],
         kind: StepKind,
-        asks: Name,
-        happens: Callable[[Any], Change | str],
-        claim: Callable[[Any], Any] | None = None,
-        serves: Name | None = None,
-        waits: Sequence[Way] | None = None,
-        later: str = "it can happen now",
-        ever: Touched | None = None,
+        input_slot: SlotName,
+        effect: Callable[[Any], Change | str],
+        cost: Callable[[Any], Any] | None = None,
+        serves: SlotName | None = None,
+        awaited_ends: Sequence[Channel] | None = None,
+        deferred_reason: str = "it can happen now",
+        max_accesses: Accesses | None = None,
     ) -> Iterator[Step]:
-        """A change that follows from one slot.
+        """Yield the steps of a move whose `effect` is a function of one slot.
 
-        `waits` are ends of links whose fall has to be noticed before, if not those that it changes.
-        `later` is to be said where a node does not take what it is told.  `ever` is what all such
-        changes touch.
+        `awaited_ends` must have detected any disconnect first; by default, the ends of the links
+        that change. `deferred_reason` is reported if a receiver returns LATER. `max_accesses`
+        bounds the accesses of all possible effects.
         """
 
-        happens = memoize(happens)
+        effect = memoize(effect)
 
-        def before(change: Change) -> Sequence[Way]:
-            """Which of `waits` it waits for: none if no node notices it."""
-            unseen = serves == GROUND and change == Change(ground=change.ground)
-            return () if unseen else waits or ()
+        def ends_to_await(change: Change) -> Sequence[Channel]:
+            """Return `awaited_ends`, or none for a change that no node observes."""
+            is_invisible = serves == GROUND and change == Change(ground=change.ground)
+            return () if is_invisible else awaited_ends or ()
 
         @memoize
-        def narrower(asked: Any) -> Footprint | Disabled:
-            change = happens(asked)
+        def dynamic_footprint(argument: Any) -> Footprint | Disabled:
+            change = effect(argument)
             if isinstance(change, str):
-                return Disabled(change, permanent=isinstance(change, Never))
-            reads, appends = self.touched(change, asked)
-            flags = [("fallen", *way) for way in before(change)]
-            return self.footprint(([asks, *flags, *reads], appends))
+                return Disabled(change, permanent=isinstance(change, PermanentReason))
+            reads, appends = self.change_accesses(change, argument)
+            flags = [("fallen", *channel) for channel in ends_to_await(change)]
+            return self.footprint(([input_slot, *flags, *reads], appends))
 
-        def act(at: Here, _: Any) -> Iterator[Outcome | Disabled]:
-            change = happens(self.seen(asks, self.bare(at[asks])))
+        def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
+            change = effect(self.move_argument(input_slot, self.unwrap_node(slots[input_slot])))
             if isinstance(change, str):
-                yield Disabled(change, permanent=isinstance(change, Never))
+                yield Disabled(change, permanent=isinstance(change, PermanentReason))
                 return
             for name in change.required_nodes:
-                if not at[name].up:
+                if not slots[name].up:
                     yield Disabled(f"{name} is running")
                     return
-            scene = Scene(self, at)
+            execution = StepExecution(self, slots)
             if change.ground is not None:
-                scene.at[GROUND] = change.ground
-            if waits is None and scene.unnoticed(*change.falls, *change.opens):
+                execution.values[GROUND] = change.ground
+            if awaited_ends is None and execution.has_half_open_link(*change.falls, *change.opens):
                 yield Disabled("what has fallen there has been noticed")
                 return
-            for u, v in before(change):
-                if at.get(("fallen", u, v)):
+            for u, v in ends_to_await(change):
+                if slots.get(("fallen", u, v)):
                     yield Disabled(f"{u} has noticed that its link to {v} has fallen")
                     return
             happened = False
-            for after in scene.changes(change):
+            for after in execution.apply_change(change):
                 happened = True
                 yield after.outcome()
             if not happened:
-                yield Disabled(later, permanent=isinstance(later, Never))
+                yield Disabled(
+                    deferred_reason, permanent=isinstance(deferred_reason, PermanentReason)
+                )
 
-        flags = [("fallen", *way) for way in waits or ()]
-        touched = self.everything() if ever is None else ([asks, *flags, *ever[0]], ever[1])
+        flags = [("fallen", *channel) for channel in awaited_ends or ()]
+        accesses = (
+            self.all_accesses()
+            if max_accesses is None
+            else ([input_slot, *flags, *max_accesses[0]], max_accesses[1])
+        )
         for step in self.make_steps(
-            action, arguments, kind, act, touched, serves=serves, claim=claim
+            action, arguments, kind, act, accesses, serves=serves, cost=cost
         ):
-            here = self.slot[asks]
-            self.narrower[step.action, step.arguments] = (
-                here,
-                lambda value: narrower(self.seen(asks, value)),
+            slot = self.slot[input_slot]
+            self.dynamic_footprints[step.action, step.arguments] = (
+                slot,
+                lambda value: dynamic_footprint(self.move_argument(input_slot, value)),
             )
             yield step
 
-    # ---- all together ----------------------------------------------------------------------------
+    # ---- the model -------------------------------------------------------------------------------
 
     def model(self, name: str = "network") -> Model:
-        """The transition system, without questions."""
-        begins, steps = distinct(self.begin()), tuple(self.steps())
-        layout = Layout(self.specs())
-        promises = ReductionHints(self.narrower, commute=self.unordered, seems_idle=self.seems_idle)
-        return Model(name, layout, begins, steps, (), hints=promises)
+        """Return the transition system, without properties."""
+        initial_states, steps = distinct(self.initial_states()), tuple(self.steps())
+        layout = Layout(self.slot_specs())
+        hints = ReductionHints(
+            self.dynamic_footprints, commute=self.commute, seems_idle=self.seems_idle
+        )
+        return Model(name, layout, initial_states, steps, (), hints=hints)
 
-    def unordered(self, slot: Slot, one: Step, other: Step) -> bool:
-        """What two steps take of what is left has nothing to do with each other."""
-        claims = [step.cost[1] for step in (one, other) if step.cost is not None]
-        mine = self.names[slot] == LEFT and len(claims) == 2
-        return mine and claims[0].apart_from(claims[1])  # type: ignore[attr-defined]
+    def commute(self, slot: Slot, first: Step, second: Step) -> bool:
+        """Return whether `slot` is the budget and the two steps spend independent parts of it."""
+        costs = [step.cost[1] for step in (first, second) if step.cost is not None]
+        both_spend = self.names[slot] == BUDGET and len(costs) == 2
+        return both_spend and costs[0].apart_from(costs[1])  # type: ignore[attr-defined]
 
-    def begin(self) -> Iterator[tuple[Value, ...]]:
+    def initial_states(self) -> Iterator[tuple[Value, ...]]:
         """Yield the initial states.
 
         Stored traces number them, so those that differ only in their origin come last.
@@ -597,23 +652,23 @@ class NetworkCompiler(Places):
 
     def started_states(self) -> Iterator[tuple[Value, ...]]:
         """Yield each state that calling `start` on all nodes can produce."""
-        for at in self.beginnings():
-            scenes = Scene(self, at).start([*self.nodes])
-            if not scenes:
+        for slots in self.states_before_start():
+            branches = StepExecution(self, slots).start([*self.nodes])
+            if not branches:
                 raise ModelError(
                     "start() sends over an at_once link to a node that returns LATER, so the"
                     " network cannot start; accept the message, or use an ordinary link"
                 )
-            for scene in scenes:
+            for execution in branches:
                 yield tuple(
-                    spec.append(scene.at[name], tuple(scene.words[name]))
-                    if scene.words.get(name)
-                    else scene.at[name]
-                    for name, spec in zip(self.names, self.specs(), strict=True)
+                    spec.append(execution.values[name], tuple(execution.appended[name]))
+                    if execution.appended.get(name)
+                    else execution.values[name]
+                    for name, spec in zip(self.names, self.slot_specs(), strict=True)
                 )
 
     def seems_idle(self, slot: int, value: Value) -> bool:
-        """Nothing can be left to do there; perhaps not elsewhere either."""
+        """Return whether a slot has no pending work. This only guides the reduction."""
         if isinstance(value, Place):
             try:
                 return not self.timers(replace(value, up=True))
@@ -628,10 +683,11 @@ def move_label(move: Any) -> tuple[str, tuple[tuple[str, str], ...]]:
         name = getattr(move, "__name__", "happens")
         return name + MOVE_SUFFIX * (name in RESERVED_ACTIONS), ()
     values = [(field.name, getattr(move, field.name)) for field in fields(move)]
-    arguments = tuple((name, in_words(value)) for name, value in values if value is not None)
+    arguments = tuple((name, stable_str(value)) for name, value in values if value is not None)
     return type(move).__name__.lower(), arguments
 
 
-def noticed(touches: Footprint, not_yet: Disabled, fallen: Any) -> Footprint | Disabled:
-    """What a node touches as it notices that a link has fallen."""
-    return touches if fallen else not_yet
+def footprint_if_half_open(
+    footprint: Footprint, disabled: Disabled, is_half_open: Any
+) -> Footprint | Disabled:
+    return footprint if is_half_open else disabled

@@ -1,4 +1,4 @@
-"""What a network may not be, and what to say of it."""
+"""Validate the arguments of `Network` and `Change`."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from roamcheck.spec.errors import (
     ModelError,
 )
 
-WORDS = {"order": ("fifo", "any"), "world": ("real", "ideal")}
-NUMBERS = ("at_most", "losses", "duplicates", "early")
+CHOICES = {"order": ("fifo", "any"), "world": ("real", "ideal")}
+BUDGETS = ("at_most", "losses", "duplicates", "early")
 
 
-def see_to_nodes(nodes: Mapping[str, Any]) -> None:
-    """Raises ModelError for a name or a node that cannot be meant."""
+def validate_nodes(nodes: Mapping[str, Any]) -> None:
+    """Raise ModelError for an invalid node name, or a node that was constructed wrongly."""
     for name, node in nodes.items():
         if not isinstance(name, str):
             raise ModelError(f"a node is called {name!r}: names are text, such as 'n{name}'")
@@ -27,34 +27,34 @@ def see_to_nodes(nodes: Mapping[str, Any]) -> None:
                 f"{name} is the class {node.__name__} itself: write {node.__name__}(…)"
             )
         for field in fields(node) if is_dataclass(node) else ():
-            value, meant = getattr(node, field.name), str(field.type)
-            if isinstance(value, str) and meant.startswith("tuple[") and "|" not in meant:
+            value, annotation = getattr(node, field.name), str(field.type)
+            if isinstance(value, str) and annotation.startswith("tuple[") and "|" not in annotation:
                 raise ModelError(
                     f"{name}: {field.name}={value!r} is text, and no tuple: write ({value!r},)"
                 )
 
 
-def see_to_words(net: Network) -> None:
-    """Raises ModelError where a field of the network holds what cannot be meant."""
-    for name, known in WORDS.items():
-        if getattr(net, name) not in known:
-            raise ModelError(f"{name}={getattr(net, name)!r}: choose from {', '.join(known)}")
-    for name in NUMBERS:
+def validate_keywords(net: Network) -> None:
+    """Raise ModelError if a `Network` keyword has an invalid value."""
+    for name, choices in CHOICES.items():
+        if getattr(net, name) not in choices:
+            raise ModelError(f"{name}={getattr(net, name)!r}: choose from {', '.join(choices)}")
+    for name in BUDGETS:
         value = getattr(net, name)
-        whole = isinstance(value, int) and not isinstance(value, bool) and value >= 0
-        if not whole and value != ALL:
+        is_count = isinstance(value, int) and not isinstance(value, bool) and value >= 0
+        if not is_count and value != ALL:
             raise ModelError(f"{name}={value!r}: a number from 0 on, or ALL, is meant")
     for name in (*NETWORK_LISTS, "at_once", *(() if net.links is None else ("links",))):
         value = getattr(net, name)
         if isinstance(value, Move | str) or not isinstance(value, Iterable):
-            short = getattr(value, "__name__", repr(value))
-            raise ModelError(f"{name}={short}: a list is meant, {name}=[…]")
+            text = getattr(value, "__name__", repr(value))
+            raise ModelError(f"{name}={text}: a list is meant, {name}=[…]")
     for pair in net.leads_to:
         if not isinstance(pair, tuple | list) or len(pair) != 2:
             raise ModelError("leads_to holds pairs: leads_to=[(first, then)]")
-    several = [net.nodes] if isinstance(net.nodes, Mapping) else net.nodes
-    if not isinstance(several, list | tuple) or not all(
-        isinstance(nodes, Mapping) for nodes in several
+    initial_nodes = [net.nodes] if isinstance(net.nodes, Mapping) else net.nodes
+    if not isinstance(initial_nodes, list | tuple) or not all(
+        isinstance(nodes, Mapping) for nodes in initial_nodes
     ):
         raise ModelError(
             "nodes are given by name: {'a': A(), 'b': B()}, or a list of such mappings"
@@ -79,15 +79,17 @@ def validate_change(change: Change, move: str, nodes: Collection[str], has_groun
                     raise ModelError(f"{where}: there is no node {name!r}, only {', '.join(nodes)}")
 
 
-def listed(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:
-    """The moves, and of each the one that it comes after."""
-    found: list[Any] = []
-    before: list[int | None] = []
-    for one in moves:
-        sequence = one if isinstance(one, list | tuple) else [one]
+def flatten_moves(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:
+    """Return the moves as a flat list, and the index of each one's predecessor or None."""
+    flat: list[Any] = []
+    predecessors: list[int | None] = []
+    for entry in moves:
+        sequence = entry if isinstance(entry, list | tuple) else [entry]
         if not all(isinstance(move, Move) or callable(move) for move in sequence):
-            raise ModelError(f"{one!r} is no move: Tell, Walk, LinkUp, LinkDown, Crash or Restart")
-        for place, move in enumerate(sequence):
-            before.append(len(found) - 1 if place else None)
-            found.append(move)
-    return found, before
+            raise ModelError(
+                f"{entry!r} is no move: Tell, Walk, LinkUp, LinkDown, Crash or Restart"
+            )
+        for position, move in enumerate(sequence):
+            predecessors.append(len(flat) - 1 if position else None)
+            flat.append(move)
+    return flat, predecessors

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from roamcheck.model.compiler.layout import Name, Way
+from roamcheck.model.compiler.layout import Channel, SlotName
 from roamcheck.model.network import Change
 from roamcheck.spec.messages import BrokerId
 
@@ -23,13 +23,13 @@ class Happening:
 
     action: str
     arguments: Arguments
-    asks: Name
+    asks: SlotName
     happens: Callable[[Any], Change | str]
     ever: Change | None  # all that it may ever change; None: it can never happen
-    waits: tuple[Way, ...] = ()  # ends of links that have noticed before that these have fallen
+    waits: tuple[Channel, ...] = ()  # ends of links that have noticed before that these have fallen
     later: str = ""  # why not, where a node does not take what it is told
 
 
-def settled(w: World, b: BrokerId, *to: BrokerId) -> tuple[Way, ...]:
+def settled(w: World, b: BrokerId, *to: BrokerId) -> tuple[Channel, ...]:
     """What b, and whoever it joins, has noticed before b moves or crashes."""
     return (*((b, v) for v in w.linkable[b]), *((v, b) for v in to))

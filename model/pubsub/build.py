@@ -7,10 +7,10 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from roamcheck.model.compiler.execution import Outcome, Scene
+from roamcheck.model.compiler.execution import Outcome, StepExecution
 from roamcheck.model.compiler.hints import ReductionHints
-from roamcheck.model.compiler.layout import GROUND, LEFT, Name, Way
-from roamcheck.model.compiler.steps import Here
+from roamcheck.model.compiler.layout import BUDGET, GROUND, Channel, SlotName
+from roamcheck.model.compiler.steps import SlotValues
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -46,13 +46,13 @@ def steps(w: World) -> Iterator[Step]:
     """Those of nodes and links, the moves, and what the radio does."""
     for way in w.channels:
         yield from w.deliver(way)
-    for way in w.back:
-        yield from w.come_back(way)
+    for way in w.return_channels:
+        yield from w.return_message(way)
     for way in w.doubted:
         yield from acknowledge(w, way)
         yield from doubt(w, way)
-    for way in w.fallen:
-        yield from w.notice(way)
+    for way in w.half_open_ends:
+        yield from w.detect_disconnect(way)
     for step in by_itself(w):
         yield from moved(w, step.happening, step.claim, step.quiet, step.kind)
     for way in w.channels if w.framed else ():
@@ -86,7 +86,7 @@ def moved(
         return iter([Step(one.action, one.arguments, kind, lambda at: why)])
     if not w.broker:
         return iter([unnoticed(w, one, claim, quiet, kind)])
-    found = w.happening(
+    found = w.change_steps(
         one.action,
         one.arguments,
         kind,
@@ -94,9 +94,11 @@ def moved(
         one.happens,
         claim,
         serves=GROUND if kind is StepKind.PROTOCOL else None,
-        waits=one.waits,
-        later=one.later,
-        ever=w.touched(one.ever, () if one.asks == GROUND else w.places(str(one.asks))),
+        awaited_ends=one.waits,
+        deferred_reason=one.later,
+        max_accesses=w.change_accesses(
+            one.ever, () if one.asks == GROUND else w.places(str(one.asks))
+        ),
     )
     return (replace(step, only_when_quiescent=quiet) for step in found)
 
@@ -112,13 +114,13 @@ def unnoticed(w: World, one: Happening, claim: Claim | None, quiet: bool, kind: 
         at[ground] = change.ground
         return None
 
-    claims = None if claim is None else (w.slot[LEFT], claim)
+    claims = None if claim is None else (w.slot[BUDGET], claim)
     serves = ground if kind is StepKind.PROTOCOL else None
     touches = Footprint(reads=(ground,))
     return Step(one.action, one.arguments, kind, act, touches, claims, serves, quiet)
 
 
-def acknowledge(w: World, way: Way) -> Iterator[Step]:
+def acknowledge(w: World, way: Channel) -> Iterator[Step]:
     """in-flight = doubtful: u learns that z has handled what it sent last."""
     u, z = way
     slot, ends = ("in doubt", *way), (("from", z), ("to", u))
@@ -126,32 +128,34 @@ def acknowledge(w: World, way: Way) -> Iterator[Step]:
     yield from w.make_steps("acknowledge", ends, StepKind.PROTOCOL, learn, takes=slot, serves=slot)
 
 
-def doubt(w: World, way: Way) -> Iterator[Step]:
+def doubt(w: World, way: Channel) -> Iterator[Step]:
     """in-flight = doubtful: u has lost its link to z before it learned that, and takes what z
     has handled for undelivered.
     """
     u, z = way
 
-    def act(at: Here, head: Any) -> Iterator[Outcome | Disabled]:
+    def act(at: SlotValues, head: Any) -> Iterator[Outcome | Disabled]:
         if at[u].linked(z):
             yield Disabled(f"{u} has lost its link to {z}")
             return
-        scene = Scene(w, at)
-        scene.tell(u, "returned", z, head)
-        yield from (after.outcome() for after in scene.settled())
+        scene = StepExecution(w, at)
+        scene.call(u, "returned", z, head)
+        yield from (after.outcome() for after in scene.deliver_synchronous())
 
     ends, slot = (("from", z), ("to", u)), ("in doubt", *way)
-    yield from w.make_steps("doubt", ends, StepKind.PROTOCOL, act, w.touches(u), slot, slot)
+    yield from w.make_steps(
+        "doubt", ends, StepKind.PROTOCOL, act, w.handler_accesses(u), slot, slot
+    )
 
 
-def timeout_of(w: World, way: Way, early: bool = False) -> Iterator[Step]:
+def timeout_of(w: World, way: Channel, early: bool = False) -> Iterator[Step]:
     """timeout(u → v): nothing of the link is under way, and u sends again what v has not
     acknowledged.  repeat(u → v): its timer runs out too early.
     """
     (u, v), back = way, way[::-1]
 
-    def act(at: Here, _: Any) -> Iterator[Outcome | Disabled]:
-        scene, line = Scene(w, at), at[u].line(v)
+    def act(at: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
+        scene, line = StepExecution(w, at), at[u].line(v)
         waits = line.unacknowledged if early else line.due
         if not waits or (u not in w.broker and not at[u].linked(v)):
             what = f"{u} waits for {v} to acknowledge something"
@@ -161,19 +165,19 @@ def timeout_of(w: World, way: Way, early: bool = False) -> Iterator[Step]:
         elif not early and (at[way] or at[back]):
             yield Disabled(f"nothing of the link between {u} and {v} is under way")
         else:
-            scene.tell(u, "timeout", v)
+            scene.call(u, "timeout", v)
             if not early:
-                scene.tell(u, "noted", Due(v, False))
+                scene.call(u, "noted", Due(v, False))
             yield scene.outcome()
 
     action, ends = "repeat" if early else "timeout", (("from", u), ("to", v))
     kind, claim = (StepKind.LOSS, Claim(costs="repeats")) if early else (StepKind.PROTOCOL, None)
-    reads: list[Name] = [u, ("fallen", *way)] if early else [u, way, (v, u)]
+    reads: list[SlotName] = [u, ("fallen", *way)] if early else [u, way, (v, u)]
     serves = None if early else u
     yield from w.make_steps(action, ends, kind, act, (reads, [way]), None, serves, claim)
 
 
-def lose(w: World, way: Way) -> Iterator[Step]:
+def lose(w: World, way: Channel) -> Iterator[Step]:
     """lose(u → v): the head of the channel is lost; under radio = detected a broker u learns of
     it.  On an acknowledged link, the timer of whoever waits for it will run out.
     """
@@ -181,22 +185,22 @@ def lose(w: World, way: Way) -> Iterator[Step]:
     learns = w.assume.radio == "detected" and u in w.broker and w.protocol.queues
     learns = learns and not w.framed
 
-    def act(at: Here, head: Any) -> Iterator[Outcome | Disabled]:
+    def act(at: SlotValues, head: Any) -> Iterator[Outcome | Disabled]:
         inner = kind(head.message if isinstance(head, Frame | Earlier) else head)
         if at.get(("fallen", *way)):
             yield Disabled(f"the link between {u} and {v} is up")
         elif lossy and inner not in lossy:
             yield Disabled(f"{inner} may be lost")
         else:
-            scene = Scene(w, at)
+            scene = StepExecution(w, at)
             if w.framed:
                 one, other = way if isinstance(head, Frame) else way[::-1]
-                scene.tell(one, "noted", Due(other, True))
+                scene.call(one, "noted", Due(other, True))
             elif learns:
-                scene.give_back(u, v, head)
-            yield from (after.outcome() for after in scene.settled())
+                scene.return_to_sender(u, v, head)
+            yield from (after.outcome() for after in scene.deliver_synchronous())
 
-    reads, appends = w.touches(u) if learns else ([*way] if w.framed else [], [])
+    reads, appends = w.handler_accesses(u) if learns else ([*way] if w.framed else [], [])
     touched = [("fallen", *way), *reads], [("back", *way), *appends]
     ends, claim = (("from", u), ("to", v)), Claim(costs="losses")
     yield from w.make_steps("lose", ends, StepKind.LOSS, act, touched, way, None, claim)
@@ -205,7 +209,7 @@ def lose(w: World, way: Way) -> Iterator[Step]:
 # ---- all together ----------------------------------------------------------------------------
 
 
-def called(w: World, name: Name) -> str:
+def called(w: World, name: SlotName) -> str:
     """A slot's name."""
     match name:
         case str():
@@ -219,10 +223,10 @@ def called(w: World, name: Name) -> str:
     return "(overlay)" if name == GROUND else "(environment)"
 
 
-def adds(w: World, name: Name) -> Any:
+def adds(w: World, name: SlotName) -> Any:
     """How words are added to a slot."""
     if name in w.nodes:
-        return partial(w.hear, name)
+        return partial(w.append_to_node, name)
     return latest if name[0] == "in doubt" else extend
 
 
@@ -254,8 +258,8 @@ def build(w: World, properties: Collection[str] | None = None) -> Model:
         partial(idle, w),
         (w.budget,),
         partial(spent, w),
-        hints=ReductionHints(w.narrower, narrows(w, all_steps), partial(unordered, w)),
-        unfair_slots=frozenset(w.slot["fallen", *way] for way in w.fallen),
+        hints=ReductionHints(w.dynamic_footprints, narrows(w, all_steps), partial(unordered, w)),
+        unfair_slots=frozenset(w.slot["fallen", *way] for way in w.half_open_ends),
         bound=bound(w.scenario),
     )
 

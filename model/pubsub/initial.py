@@ -7,8 +7,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from roamcheck.model.compiler.execution import Scene
-from roamcheck.model.compiler.layout import GROUND, LEFT, Name
+from roamcheck.model.compiler.execution import StepExecution
+from roamcheck.model.compiler.layout import BUDGET, GROUND, SlotName
 from roamcheck.model.interface import State
 from roamcheck.spec.messages import NOBODY, BrokerId, FilterId, PublisherId, SubscriberId
 from roamcheck.spec.repaired.frames import LayeredPublisher, LayeredSubscriber
@@ -24,9 +24,9 @@ def initial_state(w: World) -> State:
     """The one state in which every run starts."""
     scenario = w.scenario
     overlay = initial(scenario)
-    at: dict[Name, Any] = dict.fromkeys(w.names, ())
-    at |= {("fallen", *way): False for way in w.fallen}
-    at |= {GROUND: overlay, LEFT: Budget((), free_budget(scenario))}
+    at: dict[SlotName, Any] = dict.fromkeys(w.names, ())
+    at |= {("fallen", *way): False for way in w.half_open_ends}
+    at |= {GROUND: overlay, BUDGET: Budget((), free_budget(scenario))}
     brokers = {b: initial_broker(w, overlay, b) for b in w.broker}
     for p in scenario.publishers:
         kind = LayeredPublisher if w.layered else Publisher
@@ -44,14 +44,16 @@ def initial_state(w: World) -> State:
         elif declared.at:
             coming.append((name, declared.at))
         at[name] = s
-    scene = Scene(w, {name: w.dressed(name, value) for name, value in (at | brokers).items()})
+    scene = StepExecution(
+        w, {name: w.wrap_node(name, value) for name, value in (at | brokers).items()}
+    )
     for who, b in coming:
-        scene.tell(who, "opened", b, None)
-        (scene,) = scene.settled()
+        scene.call(who, "opened", b, None)
+        (scene,) = scene.deliver_synchronous()
     return tuple(
-        (*w.bare(scene.at[name]), *scene.words[name])
-        if name in scene.words
-        else w.bare(scene.at[name])
+        (*w.unwrap_node(scene.values[name]), *scene.appended[name])
+        if name in scene.appended
+        else w.unwrap_node(scene.values[name])
         for name in w.names
     )
 

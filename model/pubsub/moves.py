@@ -11,7 +11,7 @@ from dataclasses import replace
 from itertools import combinations, permutations
 
 from roamcheck.model.compiler.layout import GROUND
-from roamcheck.model.network import Change, Never
+from roamcheck.model.network import Change, PermanentReason
 from roamcheck.model.scenario import Move
 from roamcheck.spec.messages import BrokerId, FilterId
 from roamcheck.spec.pubsub import ANEW, Wish
@@ -98,7 +98,7 @@ def free(w: World) -> Iterator[tuple[Happening, Claim]]:
 def gone(w: World, client: str) -> str:
     """Why a detached client cannot do something."""
     why = f"{client} is attached"
-    return why if may_attach(w.scenario, client) else Never(why)
+    return why if may_attach(w.scenario, client) else PermanentReason(why)
 
 
 def publish(w: World, event: str) -> Happening:
@@ -111,7 +111,7 @@ def publish(w: World, event: str) -> Happening:
         p,
         lambda links: told if links else gone(w, p),
         told,
-        later=Never(f"{event} has not been published yet"),
+        later=PermanentReason(f"{event} has not been published yet"),
     )
 
 
@@ -157,7 +157,7 @@ def detach(w: World, c: str) -> Happening:
 def link_down(w: World, u: BrokerId, v: BrokerId) -> Happening:
     """link_down(u, v): an overlay link disappears."""
     down = f"the link {u}–{v} is up"
-    down = down if may_come_up(w.scenario, u, v) else Never(down)
+    down = down if may_come_up(w.scenario, u, v) else PermanentReason(down)
 
     def happens(o: Overlay) -> Change | str:
         return Change(cuts=((u, v),), ground=o.without_link(u, v)) if o.is_up(u, v) else down
@@ -191,7 +191,7 @@ def merge(w: World, u: BrokerId, v: BrokerId) -> Happening:
     and the hops up to its old leader will turn.
     """
     joined = f"{u} and {v} are in different components"
-    joined = joined if may_fall(w.scenario) else Never(joined)
+    joined = joined if may_fall(w.scenario) else PermanentReason(joined)
 
     def happens(o: Overlay) -> Change | str:
         if v in o.component(u):
@@ -236,7 +236,7 @@ def turn(w: World, b: BrokerId) -> Happening:
     migrates = w.protocol.turns_migrate and w.rules.readings.reroot == "every-changed-hop"
     migrates |= "reroot-is-nothing" in w.rules.readings.removed
     not_yet = "the heartbeat of a new leader has reached its neighbour"
-    not_yet = not_yet if may_merge(w.scenario) else Never(not_yet)
+    not_yet = not_yet if may_merge(w.scenario) else PermanentReason(not_yet)
 
     def happens(o: Overlay) -> Change | str:
         turns = o.next_turns()

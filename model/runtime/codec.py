@@ -20,7 +20,7 @@ from math import isfinite, nan
 from typing import Any
 
 from roamcheck.model.compiler.channels import sort_key
-from roamcheck.model.compiler.layout import Places
+from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.spec.errors import ModelError
 from roamcheck.spec.identity import attributes, is_same, memoize
 
@@ -48,7 +48,7 @@ DECODERS = {kind.__name__: decode for kind, (_, decode) in BUILT_IN.items()}
 BASES = (tuple, frozenset, str, bytes, int, float, dict)  # that user classes may extend
 
 
-class Words:
+class MessageCodec:
     """A codec that knows the given classes and constants. Namesakes are numbered: `Ping#2`."""
 
     def __init__(self, known: Iterable[Any]) -> None:
@@ -183,9 +183,9 @@ def field_names(kind: type) -> tuple[str, ...] | None:
     return getattr(kind, "_fields", None)
 
 
-def network_definitions(layout: Places) -> list[Any]:
+def network_definitions(layout: NodeLayout) -> list[Any]:
     """Return the classes and constants that the network's nodes and moves can send."""
-    nodes = [node for initial in layout.first for node in initial.values()]
+    nodes = [node for initial in layout.initial_nodes for node in initial.values()]
     return definitions(nodes, layout.moves, layout.may, layout.net.settles, layout.net.ground)
 
 

@@ -1,7 +1,7 @@
-"""What happens to a running network from outside: its moves, and which of them can come now.
+"""The environment of a running network: its moves, and which of them are enabled.
 
-Whoever runs nodes plays them.  He knows the ground, what may still happen, and whom each node takes
-for linked with it; of the nodes themselves nothing.
+The driver tracks the environment state, the remaining budget and each node's view of its links. It
+never sees the nodes' own states.
 """
 
 from __future__ import annotations
@@ -11,8 +11,8 @@ from dataclasses import dataclass, fields
 from functools import partial
 from typing import Any
 
-from roamcheck.model.compiler.budget import Takes
-from roamcheck.model.compiler.layout import GROUND, LEFT, Name, Places, Way
+from roamcheck.model.compiler.budget import BudgetCost
+from roamcheck.model.compiler.layout import BUDGET, GROUND, Channel, NodeLayout, SlotName
 from roamcheck.model.compiler.steps import NetworkCompiler
 from roamcheck.model.interface import Disabled, StepKind
 from roamcheck.model.network import Change, Crash, Move, Restart, Walk, change_of
@@ -22,145 +22,175 @@ from roamcheck.model.pubsub.world import World
 
 from .log import actor_of
 
-AT_MOST = 10  # times that something happens which need not
+MAX_OPTIONAL_MOVES = 10  # optional moves and faults per run
 
 
 @dataclass(frozen=True, slots=True)
-class Possible:
-    """Something that may happen."""
+class RuntimeMove:
+    """A move that the driver of a running network can perform."""
 
     action: str
-    who: str  # the node that does it, or ""
-    words: str  # as the checker calls it
-    asks: Name  # the ground, or the node from whose links it follows
-    happens: Callable[[Any], Any]  # a Change, Crash or Restart, or why not
+    actor: str  # the node that performs it, or ""
+    label: str  # the step's name in traces
+    input_slot: SlotName  # GROUND, or the node whose neighbours `effect` receives
+    effect: Callable[[Any], Any]  # returns a Change, Crash or Restart, or why it is disabled
     kind: StepKind
-    claim: Callable[[Any], Any] | None = None
-    waits: Sequence[Way] | None = None  # falls that were noticed before; None: those it changes
-    quiet: bool = False  # it waits for silence
+    cost: Callable[[Any], Any] | None = None
+    # Link ends that must have detected any disconnect; None: those of the links that it changes.
+    awaited_ends: Sequence[Channel] | None = None
+    only_when_quiescent: bool = False
 
 
-def possible(of: Places) -> list[Possible]:
-    """All that may happen."""
-    if isinstance(of, World):
-        return [*of_scenario(of)]
-    assert isinstance(of, NetworkCompiler)
-    listed = [(how, StepKind.PROTOCOL, None) for how in of.net.settles]
-    listed += [(m, StepKind.ENVIRONMENT, Takes(n, of.before[n])) for n, m in enumerate(of.moves)]  # type: ignore[misc]
-    listed += [(move, StepKind.MAY, of.spends("at_most")) for move in of.may]  # type: ignore[misc]
-    return [of_network(of, *one) for one in listed]
+def runtime_moves(layout: NodeLayout) -> list[RuntimeMove]:
+    """Return all moves of a scenario or network."""
+    if isinstance(layout, World):
+        return [*scenario_runtime_moves(layout)]
+    assert isinstance(layout, NetworkCompiler)
+    listed = [(function, StepKind.PROTOCOL, None) for function in layout.net.settles]
+    listed += [
+        (m, StepKind.ENVIRONMENT, BudgetCost(n, layout.predecessors[n]))
+        for n, m in enumerate(layout.moves)
+    ]  # type: ignore[misc]
+    listed += [(move, StepKind.MAY, layout.budget_cost("at_most")) for move in layout.may]  # type: ignore[misc]
+    return [network_runtime_move(layout, *entry) for entry in listed]
 
 
-def of_scenario(w: World) -> Iterator[Possible]:
-    """The scenario's moves, and what its overlay does by itself."""
-    steps = [(one.happening, one.kind, one.claim, one.quiet) for one in by_itself(w)]
-    steps += [(one, StepKind.ENVIRONMENT, claim, quiet) for one, claim, quiet in moves(w)]
-    for one, kind, claim, quiet in steps:
-        if one.ever is not None:
-            who = actor_of(one.action, one.arguments)
-            words = f"{one.action}({', '.join(value for _, value in one.arguments)})"
-            yield Possible(
-                one.action, who, words, one.asks, one.happens, kind, claim, one.waits, quiet
+def scenario_runtime_moves(world: World) -> Iterator[RuntimeMove]:
+    """Yield the scenario's moves and its overlay's own steps."""
+    steps = [(move.happening, move.kind, move.claim, move.quiet) for move in by_itself(world)]
+    steps += [
+        (move, StepKind.ENVIRONMENT, cost, when_quiescent)
+        for move, cost, when_quiescent in moves(world)
+    ]
+    for move, kind, cost, when_quiescent in steps:
+        if move.ever is not None:
+            actor = actor_of(move.action, move.arguments)
+            label = f"{move.action}({', '.join(value for _, value in move.arguments)})"
+            yield RuntimeMove(
+                move.action,
+                actor,
+                label,
+                move.asks,
+                move.happens,
+                kind,
+                cost,
+                move.waits,
+                when_quiescent,
             )
 
 
-def of_network(of: NetworkCompiler, move: Any, kind: StepKind, claim: Any) -> Possible:
-    """A move of a network of one's own."""
+def network_runtime_move(
+    compiler: NetworkCompiler, move: Any, kind: StepKind, cost: Any
+) -> RuntimeMove:
+    """Convert a move of a user-defined network."""
     if not isinstance(move, Move):
         name = str(getattr(move, "__name__", "happens"))
-        return Possible(
-            name, "", name, of.asked_by(move), partial(of.evaluate_move, move), kind, claim
+        return RuntimeMove(
+            name,
+            "",
+            name,
+            compiler.move_input_slot(move),
+            partial(compiler.evaluate_move, move),
+            kind,
+            cost,
         )
-    who = str(getattr(move, "who", getattr(move, "to", "")))
+    actor = str(getattr(move, "who", getattr(move, "to", "")))
 
-    def happens(links: frozenset[str] | None) -> Any:
-        """`links`: None of a node that is down."""
+    def effect(links: frozenset[str] | None) -> Any:
+        """Return the move's effect or why it is disabled. `links` is None for a crashed node."""
         if isinstance(move, Restart) == (links is not None):
-            return f"{who} is {'up' if links is not None else 'down'}"
+            return f"{actor} is {'up' if links is not None else 'down'}"
         if isinstance(move, Crash | Restart):
             return move
         assert links is not None
         if isinstance(move, Walk) and (move.leaves not in (None, *links) or move.joins in links):
-            return f"{who} has other links"
+            return f"{actor} has other links"
         return change_of(move)
 
-    given = ", ".join(str(getattr(move, of.name)) for of in fields(move))  # type: ignore[arg-type]
+    arguments = ", ".join(str(getattr(move, field.name)) for field in fields(move))  # type: ignore[arg-type]
     action = type(move).__name__.lower()
-    return Possible(action, who, f"{action}({given})", who, happens, kind, claim)
+    return RuntimeMove(action, actor, f"{action}({arguments})", actor, effect, kind, cost)
 
 
-class Outside:
-    """A run as it looks from outside."""
+class Environment:
+    """The driver's view of a run: links, crashed nodes, environment state and remaining budget."""
 
-    def __init__(self, of: Places, at: Mapping[Name, Any], nodes: Iterable[str]) -> None:
-        self.of, self.ground, self.begins = of, at.get(GROUND), at.get(LEFT)
-        self.links = {me: {*at[me].links} - {me} for me in nodes}  # whom each is linked with
-        self.down, self.fallen = set[str](), set[Way]()  # ends of links that have yet to notice
-        self.taken: list[Possible] = []  # what has happened
-        self.left = self.begins
+    def __init__(
+        self, layout: NodeLayout, slots: Mapping[SlotName, Any], nodes: Iterable[str]
+    ) -> None:
+        self.layout, self.ground, self.initial_budget = layout, slots.get(GROUND), slots.get(BUDGET)
+        self.links = {node: {*slots[node].links} - {node} for node in nodes}
+        self.down, self.half_open_ends = set[str](), set[Channel]()
+        self.history: list[RuntimeMove] = []
+        self.budget = self.initial_budget
 
-    def what(self, one: Possible) -> Any:
-        """What it does if it happens now; None if it cannot."""
-        need_not = (StepKind.MAY, StepKind.LOSS)
-        if one.kind in need_not and sum(o.kind in need_not for o in self.taken) >= AT_MOST:
+    def effect_of(self, move: RuntimeMove) -> Any:
+        """Return the move's effect in the current state, or None if it is disabled."""
+        optional = (StepKind.MAY, StepKind.LOSS)
+        if (
+            move.kind in optional
+            and sum(past.kind in optional for past in self.history) >= MAX_OPTIONAL_MOVES
+        ):
             return None
-        if one.claim is not None and isinstance(one.claim(self.left), Disabled):
+        if move.cost is not None and isinstance(move.cost(self.budget), Disabled):
             return None
-        asked = self.ground
-        if one.asks != GROUND:
-            asked = None if one.who in self.down else frozenset(self.links[str(one.asks)])
-        what = one.happens(asked)
-        if isinstance(what, str):
+        argument = self.ground
+        if move.input_slot != GROUND:
+            argument = (
+                None if move.actor in self.down else frozenset(self.links[str(move.input_slot)])
+            )
+        change = move.effect(argument)
+        if isinstance(change, str):
             return None
-        if isinstance(what, Change) and what != Change(ground=what.ground):
-            if not self.down.isdisjoint(what.required_nodes):
+        if isinstance(change, Change) and change != Change(ground=change.ground):
+            if not self.down.isdisjoint(change.required_nodes):
                 return None
-            pairs = [pair[:2] for pair in (*what.falls, *what.opens)]
-            waits = one.waits
-            if waits is None:
-                waits = [end for u, v in pairs for end in ((u, v), (v, u))]
-            return what if self.fallen.isdisjoint(waits) else None
-        return what
+            pairs = [pair[:2] for pair in (*change.falls, *change.opens)]
+            awaited = move.awaited_ends
+            if awaited is None:
+                awaited = [end for u, v in pairs for end in ((u, v), (v, u))]
+            return change if self.half_open_ends.isdisjoint(awaited) else None
+        return change
 
-    def take(self, one: Possible) -> None:
-        """It happens."""
-        self.taken.append(one)
-        self.left = self.left if one.claim is None else one.claim(self.left)
+    def record(self, move: RuntimeMove) -> None:
+        """Record that a move has happened, and pay its cost."""
+        self.history.append(move)
+        self.budget = self.budget if move.cost is None else move.cost(self.budget)
 
-    def take_back(self, one: Possible) -> None:
-        """It did not, since a node would not have it."""
-        taken, self.taken, self.left = self.taken, [], self.begins
-        del taken[max(index for index, other in enumerate(taken) if other is one)]
-        for other in taken:
-            self.take(other)
+    def undo(self, move: RuntimeMove) -> None:
+        """Refund the latest occurrence of a move that a node has deferred."""
+        history, self.history, self.budget = self.history, [], self.initial_budget
+        del history[max(index for index, other in enumerate(history) if other is move)]
+        for other in history:
+            self.record(other)
 
-    def changes(self, what: Change) -> tuple[list[Way], list[Way]]:
-        """The links that fall, and the ends that notice it later."""
-        falls = [(u, v) for u, v in what.falls if v in self.links[u]]
-        _, later = self.of.ends(falls, what.cuts)
-        self.fallen |= {*later}
-        for me, other in [*falls, *what.parts, *((v, u) for u, v in what.parts)]:
-            self.links[me].discard(other)
-        for u, v, *_ in (*what.opens, *what.meets):
+    def apply_change(self, change: Change) -> tuple[list[Channel], list[Channel]]:
+        """Update the links. Return those that go down, and the ends that detect it later."""
+        falls = [(u, v) for u, v in change.falls if v in self.links[u]]
+        _, later = self.layout.split_by_detection(falls, change.cuts)
+        self.half_open_ends |= {*later}
+        for node, other in [*falls, *change.parts, *((v, u) for u, v in change.parts)]:
+            self.links[node].discard(other)
+        for u, v, *_ in (*change.opens, *change.meets):
             self.links[u].add(v)
             self.links[v].add(u)
-        return [*falls, *what.cuts], later
+        return [*falls, *change.cuts], later
 
-    def noticed(self, who: str, other: str) -> None:
-        """An end of a link knows that it has fallen."""
-        self.fallen.discard((who, other))
-        self.links[who].discard(other)
+    def record_detection(self, node: str, other: str) -> None:
+        """Record that a node has detected the loss of its link to `other`."""
+        self.half_open_ends.discard((node, other))
+        self.links[node].discard(other)
 
 
-def part_of(what: Change, falls: Sequence[Way], me: str) -> Change:
-    """What a node has to do with a change."""
+def local_change(change: Change, falls: Sequence[Channel], node: str) -> Change:
+    """Return the part of a change that concerns one node."""
     return Change(
-        tuple(pair for pair in what.falls if pair[0] == me and pair in falls),
-        tuple(one for one in what.opens if me in one[:2]),
-        tuple(one for one in what.tells if one[0] == me),
-        forgets=tuple(who for who in what.forgets if who == me),
-        follows=tuple(one for one in what.follows if one[0] == me),
-        meets=tuple(pair for pair in what.meets if me in pair),
-        parts=tuple(pair for pair in what.parts if me in pair),
-        failed_opens=tuple(pair for pair in what.failed_opens if pair[0] == me),
+        tuple(pair for pair in change.falls if pair[0] == node and pair in falls),
+        tuple(entry for entry in change.opens if node in entry[:2]),
+        tuple(entry for entry in change.tells if entry[0] == node),
+        forgets=tuple(name for name in change.forgets if name == node),
+        follows=tuple(entry for entry in change.follows if entry[0] == node),
+        meets=tuple(pair for pair in change.meets if node in pair),
+        parts=tuple(pair for pair in change.parts if node in pair),
+        failed_opens=tuple(pair for pair in change.failed_opens if pair[0] == node),
     )

@@ -1,105 +1,117 @@
-"""A node that runs by itself: it plays its own part of each scene, and nobody else is there."""
+"""Execute the steps of a single node, with the same semantics as the checker."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from roamcheck.model.compiler.execution import Scene
-from roamcheck.model.compiler.layout import ORIGIN, Name, Origin, Places
+from roamcheck.model.compiler.execution import StepExecution
+from roamcheck.model.compiler.layout import ORIGIN, NodeLayout, Origin, SlotName
 from roamcheck.model.compiler.steps import NetworkCompiler
 from roamcheck.model.network import Change, Crash, Restart
 from roamcheck.spec.errors import ModelError
 
-from .log import Terms, line_of
+from .log import LogCodec, log_line
 
-Choose = Callable[[Sequence[Any]], Any]  # any of them
-UnderWay = Mapping[str, Sequence[Any]]  # by whom it was sent to
+Choose = Callable[[Sequence[Any]], Any]  # resolves a nondeterministic choice
+InFlight = Mapping[str, Sequence[Any]]  # messages by receiver
 
 
-class Done(NamedTuple):
-    """What came of something that happened to the node."""
+class StepOutput(NamedTuple):
+    """What one step of a node asks its driver to do."""
 
     sends: dict[str, Sequence[Any]]
-    back: list[tuple[str, Any]]  # what it learns later that it did not arrive
-    wishes: list[Any]  # links that it wants to close and open
-    line: dict[str, Any] | None  # for its log, if it keeps one
+    undelivered: list[tuple[str, Any]]  # (peer, message), for later calls of `returned`
+    link_requests: list[Any]  # see `compiler.dialling`
+    line: dict[str, Any] | None  # the log line, if the node keeps a log
 
 
-class Alone:
-    """The node, as it is now."""
+class NodeRunner:
+    """Holds one node's current state and applies events to it."""
 
     def __init__(
-        self, me: str, of: Places, terms: Terms | None, place: Any, origin: Origin | None = None
+        self,
+        name: str,
+        layout: NodeLayout,
+        codec: LogCodec | None,
+        state: Any,
+        origin: Origin | None = None,
     ) -> None:
-        self.me, self.of, self.terms, self.place = me, of, terms, place
+        self.name, self.layout, self.codec, self.state = name, layout, codec, state
         self.origin = origin
 
-    def scene(self, under_way: UnderWay) -> Scene:
-        """Where it is alone, with what is under way to others."""
-        at: dict[Name, Any] = {self.me: self.place, ORIGIN: self.origin}
-        return Scene(self.of, at | {(self.me, v): tuple(some) for v, some in under_way.items()})
+    def begin_step(self, in_flight: InFlight) -> StepExecution:
+        """Return a step execution that holds only this node and its outgoing messages."""
+        slots: dict[SlotName, Any] = {self.name: self.state, ORIGIN: self.origin}
+        return StepExecution(
+            self.layout,
+            slots | {(self.name, v): tuple(messages) for v, messages in in_flight.items()},
+        )
 
-    def reacts(self, choose: Choose, event: str, *arguments: Any) -> Done | None:
-        """Something happens to it; None if it does not take it now.  Of several answers any."""
-        if not self.place.up:  # a crashed node drops it
-            return Done({}, [], [], None)
-        scenes = [*self.scene({}).reacts(self.me, event, *arguments)]
-        return self.leaves(choose(scenes) if scenes[1:] else scenes[0]) if scenes else None
+    def handle(self, choose: Choose, event: str, *arguments: Any) -> StepOutput | None:
+        """Call a handler and commit the chosen outcome. Return None if it returns LATER."""
+        if not self.state.up:  # a crashed node drops it
+            return StepOutput({}, [], [], None)
+        branches = [*self.begin_step({}).call_branching(self.name, event, *arguments)]
+        return self.commit(choose(branches) if branches[1:] else branches[0]) if branches else None
 
-    def times_out(self, choose: Choose, name: str) -> Done | None:
+    def fire_timer(self, choose: Choose, name: str) -> StepOutput | None:
         """Fire a timer; return None if no alternative has an effect. Only effects are logged."""
-        scenes = [*self.scene({}).reacts(self.me, "timeout", name)]
-        effective = [s for s in scenes if s.at[self.me] != self.place or s.outcome().words]
+        branches = [*self.begin_step({}).call_branching(self.name, "timeout", name)]
+        effective = [
+            s for s in branches if s.values[self.name] != self.state or s.outcome().appended
+        ]
         if not effective:
             return None
-        scene = choose(scenes)
-        return self.leaves(scene) if scene in effective else Done({}, [], [], None)
+        execution = choose(branches)
+        return self.commit(execution) if execution in effective else StepOutput({}, [], [], None)
 
-    def notices(self, other: str, under_way: Sequence[Any]) -> Done:
-        """A link has fallen, and this was under way on it."""
-        scene = self.scene({other: under_way})
-        scene.hang_up([(self.me, other)])
-        return self.leaves(next(scene.settled()))
+    def detect_disconnect(self, other: str, in_flight: Sequence[Any]) -> StepOutput:
+        """Handle the loss of the link to `other`, on which these messages were in flight."""
+        execution = self.begin_step({other: in_flight})
+        execution.disconnect([(self.name, other)])
+        return self.commit(next(execution.deliver_synchronous()))
 
-    def takes_part(self, what: Any, under_way: UnderWay, moves: str, choose: Choose) -> Done | None:
-        """It has a part in a move; None if it does not take what it is told."""
-        scene = self.scene(under_way)
-        if isinstance(what, Change):
-            scenes = scene.changes(what)
+    def apply_move(
+        self, effect: Any, in_flight: InFlight, move_action: str, choose: Choose
+    ) -> StepOutput | None:
+        """Apply the node's part of a move. Return None if the node defers it."""
+        execution = self.begin_step(in_flight)
+        if isinstance(effect, Change):
+            branches = execution.apply_change(effect)
         else:
-            assert isinstance(self.of, NetworkCompiler)
-            assert isinstance(what, Crash | Restart)
-            scenes = self.of.played(what, scene)
-        options = [*scenes]
-        return self.leaves(choose(options), moves) if options else None
+            assert isinstance(self.layout, NetworkCompiler)
+            assert isinstance(effect, Crash | Restart)
+            branches = self.layout.apply_move(effect, execution)
+        options = [*branches]
+        return self.commit(choose(options), move_action) if options else None
 
-    def leaves(self, scene: Scene, moves: str = "") -> Done:
-        """The node is another now."""
-        before, self.place = self.place, scene.at[self.me]
-        done = Done({}, [], [], None)
-        for name, words in scene.words.items():
+    def commit(self, execution: StepExecution, move_action: str = "") -> StepOutput:
+        """Adopt the node's new state, and return the step's sends and log line."""
+        before, self.state = self.state, execution.values[self.name]
+        output = StepOutput({}, [], [], None)
+        for name, messages in execution.appended.items():
             match name:
-                case (self.me, to):
-                    done.sends[to] = words
+                case (self.name, to):
+                    output.sends[to] = messages
                 case ("back", _, other):
-                    done.back.extend((other, word) for word in words)
+                    output.undelivered.extend((other, message) for message in messages)
                 case ("wish", _, _):
-                    done.wishes.extend(words)
-        if self.terms is None:
-            return done
-        encode, changes = self.terms.encode, self.terms.changes(before, self.place)
-        line = line_of(self.me, scene.heard, self.place, moves, encode)
+                    output.link_requests.extend(messages)
+        if self.codec is None:
+            return output
+        encode, changes = self.codec.encode, self.codec.changes(before, self.state)
+        line = log_line(self.name, execution.events, self.state, move_action, encode)
         if line is not None:
-            sends = {to: [*map(encode, words)] for to, words in done.sends.items()}
+            sends = {to: [*map(encode, messages)] for to, messages in output.sends.items()}
             line.update(sends=sends, changes=changes)
-        return done._replace(line=line)
+        return output._replace(line=line)
 
 
-def timer_durations(layout: Places, place: Any) -> dict[str, float]:
+def timer_durations(layout: NodeLayout, state: Any) -> dict[str, float]:
     """Return a node's timers in seconds. Raises ModelError; only `check` ignores durations."""
     durations = {}
-    for name, value in layout.timers(place).items():
+    for name, value in layout.timers(state).items():
         try:
             durations[name] = float(value)
         except (TypeError, ValueError):

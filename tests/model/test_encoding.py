@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from roamcheck.checker.files import load_scenario
 from roamcheck.model.encoding import (
     DIGEST,
-    NoMessage,
+    InvalidMessage,
     canonical,
     digest,
     message_from_data,
@@ -204,7 +204,7 @@ def test_what_has_no_place_in_a_state_is_refused() -> None:
     ],
 )
 def test_data_that_are_no_message(data: object, path: tuple[str, ...], problem: str) -> None:
-    with pytest.raises(NoMessage) as refused:
+    with pytest.raises(InvalidMessage) as refused:
         message_from_data(data)
     assert (refused.value.path, refused.value.problem) == (path, problem)
 
@@ -230,7 +230,7 @@ JUNK: st.SearchStrategy[Any] = st.recursive(
 def test_any_data_are_a_message_or_refused(data: object) -> None:
     try:
         message = message_from_data(data)
-    except NoMessage:
+    except InvalidMessage:
         return
     assert to_data(message) == data
 

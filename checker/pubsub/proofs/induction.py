@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
 from roamcheck.checker.pubsub.solver import Undecided
-from roamcheck.model.compiler.layout import Way
+from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Disabled, Model, Slot, State, Step, StepContext, fire
 from roamcheck.model.pubsub.properties import predicates
 from roamcheck.model.pubsub.world import World
@@ -250,7 +250,7 @@ def judged_subscriber(
         )
 
 
-def misplaced(m: Message, way: Way | None, w: World) -> Violation | None:
+def misplaced(m: Message, way: Channel | None, w: World) -> Violation | None:
     """Strengthening of well-formed: who sends what to whom; `way` is None for what comes back."""
     if way is None:
         fits = isinstance(m, Pub | Rep)

@@ -18,7 +18,7 @@ from types import ModuleType
 from typing import Any, cast
 
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
-from roamcheck.model.compiler.layout import Way
+from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Disabled, Footprint, Model, Slot, State, Step, fire
 from roamcheck.model.pubsub.budget import Budget
 from roamcheck.model.pubsub.build import build
@@ -190,7 +190,7 @@ class Places:
 
     world: World
     existing: Existing
-    ways: Mapping[Slot, Way]
+    ways: Mapping[Slot, Channel]
     returned: frozenset[Slot]
 
 
@@ -468,7 +468,7 @@ class Universe:
         some, *_, last = (*self._named(), *self._named()[:2])
         return ((), (Pub(E1, some),), (Pub(E2, last), Rep(E1, S1)))
 
-    def message(self, way: Way, oracle: Oracle) -> Message:
+    def message(self, way: Channel, oracle: Oracle) -> Message:
         """Any message that the protocol sends this way."""
         u, v = way
         if u in self.world.publisher:

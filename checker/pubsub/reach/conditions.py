@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any, cast
 
-from roamcheck.model.compiler.layout import Way
+from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import (
     Disabled,
     Layout,
@@ -85,11 +85,11 @@ class InFlight:
     kind: str
     sender: str | None
     subscriber: str | None
-    way: Way | None
+    way: Channel | None
     falling: bool  # on a link that falls in that step
     when: Happening
 
-    def ways(self, w: World) -> tuple[Way, ...]:
+    def ways(self, w: World) -> tuple[Channel, ...]:
         """The channels on which it may be."""
         brokers = (
             [way for way in w.channel if way[0] in w.broker and way[1] in w.broker]

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from roamcheck.model.runtime.codec import Words
+from roamcheck.model.runtime.codec import MessageCodec
 from roamcheck.model.runtime.definitions import definitions
 from roamcheck.spec.errors import (
     ModelError,
@@ -31,7 +31,7 @@ class Ping:
     to: frozenset[str] = frozenset()
 
 
-WORDS = Words([Colour, Pair, Ping])
+WORDS = MessageCodec([Colour, Pair, Ping])
 
 
 @pytest.mark.parametrize(
@@ -47,7 +47,7 @@ def test_the_types_of_a_module_are_known() -> None:
     assert {Colour, Pair, Ping} <= {*definitions([Ping(1)])}
 
 
-@pytest.mark.parametrize("value", [object(), lambda: 0, Words])
+@pytest.mark.parametrize("value", [object(), lambda: 0, MessageCodec])
 def test_what_cannot_be_sent_is_told(value: Any) -> None:
     with pytest.raises(ModelError, match="cannot be sent"):
         WORDS.encode(value)

@@ -26,7 +26,7 @@ from roamcheck.spec.errors import UsageError
 
 if TYPE_CHECKING:
     from roamcheck.checker.logs.validation import ValidationResult
-    from roamcheck.checker.sampling.sampler import Sampled
+    from roamcheck.checker.sampling.sampler import SamplingProgress
 
     from .simulation import SimulationResult
 
@@ -64,7 +64,7 @@ def search(
     database: str | os.PathLike[str] | None = None,
     targets: bool = True,
     compare: int = 0,
-    progress: Callable[[Sampled], None] | None = None,
+    progress: Callable[[SamplingProgress], None] | None = None,
     **unknown: Never,
 ) -> Result:
     """Sample `examples` executions of at most `steps` steps, and shrink any that fail.

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from rich.console import Console
 
     from roamcheck.checker.pubsub.coverage.causes import Cause
-    from roamcheck.checker.pubsub.enumeration.batch import Tally
+    from roamcheck.checker.pubsub.enumeration.batch import BatchSummary
 
 MAX_CAUSES_SHOWN = 20  # JSON lists all of them
 PIPE_WIDTH = 160
@@ -184,7 +184,7 @@ def counting(noun: str, expected: float) -> Iterator[Callable[[int], None]]:
 
 
 def print_enumeration_summary(
-    totals: Tally, complete: bool, seconds: float, paths: Mapping[Cause, Path]
+    totals: BatchSummary, complete: bool, seconds: float, paths: Mapping[Cause, Path]
 ) -> None:
     """Print the violations per property, and the smallest scenario for each distinct cause."""
     from roamcheck.checker.pubsub.coverage.line_tags import describe
@@ -213,7 +213,7 @@ def print_enumeration_summary(
             for name, count in rows
         ],
     )
-    causes = totals.ordered()
+    causes = totals.ranked_causes()
     if causes:
         console.print(
             f"\n{len(causes):,} distinct causes (property, conjunct, printed lines passed); the"

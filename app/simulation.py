@@ -15,7 +15,7 @@ from roamcheck.checker.html import html_table
 from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.options import require_choice, require_integer
 from roamcheck.checker.result import PropertyName, property_name
-from roamcheck.checker.sampling.lazy_graph import Graph, Node, Raised
+from roamcheck.checker.sampling.lazy_graph import HandlerRaised, LazyGraph, StateNode
 from roamcheck.checker.sampling.monitor import Finding, Monitor, final_cycle
 from roamcheck.checker.sampling.sampler import EXCEPTION
 from roamcheck.checker.sampling.shrinking import shrink
@@ -114,7 +114,7 @@ class SimulationResult:
     def traces(self) -> dict[str, Trace]:
         """The first run that violates each property, shrunk."""
         indices = {prop.name: index for index, prop in enumerate(self.model.properties)}
-        traces, graph = {}, Graph(self.model)
+        traces, graph = {}, LazyGraph(self.model)
         with self.system.imports():
             for name, seen in self.properties.items():
                 if seen.path is not None and seen.path.loop is not None:
@@ -215,8 +215,10 @@ def simulate_system(
         properties = {
             p.name: Occurrences(p.kind is PropertyKind.REACHABILITY) for p in model.properties
         }
-        result, graph = SimulationResult(system, model, seed, timing, properties), Graph(model)
-        starts = [i for i, s in enumerate(model.initial_states) if graph.is_within(graph.of(s))]
+        result, graph = SimulationResult(system, model, seed, timing, properties), LazyGraph(model)
+        starts = [
+            i for i, s in enumerate(model.initial_states) if graph.is_within(graph.node_of(s))
+        ]
         if not starts:
             raise ModelError("no initial state satisfies the `within` constraint")
         with suppress(KeyboardInterrupt), defer_interrupts():
@@ -234,13 +236,15 @@ def simulate_system(
     return system.with_layout(simulate_model)
 
 
-def add_run(result: SimulationResult, graph: Graph, clocks: Scheduler, initial: int) -> Execution:
+def add_run(
+    result: SimulationResult, graph: LazyGraph, clocks: Scheduler, initial: int
+) -> Execution:
     """Simulate one run and add it to the counts."""
     node, monitor, steps, times = graph.initial(initial), Monitor(graph), list[int](), [0.0]
     monitor.observe(node)
     while (step := clocks.choose(graph.state(node), graph.enabled(node))) is not None:
         target = successor(graph, node, step)
-        if isinstance(target, Node) and not graph.is_within(target):
+        if isinstance(target, StateNode) and not graph.is_within(target):
             break
         steps.append(step)
         times.append(clocks.now)
@@ -266,10 +270,10 @@ def add_run(result: SimulationResult, graph: Graph, clocks: Scheduler, initial: 
     return Execution(tuple(steps), initial)
 
 
-def successor(graph: Graph, node: Node, step: int) -> Node | Exception:
+def successor(graph: LazyGraph, node: StateNode, step: int) -> StateNode | Exception:
     """Return the target of an enabled step, or the exception that its handler raises."""
-    with suppress(Raised):  # possibly by another step
-        return dict(graph.out(node))[step]
+    with suppress(HandlerRaised):  # possibly by another step
+        return dict(graph.successors(node))[step]
     try:
         after = fire(graph.model, graph.model.steps[step], graph.state(node))
     except Exception as error:
@@ -277,4 +281,4 @@ def successor(graph: Graph, node: Node, step: int) -> Node | Exception:
             raise
         return error
     assert not isinstance(after, Disabled)
-    return graph.of(after)
+    return graph.node_of(after)

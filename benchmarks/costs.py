@@ -143,7 +143,7 @@ def main() -> int:
                 for contender, of in means.items()
             )
             print(f"{scenario.name}: {', '.join(told)}", flush=True)
-    if options.keep:
+    if options.record:
         kept = {"schedules": options.schedules, "steps": STEPS, "scenarios": rows}
         RESULTS.write_text(json.dumps(kept, indent=1) + "\n", encoding="utf-8")
     return 0

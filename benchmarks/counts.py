@@ -27,7 +27,7 @@ ROOT = Path(__file__).parent.parent
 sys.path.insert(0, str(ROOT / "tests"))
 
 from roamcheck.checker.pubsub.enumeration.generator import enumerate_scenarios  # noqa: E402
-from roamcheck.checker.pubsub.enumeration.space import KINDS, USUAL, Bounds, Size, actions  # noqa: E402
+from roamcheck.checker.pubsub.enumeration.space import DEFAULT_KINDS, KINDS, Bounds, Size, actions  # noqa: E402
 from support import brute_force  # noqa: E402
 
 RESULTS = ROOT / "benchmarks" / "results" / "counts.json"
@@ -59,8 +59,8 @@ def cases(most: int) -> Iterator[Case]:
     for brokers, subscribers, moves, events in product(range(1, 6), range(3), range(3), range(2)):
         size = Size(brokers, 1, subscribers, events, min(1, subscribers + events), events, moves)
         for ordered in (True, False) if size.units > 1 else (False,):
-            for width in (len(USUAL), 2, 1):
-                some = [case(size, kinds, ordered) for kinds in combinations(USUAL, width)]
+            for width in (len(DEFAULT_KINDS), 2, 1):
+                some = [case(size, kinds, ordered) for kinds in combinations(DEFAULT_KINDS, width)]
                 if max(one.labelled for one in some) <= most or width == 1:
                     yield from some
                     break
@@ -73,7 +73,7 @@ def look(one: Case) -> dict[str, Any]:
     begun = time.monotonic()
     found = sum(1 for _ in enumerate_scenarios(one.bounds))
     between = time.monotonic()
-    counted = brute_force.count(one.bounds.sizes[0], one.bounds)
+    counted = brute_force.burnside_count(one.bounds.sizes[0], one.bounds)
     sign, seconds = "=" if found == counted else "≠", time.monotonic() - between
     print(
         f"{one.bounds}: {found:,} {sign} {counted:,}; {between - begun:.1f} s, {seconds:.1f} s",
@@ -92,7 +92,7 @@ def main() -> int:
     options = parser.parse_args()
     before = (
         json.loads(RESULTS.read_text(encoding="utf-8"))["bounds"]
-        if options.keep and RESULTS.exists()
+        if options.record and RESULTS.exists()
         else []
     )
     known = {
@@ -120,9 +120,9 @@ def main() -> int:
                 **look(one),
             }
         rows.append(row)
-        if options.keep:  # with what is still to be taken up, lest a stop lose it
+        if options.record:  # with what is still to be taken up, lest a stop lose it
             keep([*rows, *before[len(rows) :]], options.most)
-    if options.keep:
+    if options.record:
         keep(rows, options.most)
     looked = [row for row in rows if "counted" in row]
     scenarios, left_out, wrong = (

@@ -388,7 +388,7 @@ def main() -> int:
         print(f"error: {error}", file=sys.stderr)
         return 2
     show(rows)
-    if given.keep:
+    if given.record:
         keep(rows, {} if why is None else {"spin": why})
     return 0
 

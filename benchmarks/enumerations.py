@@ -81,7 +81,7 @@ def main() -> None:
             f"{readings}: {told['scenarios']:,} scenarios, {told['violating']:,} violate,"
             f" {causes:,} causes, {told['seconds']:,.0f} s"
         )
-    if given.keep:
+    if given.record:
         manifest = {
             "bounds": " ".join(BOUNDS),
             "protocol": "mft-pubsub",

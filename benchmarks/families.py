@@ -32,7 +32,7 @@ from scenario_families import Family, members
 
 from roamcheck.checker.engines.compiled.warmup import load
 from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.enumeration.batch import Tally, Task, findings
+from roamcheck.checker.pubsub.enumeration.batch import BatchOptions, BatchSummary, check_scenarios
 from roamcheck.model.scenario import WORLDS, to_toml
 
 ROOT = Path(__file__).parent.parent
@@ -177,11 +177,11 @@ def explored(family: Family, contender: str, seconds: float | None) -> dict[str,
     ask = partial(
         make_config, protocol=protocol, readings=readings or None, reading=dict(family.reading)
     )
-    task, tally, largest = Task(ask, reduce=False), Tally(), 0
+    task, tally, largest = BatchOptions(ask, reduce=False), BatchSummary(), 0
     load()
     begun = time.process_time()
     scenarios, complete = [*members(family)], True
-    for finding in findings(scenarios, task):
+    for finding in check_scenarios(scenarios, task):
         tally.add(finding)
         largest = max(largest, finding.states)
         if seconds is not None and time.process_time() - begun > seconds:
@@ -298,7 +298,7 @@ def run(pairs: list[tuple[Family, str]], options: argparse.Namespace) -> None:
                 f" {row['undecided']} undecided"
             )
             print(f"{' '.join(of_row(row))}: {counts}, {row['seconds']} s", flush=True)
-            if options.keep:
+            if options.record:
                 add(row)
 
 

@@ -35,7 +35,7 @@ from roamcheck.checker.engines import reference
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.sampling import hypothesis_guide, random_walks
-from roamcheck.checker.sampling.sampler import Enough, Sampler
+from roamcheck.checker.sampling.sampler import Sampler, StopSampling
 from roamcheck.checker.sampling.shrinking import shrink
 from roamcheck.checker.traces.replay import build_trace
 from roamcheck.checker.verdict import Violated
@@ -67,9 +67,9 @@ def hunt(name: str, prop: str, strategy: str, seed: int) -> Sampler:
     """One search."""
     world = make_config(load_scenario(name), properties=(prop,), world="ideal").world()
     sampler = Sampler(
-        build(world, (prop,)), measures=measures(world), examples=EXAMPLES, longest=LONGEST
+        build(world, (prop,)), measures=measures(world), examples=EXAMPLES, max_steps=LONGEST
     )
-    with suppress(Enough):
+    with suppress(StopSampling):
         STRATEGIES[strategy](sampler, seed * APART)
     if sampler.error is not None:
         raise sampler.error
@@ -80,7 +80,7 @@ def lengths(name: str, sampler: Sampler, prop: str) -> tuple[int, int]:
     """Of the shrunk trace, and of the one shrunk without ways round; both are replayed."""
     system, both = load(name, world="ideal"), []
     for around in (4_000, 0):
-        shrunk = shrink(sampler.graph, 0, sampler.found[prop].counterexample, around)
+        shrunk = shrink(sampler.graph, 0, sampler.counterexamples[prop].counterexample, around)
         trace = build_trace(system, sampler.model, shrunk, prop, engine="hypothesis")
         assert trace.violation == shrunk.violation
         both.append(shrunk.length)
@@ -127,11 +127,15 @@ def measure(name: str, prop: str, seeds: int) -> dict[str, Any]:
     for strategy in STRATEGIES:
         searches = [hunt(name, prop, strategy, seed) for seed in range(seeds)]
         examples[strategy] = [
-            search.found[prop].example if prop in search.found else EXAMPLES for search in searches
+            search.counterexamples[prop].example if prop in search.counterexamples else EXAMPLES
+            for search in searches
         ]
         if strategy == "targets" and name in HUNTS:
             ten = searches[:10]
-            caught, best = [search for search in ten if prop in search.found], shortest(name, prop)
+            caught, best = (
+                [search for search in ten if prop in search.counterexamples],
+                shortest(name, prop),
+            )
             pairs = [lengths(name, search, prop) for search in caught]
             found |= {
                 "found_within_2000": f"{len(caught)} of {len(ten)}",
@@ -169,7 +173,7 @@ def main() -> int:
         if name in HUNTS:
             caught, of = map(int, row["found_within_2000"].split(" of "))
             missed += caught < 0.9 * of or max(row["shrunk_beyond_shortest"]) > 2
-    if given.keep and given.names and RESULTS.exists():  # what was measured of the others stays
+    if given.record and given.names and RESULTS.exists():  # what was measured of the others stays
         before = json.loads(RESULTS.read_text(encoding="utf-8"))
         if before["seeds"] == given.seeds:
             found = {
@@ -190,7 +194,7 @@ def main() -> int:
         "hypothesis": version("hypothesis"),
         "python": platform.python_version(),
     }
-    if given.keep:
+    if given.record:
         kept = {
             "examples": EXAMPLES,
             "seeds": given.seeds,

@@ -25,8 +25,8 @@ from typing import Any
 from roamcheck import load
 from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.options import SamplingOptions
-from roamcheck.checker.sampling.sampler import Enough, Run, Sampler
-from roamcheck.checker.sampling.search import run
+from roamcheck.checker.sampling.sampler import Run, Sampler, StopSampling
+from roamcheck.checker.sampling.search import run_strategy
 from roamcheck.checker.traces.replay import build_trace
 from roamcheck.model.scenario import FORMAT, Scenario, from_data
 from roamcheck.spec.properties import PROPERTIES
@@ -155,11 +155,11 @@ OF_BROKERS: dict[str, Callable[[Random, list[str], list[list[str]]], Moves]] = {
 class UntilBreach(Sampler):
     """One that has enough when something was found."""
 
-    def keep(self, run: Run) -> None:
+    def record(self, run: Run) -> None:
         """Keep it, and end there."""
-        super().keep(run)
-        if self.found:
-            raise Enough
+        super().record(run)
+        if self.counterexamples:
+            raise StopSampling
 
 
 def searched(scenarios: list[Scenario], contender: str, examples: int) -> dict[str, int]:
@@ -175,15 +175,20 @@ def searched(scenarios: list[Scenario], contender: str, examples: int) -> dict[s
             model, properties=tuple(of for of in model.properties if PROPERTIES[of.name].decisive)
         )
         sampler = UntilBreach(model, examples=examples, longest=LONGEST)
-        run(sampler, SamplingOptions("swarm"))
-        for name, hit in sampler.found.items():
+        run_strategy(sampler, SamplingOptions("swarm"))
+        for name, hit in sampler.counterexamples.items():
             trace = build_trace(system, model, hit.counterexample, name, engine="swarm")
             assert name != NO_EXCEPTION, trace
             assert trace.violation == hit.counterexample.violation
-        total.update({"networks": 1, "failing": bool(sampler.found), "runs": sampler.done})
+        total.update(
+            {"networks": 1, "failing": bool(sampler.counterexamples), "runs": sampler.run_count}
+        )
         total.update({"steps": sampler.steps, "states": len(sampler.graph.nodes)})
-        if sampler.found:
-            print(f"{scenario.name} {contender}: {', '.join(sorted(sampler.found))}", flush=True)
+        if sampler.counterexamples:
+            print(
+                f"{scenario.name} {contender}: {', '.join(sorted(sampler.counterexamples))}",
+                flush=True,
+            )
     return dict(total)
 
 
@@ -215,7 +220,7 @@ def main() -> int:
     for row in rows(options.networks, options.examples, tuple(options.protocol or CONTENDERS)):
         kept.append(row)
         print(f"{row['brokers']} brokers, {row['budget']}: {row['found']}", flush=True)
-        if options.keep:
+        if options.record:
             about = {
                 "networks": options.networks,
                 "examples": options.examples,

@@ -85,7 +85,7 @@ def main() -> int:
                 f"  {one['seconds']:4.2f} s  {one['without']:5.2f} s  {world} {key}",
                 flush=True,
             )
-    if given.keep:
+    if given.record:
         RESULTS.write_text(json.dumps(found, indent=1) + "\n", encoding="utf-8")
     return 0
 

@@ -17,7 +17,7 @@ from roamcheck import check
 from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
-from roamcheck.checker.pubsub.costs import Chain, cost
+from roamcheck.checker.pubsub.costs import Chain, worst_case_cost
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.scenario import Scenario
 from roamcheck.spec.readings import PHOENIX
@@ -103,7 +103,7 @@ def handoffs(_: str) -> str:
         cells = []
         for protocol in CONTENDERS:
             of = make_config(load_scenario(name), protocol=protocol, world="ideal")
-            found = "" if of.why_not_applicable() else cost(of)
+            found = "" if of.why_not_applicable() else worst_case_cost(of)
             if isinstance(found, str):
                 cells.append("–")
                 continue

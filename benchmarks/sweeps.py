@@ -31,7 +31,7 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any
 
-from roamcheck.app.commands.enumerate import describe, name_of
+from roamcheck.app.commands.enumerate import scenario_name, scenario_title
 from roamcheck.checker.pubsub.enumeration.generator import enumerate_scenarios
 from roamcheck.checker.pubsub.enumeration.space import (
     CLIENT_MOVE,
@@ -70,7 +70,9 @@ def sources(every: int) -> Iterator[Source]:
         if number % every == 0:
             yield Source(
                 "enumerated",
-                to_scenario(candidate, name_of(candidate.size, number), describe(candidate)),
+                to_scenario(
+                    candidate, scenario_name(candidate.size, number), scenario_title(candidate)
+                ),
             )
 
 
@@ -264,7 +266,7 @@ def main() -> None:
     }
     machine = {"python": platform.python_version(), **versions, "cores": os.cpu_count()}
     found = {"master": given.master, **measure(given.every, given.master), **machine}
-    if given.keep:
+    if given.record:
         RESULTS.write_text(json.dumps(found, indent=1) + "\n", encoding="utf-8")
 
 

@@ -19,7 +19,7 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.violation import Violation
 
 from .engines import auto
-from .sampling.lazy_graph import Graph, Node, Raised
+from .sampling.lazy_graph import HandlerRaised, LazyGraph, StateNode
 from .sampling.monitor import final_cycle
 
 MAX_STATES = 3_000  # per look-ahead
@@ -53,23 +53,27 @@ class Lookahead:
     """Computes the outlook of one property from any state of a model."""
 
     def __init__(
-        self, model: Model, prop: Property, max_states: int = MAX_STATES, graph: Graph | None = None
+        self,
+        model: Model,
+        prop: Property,
+        max_states: int = MAX_STATES,
+        graph: LazyGraph | None = None,
     ) -> None:
-        self.graph = Graph(model) if graph is None else graph  # may be shared by properties
+        self.graph = LazyGraph(model) if graph is None else graph  # may be shared by properties
         self.model, self.property, self.max_states = model, prop, max_states
 
-    def is_end_state(self, node: Node) -> bool:
+    def is_end_state(self, node: StateNode) -> bool:
         """Return whether the state is quiescent or, for a liveness property, terminal."""
         is_final = self.property.kind in LIVENESS_KINDS
         return self.graph.is_terminal(node) if is_final else self.graph.is_quiescent(node)
 
-    def violation_in(self, node: Node) -> Violation | None:
+    def violation_in(self, node: StateNode) -> Violation | None:
         """Return the violation in a state, or None if the property holds or is not checked
         there.
         """
         if self.property.kind is not PropertyKind.EVERY_STATE and not self.is_end_state(node):
             return None
-        return self.graph.breach(self.property.predicates, node.row)
+        return self.graph.first_violation(self.property.predicates, node.row)
 
     def outlook_from(self, state: State) -> Outlook | None:
         """Return the outlook from a state, or None if the bounded search cannot decide it."""
@@ -85,25 +89,25 @@ class Lookahead:
             return replace(outlook, violation_distance=verdict.counterexample.length)
         return outlook if isinstance(verdict, Holds) else None
 
-    def try_explore(self, state: State, doomed: set[Node]) -> Outlook | None:
+    def try_explore(self, state: State, doomed: set[StateNode]) -> Outlook | None:
         """As `explore`, but None if a handler raises or the model has too few branches."""
         try:
             return self.explore(state, doomed)
-        except (Raised, RebuildModel):
+        except (HandlerRaised, RebuildModel):
             return None
 
-    def explore(self, state: State, doomed: set[Node]) -> Outlook | None:
+    def explore(self, state: State, doomed: set[StateNode]) -> Outlook | None:
         """Search breadth first from `state`. Return None if that exceeds `max_states`.
 
         The search skips `doomed`, the states from which no execution succeeds, and extends that
         set.
         """
-        start = self.graph.of(state)
+        start = self.graph.node_of(state)
         if self.property.kind not in SUPPORTED_KINDS:
             return None
         is_invariant = self.property.kind is PropertyKind.EVERY_STATE
         distance, queue, nearest, can_succeed = {start: 0}, [start], None, False
-        successors: dict[Node, list[Node]] = {}
+        successors: dict[StateNode, list[StateNode]] = {}
         is_bounded = False
         for node in queue:  # the queue grows during the loop
             if not self.graph.is_within(node):
@@ -115,7 +119,7 @@ class Lookahead:
             can_succeed = can_succeed or (is_end and not is_violated)
             if is_violated and is_invariant:
                 continue
-            targets = dict(self.graph.out(node))
+            targets = dict(self.graph.successors(node))
             successors[node] = [targets[step] for step in self.graph.enabled(node)]
             for successor in successors[node]:
                 if successor not in distance and successor not in doomed:
@@ -130,7 +134,7 @@ class Lookahead:
             doomed |= distance.keys()
         return Outlook(nearest, can_succeed, has_cycle, is_bounded)
 
-    def has_satisfying_cycle(self, successors: Mapping[Node, Sequence[Node]]) -> bool:
+    def has_satisfying_cycle(self, successors: Mapping[StateNode, Sequence[StateNode]]) -> bool:
         """Return whether some cycle satisfies the property. Unfair self-loops do not count."""
         prop, graph = self.property, self.graph
         return is_cyclic(
@@ -147,7 +151,7 @@ class Lookahead:
         Return None if a later move can still repair the last state, or the search exceeds its
         limit.
         """
-        doomed: set[Node] = set()
+        doomed: set[StateNode] = set()
         for number in range(len(states) - 1, -1, -1):
             outlook = self.try_explore(states[number], doomed)
             if outlook is None or outlook.can_succeed:
@@ -155,9 +159,9 @@ class Lookahead:
         return None
 
 
-def is_cyclic(successors: Mapping[Node, Sequence[Node]]) -> bool:
+def is_cyclic(successors: Mapping[StateNode, Sequence[StateNode]]) -> bool:
     """Return whether the graph, restricted to the keys of `successors`, has a cycle."""
-    graph: nx.DiGraph[Node] = nx.DiGraph()
+    graph: nx.DiGraph[StateNode] = nx.DiGraph()
     graph.add_edges_from(
         (node, successor)
         for node in successors

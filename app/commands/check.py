@@ -32,7 +32,7 @@ from roamcheck.checker.check import check_system
 from roamcheck.checker.engines.dispatch import checkpoint_file
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.options import ENGINES, EngineOptions
-from roamcheck.checker.pubsub.costs import see_that_it_counts
+from roamcheck.checker.pubsub.costs import require_countable_messages
 from roamcheck.checker.result import Result
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.checker.verdict import ExitCode
@@ -40,7 +40,7 @@ from roamcheck.model.interface import StepKind
 from roamcheck.model.scenario import WORLDS
 from roamcheck.spec.protocols import OVERLAY
 
-from .costs import cost_of, cost_option, tell_cost
+from .costs import cost_option, cost_record, print_cost
 from .enumerate import CLIENT_SIZES, check_all, enumeration_options, reject_enumeration_bounds
 from .results import Reporter
 
@@ -225,7 +225,7 @@ def check_target(
     """Check one target in one world or in both; with both, the real one decides the exit code."""
     cost_config = to_config(load_scenario(target), options) if options["cost"] else None
     if cost_config is not None:
-        see_that_it_counts(cost_config)
+        require_countable_messages(cost_config)
     results: list[Result] = []
     for world in WORLDS if options["world"] == BOTH_WORLDS else (options["world"],):
         system = load_target(target, {**options, "world": world}, params)
@@ -236,7 +236,7 @@ def check_target(
         if results[-1].stats.interrupted:
             break
     result, is_both = results[0], len(results) > 1
-    costs = cost_of(cost_config, options["max_states"]) if cost_config and result.model else {}
+    costs = cost_record(cost_config, options["max_states"]) if cost_config and result.model else {}
     paths = [
         reporter.record(r, costs | (coverage(r) if options["counts"] else {}), is_both)
         for r in results
@@ -249,7 +249,7 @@ def check_target(
         if options["counts"] and result.model is not None:
             print_counts(result)
         if costs:
-            tell_cost(costs["cost"])
+            print_cost(costs["cost"])
         reporter.print_traces(result)
     return ExitCode.INTERRUPTED if results[-1].stats.interrupted else result.exit_code
 

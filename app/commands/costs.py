@@ -1,4 +1,4 @@
-"""`roamcheck check --cost`: what a protocol costs at most, in numbers and as a table."""
+"""`roamcheck check --cost`: report worst-case message costs as JSON or as a table."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import click
 
 from roamcheck.app import report
 from roamcheck.checker.pubsub.config import ScenarioConfig
-from roamcheck.checker.pubsub.costs import MOST, Cost, cost
+from roamcheck.checker.pubsub.costs import DEFAULT_MAX_STATES, Cost, worst_case_cost
 
 cost_option = click.option(
     "--cost",
@@ -17,33 +17,34 @@ cost_option = click.option(
 )
 
 
-def cost_of(asked: ScenarioConfig, most: int | None) -> dict[str, Any]:
-    """What `--cost` adds to the verdict object; null: a run goes round for ever, and there is no
-    most.
-    """
-    with report.progress(f"{asked.scenario.name}, cost") as observe:
-        found = cost(asked, most or MOST, observe)
-    return {"cost": {"unknown": found} if isinstance(found, str) else record(found)}
+def cost_record(config: ScenarioConfig, max_states: int | None) -> dict[str, Any]:
+    """Return the `cost` entry of the JSON result. A null value means unbounded."""
+    with report.progress(f"{config.scenario.name}, cost") as observe:
+        result = worst_case_cost(config, max_states or DEFAULT_MAX_STATES, observe)
+    return {"cost": {"unknown": result} if isinstance(result, str) else cost_to_json(result)}
 
 
-def record(found: Cost) -> dict[str, Any]:
-    """The cost as data."""
-    chains = {name: chain and chain._asdict() for name, chain in found.chains.items()}
-    return {"messages": found.messages, "chains": chains}
+def cost_to_json(result: Cost) -> dict[str, Any]:
+    chains = {name: chain and chain._asdict() for name, chain in result.chains.items()}
+    return {"messages": result.messages, "chains": chains}
 
 
-def tell_cost(found: dict[str, Any]) -> None:
-    """The same as a table."""
-    if "unknown" in found:
-        report.say(f"cost unknown: {found['unknown']} (--max-states says how many are looked at)")
+def print_cost(data: dict[str, Any]) -> None:
+    """Print the `cost` entry of a JSON result as a table."""
+    if "unknown" in data:
+        report.say(f"cost unknown: {data['unknown']} (--max-states says how many are looked at)")
         return
-    said = found["messages"]
-    most = "no most, since a run may go round for ever" if said is None else f"at most {said:,}"
-    report.say(f"messages in a run: {most}; the longest chain, by what begins it:")
+    messages = data["messages"]
+    bound = (
+        "no most, since a run may go round for ever"
+        if messages is None
+        else f"at most {messages:,}"
+    )
+    report.say(f"messages in a run: {bound}; the longest chain, by what begins it:")
     report.table(
         ("begins with", "client links", "broker links", "matched or handled"),
         [
             (name, *(map(str, chain.values()) if chain else ["without end"] * 3))
-            for name, chain in found["chains"].items()
+            for name, chain in data["chains"].items()
         ],
     )

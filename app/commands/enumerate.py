@@ -1,6 +1,4 @@
-"""`scenarios --enumerate` and `check --enumerate`: all scenarios within bounds,
-listed, written to files, or explored one after the other.
-"""
+"""`scenarios --enumerate` and `check --enumerate`: list, save or check all bounded scenarios."""
 
 from __future__ import annotations
 
@@ -31,10 +29,10 @@ from roamcheck.checker.check import check_system
 from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.pubsub.enumeration.space import (
+    DEFAULT_KINDS,
     KINDS,
-    LINKS,
+    LINK_KINDS,
     NONE,
-    USUAL,
     Bounds,
     BoundsError,
     Candidate,
@@ -53,7 +51,7 @@ from roamcheck.spec.protocols import OVERLAY
 
 from .results import save_traces
 
-MANY = 50_000  # candidates beyond which --yes is asked for
+MAX_CANDIDATES = 50_000  # more require --yes
 CLIENT_SIZES = ("subscribers", "publishers", "filters", "events")
 SIZES = ("brokers", "components", *CLIENT_SIZES, "moves")
 HELP = {
@@ -68,24 +66,23 @@ HELP = {
 
 
 class Range(click.ParamType[range]):
-    """A number, or a range of them."""
+    """A command-line value of the form `N` or `A-B` (inclusive)."""
 
     name = "range"
 
     def convert(
         self, value: Any, param: click.Parameter | None, ctx: click.Context | None
     ) -> range:
-        """Raises click.BadParameter."""
         if isinstance(value, range):
             return value
-        found = re.fullmatch(r"(\d{1,2})(?:-(\d{1,2}))?", str(value))
-        if found is None or int(found[2] or found[1]) < int(found[1]):
+        match = re.fullmatch(r"(\d{1,2})(?:-(\d{1,2}))?", str(value))
+        if match is None or int(match[2] or match[1]) < int(match[1]):
             self.fail(f"{value!r} is no number and no range: write 4 or 2-4", param, ctx)
-        return range(int(found[1]), int(found[2] or found[1]) + 1)
+        return range(int(match[1]), int(match[2] or match[1]) + 1)
 
 
 def enumeration_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """What to enumerate."""
+    """Add `--enumerate` and its bounds to a command."""
     defaults = Size()
     options = [
         click.option(
@@ -158,27 +155,27 @@ def reject_enumeration_bounds(*used: str) -> None:
 
 
 def to_bounds(options: EnumerationOptions) -> Bounds:
-    """The bounds that were given.  Raises BoundsError."""
-    by_messages = options["overlay"] == "heartbeat"
-    usual = [KINDS[kind] for kind in (LINKS if by_messages else USUAL)]
-    kinds = usual if options["kinds"] is None else options["kinds"].replace(" ", "").split(",")
-    for word in kinds:
-        if word not in KINDS:
+    """Validate the command-line options and convert them to `Bounds`. Raises BoundsError."""
+    heartbeats = options["overlay"] == "heartbeat"
+    defaults = [KINDS[kind] for kind in (LINK_KINDS if heartbeats else DEFAULT_KINDS)]
+    kinds = defaults if options["kinds"] is None else options["kinds"].replace(" ", "").split(",")
+    for kind_name in kinds:
+        if kind_name not in KINDS:
             raise BoundsError(
-                f"--kinds: no move is called {word!r}; choose from {', '.join(KINDS)}"
+                f"--kinds: no move is called {kind_name!r}; choose from {', '.join(KINDS)}"
             )
-    given: dict[str, Any] = {**options}
-    if given.get("protocol") == OVERLAY:  # nobody is there but brokers
-        given |= dict.fromkeys(CLIENT_SIZES, (0,))
-    sizes = tuple(Size(*numbers) for numbers in product(*(given[name] for name in SIZES)))
+    values: dict[str, Any] = {**options}
+    if values.get("protocol") == OVERLAY:  # this protocol has no clients
+        values |= dict.fromkeys(CLIENT_SIZES, (0,))
+    sizes = tuple(Size(*numbers) for numbers in product(*(values[name] for name in SIZES)))
     for name in ("brokers", "components"):
-        if 0 in given[name]:
+        if 0 in values[name]:
             raise BoundsError(f"--{name} 0: there is one at least")
-    largest = {name: given[name][-1] for name in SIZES}
-    placed = prod(
+    largest = {name: values[name][-1] for name in SIZES}
+    renamings = prod(
         map(factorial, (largest["brokers"] - 1, *(largest[name] for name in CLIENT_SIZES)))
     )
-    if max(placed, factorial(largest["moves"])) > MANY:
+    if max(renamings, factorial(largest["moves"])) > MAX_CANDIDATES:
         name = max(largest, key=lambda name: largest[name])
         raise BoundsError(
             f"--{name} {largest[name]}: too many, since each scenario is compared with all that"
@@ -186,73 +183,78 @@ def to_bounds(options: EnumerationOptions) -> Bounds:
         )
     return Bounds(
         sizes,
-        tuple(sorted({KINDS.index(word) for word in kinds})),
+        tuple(sorted({KINDS.index(kind_name) for kind_name in kinds})),
         options["leaders"] == "each",
         not options["unordered"],
-        by_messages,
+        heartbeats,
     )
 
 
-def enumerated(options: EnumerationOptions) -> Iterator[Scenario]:
-    """The scenarios, in order.  Raises BoundsError, PhraseError, Undecided."""
-    from roamcheck.checker.pubsub.enumeration import generator as solving
-    from roamcheck.checker.pubsub.enumeration.constraints import constraint
+def generate_scenarios(options: EnumerationOptions) -> Iterator[Scenario]:
+    """Yield the scenarios while showing progress. Raises BoundsError, PhraseError or Undecided."""
+    from roamcheck.checker.pubsub.enumeration import generator
+    from roamcheck.checker.pubsub.enumeration.constraints import parse_constraint
 
-    bounds, constraints = to_bounds(options), tuple(constraint(text) for text in options["where"])
-    bounded = options["yes"] or options["at_most"] is not None
-    about = options["at_most"] or solving.estimate(
-        bounds, constraints, enough=inf if bounded else MANY
+    bounds, constraints = (
+        to_bounds(options),
+        tuple(parse_constraint(text) for text in options["where"]),
     )
-    if about > MANY and not bounded:
-        more = "narrow the bounds, add a --where, take --at-most N, or say --yes"
-        raise BoundsError(f"about {about:,.0f} candidates or more are to be looked at: {more}")
-    found = islice(solving.enumerate_scenarios(bounds, constraints), options["at_most"])
-    with report.counting("candidates", about) as tick:
-        for number, candidate in enumerate(found, 1):
+    is_confirmed = options["yes"] or options["at_most"] is not None
+    estimate = options["at_most"] or generator.estimate(
+        bounds, constraints, limit=inf if is_confirmed else MAX_CANDIDATES
+    )
+    if estimate > MAX_CANDIDATES and not is_confirmed:
+        hint = "narrow the bounds, add a --where, take --at-most N, or say --yes"
+        raise BoundsError(f"about {estimate:,.0f} candidates or more are to be looked at: {hint}")
+    candidates = islice(generator.enumerate_scenarios(bounds, constraints), options["at_most"])
+    with report.counting("candidates", estimate) as tick:
+        for number, candidate in enumerate(candidates, 1):
             tick(number)
-            yield to_scenario(candidate, name_of(candidate.size, number), describe(candidate))
+            yield to_scenario(
+                candidate, scenario_name(candidate.size, number), scenario_title(candidate)
+            )
 
 
-def name_of(size: Size, number: int) -> str:
-    """b4-s1-m2-000017"""
+def scenario_name(size: Size, number: int) -> str:
+    """Return a name such as `b4-s1-m2-000017`."""
     return f"b{size.brokers}-s{size.subscribers}-m{size.moves}-{number:06}"
 
 
-def describe(c: Candidate) -> str:
-    """One line: the overlay, who is where, what moves, and what waits for what."""
+def scenario_title(candidate: Candidate) -> str:
+    """Summarize the overlay, client placement, moves and their order in one line."""
     overlay = " ".join(
         f"b{b + 1}" if parent == NONE else f"b{b + 1}<b{parent + 1}"
-        for b, parent in enumerate(c.parents)
+        for b, parent in enumerate(candidate.parents)
     )
-    if c.radio is not None:
-        overlay += "; who hears whom: " + " ".join(f"b{u + 1}–b{v + 1}" for u, v in c.radio)
-    clients = [f"s{s + 1}@b{b + 1}" for s, (b, _) in enumerate(c.subscribers)] + [
-        f"p{p + 1}@b{b + 1}" for p, b in enumerate(c.publishers)
+    if candidate.radio is not None:
+        overlay += "; who hears whom: " + " ".join(f"b{u + 1}–b{v + 1}" for u, v in candidate.radio)
+    clients = [f"s{s + 1}@b{b + 1}" for s, (b, _) in enumerate(candidate.subscribers)] + [
+        f"p{p + 1}@b{b + 1}" for p, b in enumerate(candidate.publishers)
     ]
-    units = [_move(kind, x, y) for kind, x, y in c.moves] + [
-        f"publish e{e + 1}" for e in range(c.size.events)
+    units = [_format_move(kind, x, y) for kind, x, y in candidate.moves] + [
+        f"publish e{e + 1}" for e in range(candidate.size.events)
     ]
-    order = [f"{units[i]} before {units[j]}" for i, j in c.before]
+    order = [f"{units[i]} before {units[j]}" for i, j in candidate.before]
     return "; ".join(filter(None, (overlay, " ".join(clients), ", ".join(units), *order)))
 
 
-def _move(kind: int, x: int, y: int) -> str:
-    word = KINDS[kind]
-    if word == "client-move":
+def _format_move(kind: int, x: int, y: int) -> str:
+    name = KINDS[kind]
+    if name == "client-move":
         return f"s{x + 1} to b{y + 1}"
-    if word == "publisher-move":
+    if name == "publisher-move":
         return f"p{x + 1} to b{y + 1}"
     if y == NONE:
-        return f"{word} b{x + 1}"
+        return f"{name} b{x + 1}"
     return (
-        f"{word} b{x + 1}–b{y + 1}" if word.startswith("link") else f"{word} b{x + 1} to b{y + 1}"
+        f"{name} b{x + 1}–b{y + 1}" if name.startswith("link") else f"{name} b{x + 1} to b{y + 1}"
     )
 
 
-def outcome(task: Callable[[], int], options: EnumerationOptions) -> ExitCode | None:
-    """Do it for each scenario, and tell what comes in between; None if nothing did.
+def run_enumeration(task: Callable[[], int], options: EnumerationOptions) -> ExitCode | None:
+    """Run `task`, which returns the number of scenarios, and report any failure.
 
-    `task` answers how many scenarios there were.
+    Return the exit code of the failure or interrupt, or None on success.
     """
 
     try:
@@ -266,7 +268,7 @@ def outcome(task: Callable[[], int], options: EnumerationOptions) -> ExitCode | 
     try:
         with defer_interrupts():
             count = task()
-        return None if count else refuse(BoundsError(nothing_found(options)))
+        return None if count else refuse(BoundsError(explain_empty_result(options)))
     except RoamcheckError as error:
         return refuse(error)
     except Undecided as error:
@@ -279,14 +281,14 @@ def outcome(task: Callable[[], int], options: EnumerationOptions) -> ExitCode | 
         return ExitCode.INTERRUPTED
 
 
-def nothing_found(options: EnumerationOptions) -> str:
-    """Why there is no scenario: a constraint that nothing meets, or all of them together."""
-    from roamcheck.checker.pubsub.enumeration import generator as solving
-    from roamcheck.checker.pubsub.enumeration.constraints import constraint
+def explain_empty_result(options: EnumerationOptions) -> str:
+    """Return a message that names the unsatisfiable constraint or bounds."""
+    from roamcheck.checker.pubsub.enumeration import generator
+    from roamcheck.checker.pubsub.enumeration.constraints import parse_constraint
 
     bounds = to_bounds(options)
     for text in options["where"]:
-        if not solving.estimate(bounds, (constraint(text),), probes=1):
+        if not generator.estimate(bounds, (parse_constraint(text),), probes=1):
             return f"no scenario within these bounds has {text!r}"
     return (
         "no scenario within these bounds meets the constraints together"
@@ -299,16 +301,16 @@ def nothing_found(options: EnumerationOptions) -> str:
 
 
 def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) -> None:
-    """Print a line for each scenario, or write it to a file in `out`; exits."""
+    """Print one line per scenario, or save each in the folder `out`, then exit."""
     from roamcheck.checker.files import require_writable_folder, write_text
 
-    lines, began, count = report.JsonLines(json_to), monotonic(), 0
+    lines, start_time, count = report.JsonLines(json_to), monotonic(), 0
 
     def show() -> int:
         nonlocal count
         if out is not None:
             require_writable_folder(Path(out))
-        for scenario in enumerated(options):
+        for scenario in generate_scenarios(options):
             count += 1
             lines.add(as_json_output(scenario))
             if out is not None:
@@ -317,12 +319,12 @@ def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) 
                 report.say(f"{scenario.name}  {scenario.title}")
         return count
 
-    code = outcome(show, options)
+    code = run_enumeration(show, options)
     if count:
         where = f", written to {out}" if out is not None else ""
         report.warn(
             f"{'interrupted after ' if code is ExitCode.INTERRUPTED else ''}{count:,}"
-            f" scenarios{where}, {monotonic() - began:.1f} s"
+            f" scenarios{where}, {monotonic() - start_time:.1f} s"
         )
     sys.exit(ExitCode.HOLDS if code is None else code)
 
@@ -331,16 +333,14 @@ def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) 
 
 
 def check_all(options: CheckOptions, json_to: str | None, traces: str | None) -> None:
-    """Explore each scenario to the end and say how many violate
-    what, and the distinct causes; exits.
-    """
+    """Check every scenario, summarize the violations by property and cause, then exit."""
     from roamcheck.checker.files import require_writable_folder
     from roamcheck.checker.pubsub.enumeration import batch
 
-    lines, began, tally, written = (
+    lines, start_time, summary, written = (
         report.JsonLines(json_to),
         monotonic(),
-        batch.Tally(),
+        batch.BatchSummary(),
         dict[Any, Path](),
     )
     folder = traces if traces is not None else (None if lines.quiet else "roamcheck-traces")
@@ -348,7 +348,7 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
     def explore() -> int:
         if folder is not None:
             require_writable_folder(Path(folder))
-        task = batch.Task(
+        task = batch.BatchOptions(
             partial(to_config, options=options),
             options["mutant"],
             options["max_states"],
@@ -356,38 +356,40 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
             not options["no_reduction"],
             int(options["fingerprint_bits"]),
         )
-        for finding in batch.findings(enumerated(options), task, options["workers"]):
-            tally.add(finding)
-            lines.add(batch.finding_record(finding))
+        for result in batch.check_scenarios(generate_scenarios(options), task, options["workers"]):
+            summary.add(result)
+            lines.add(batch.result_record(result))
             check_interrupt()
-        return tally.scenarios
+        return summary.scenarios
 
-    code, seconds = outcome(explore, options), monotonic() - began
-    complete = code is None and (options["at_most"] is None or tally.scenarios < options["at_most"])
+    code, seconds = run_enumeration(explore, options), monotonic() - start_time
+    complete = code is None and (
+        options["at_most"] is None or summary.scenarios < options["at_most"]
+    )
     if code is ExitCode.INTERRUPTED:
         report.warn("interrupted; this is what was found so far")
     try:
-        if tally.scenarios:
-            lines.add(batch.tally_record(tally, complete, seconds))
-            written = write_examples(tally, options, folder)
+        if summary.scenarios:
+            lines.add(batch.summary_record(summary, complete, seconds))
+            written = write_examples(summary, options, folder)
         lines.close()
     except RoamcheckError as error:
         code = refuse(error)
-    if tally.scenarios and not lines.quiet:
-        report.print_enumeration_summary(tally, complete, seconds, written)
-    for name, why in tally.failed:
-        report.warn(f"error: {name}: the model failed: {why}")
-    sys.exit(tally.exit_code if code is None else code)
+    if summary.scenarios and not lines.quiet:
+        report.print_enumeration_summary(summary, complete, seconds, written)
+    for name, reason in summary.failed:
+        report.warn(f"error: {name}: the model failed: {reason}")
+    sys.exit(summary.exit_code if code is None else code)
 
 
-def write_examples(tally: Any, options: CheckOptions, folder: str | None) -> dict[Any, Path]:
-    """A trace of the smallest example of each cause; by cause, where it is.  Raises FileError."""
-    # a trace is replayed by the algorithms as printed
-    if folder is None or not tally.causes or options["mutant"] is not None:
+def write_examples(summary: Any, options: CheckOptions, folder: str | None) -> dict[Any, Path]:
+    """Save the shortest trace of each cause and return the paths by cause. Raises FileError."""
+    # Replay uses the unmodified algorithms, so a mutant's traces are not saved.
+    if folder is None or not summary.causes or options["mutant"] is not None:
         return {}
     traces, saved, paths = TraceFolder(Path(folder)), dict[str, dict[str, Path]](), {}
     limits = EngineOptions(options["max_states"], options["max_depth"], reduce=False)
-    for cause, example in tally.ordered():
+    for cause, example in summary.ordered():
         name = example.scenario.name
         if name not in saved:
             result = check_system(load_target(example.scenario, options), options=limits)

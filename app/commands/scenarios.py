@@ -1,4 +1,4 @@
-"""`roamcheck scenarios`: list them, show or validate some, or enumerate all within bounds."""
+"""`roamcheck scenarios`: list, show, validate or enumerate scenarios."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def scenarios_list(context: click.Context, json_to: str | None) -> None:
 @click.argument("file")
 @common_options
 def scenarios_show(file: str, json_to: str | None) -> None:
-    """Print FILE (or the bundled scenario of that name) as it was understood, in canonical form."""
+    """Print a scenario file or bundled scenario in canonical form."""
     lines = report.JsonLines(json_to)
     try:
         require_scenario(file, "scenarios show")
@@ -93,9 +93,7 @@ def scenarios_show(file: str, json_to: str | None) -> None:
 @click.argument("files", nargs=-1, required=True, metavar="FILE…")
 @common_options
 def scenarios_validate(files: tuple[str, ...], json_to: str | None) -> None:
-    """Check that each FILE is a scenario that makes sense; say what is
-    wrong in one line, or warn of what is odd.
-    """
+    """Validate each scenario FILE and print its errors and warnings."""
     lines, code = report.JsonLines(json_to), ExitCode.HOLDS
     for file in files:
         try:

@@ -27,7 +27,7 @@ from roamcheck.app.options import (
 from roamcheck.checker import loader
 from roamcheck.checker.options import MAX_RUN_LENGTH, STRATEGIES
 from roamcheck.checker.result import Result
-from roamcheck.checker.sampling.sampler import Sampled
+from roamcheck.checker.sampling.sampler import SamplingProgress
 from roamcheck.checker.verdict import ExitCode
 
 from .results import Reporter
@@ -201,7 +201,7 @@ def search_target(
     return result.exit_code
 
 
-def progress_text(progress: Sampled) -> str:
+def progress_text(progress: SamplingProgress) -> str:
     rate = progress.steps / progress.seconds if progress.seconds else 0
     return (
         f"{progress.examples:,} of {progress.of:,} runs, {progress.steps:,} steps,"

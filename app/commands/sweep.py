@@ -39,7 +39,13 @@ from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 
-from .enumerate import SIZES, enumerated, enumeration_options, outcome, reject_enumeration_bounds
+from .enumerate import (
+    SIZES,
+    enumeration_options,
+    generate_scenarios,
+    reject_enumeration_bounds,
+    run_enumeration,
+)
 
 ALL, NONE = "all", "none"
 SEEDS = 3
@@ -318,13 +324,13 @@ def gather(scenarios: tuple[str, ...], options: SweepOptions) -> tuple[list[Any]
     sources: list[Source] = []
 
     def enumerate_all() -> int:
-        found = [Source("enumerated", scenario) for scenario in enumerated(options)]
+        found = [Source("enumerated", scenario) for scenario in generate_scenarios(options)]
         sources.extend(found)
         return len(found)
 
     try:
         sources += list(given(scenarios, options))
-        code = outcome(enumerate_all, options) if options["enumerating"] else None
+        code = run_enumeration(enumerate_all, options) if options["enumerating"] else None
         return list(questions(sources, to_axes(options))) if code is None else [], code
     except RoamcheckError as error:
         return [], refuse(error)

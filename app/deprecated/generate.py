@@ -15,7 +15,7 @@ from roamcheck.app.options import (
     load_target,
 )
 from roamcheck.checker.files import write_text
-from roamcheck.checker.pubsub.random_scenarios import Bounds, draw
+from roamcheck.checker.pubsub.random_scenarios import Bounds, draw_scenario
 from roamcheck.checker.sampling import search
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.model.scenario import Scenario, to_toml
@@ -46,7 +46,7 @@ def draw_scenarios(options: SearchOptions) -> list[Scenario]:
     if protocol not in PROTOCOLS:
         raise UsageError(f"unknown protocol {protocol!r}; choose from {', '.join(PROTOCOLS)}")
     bounds = Bounds(count, options["brokers"], options["subscribers"], options["budget"])
-    make = partial(draw, bounds=bounds, protocol=protocol)
+    make = partial(draw_scenario, bounds=bounds, protocol=protocol)
     if options["strategy"] == "hypothesis":
         scenarios: list[Scenario] = search.import_hypothesis_guide().drawn(
             make, count, options["seed"]

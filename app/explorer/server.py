@@ -24,7 +24,7 @@ from roamcheck.checker.engines import auto
 from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.outlook import LIVENESS_KINDS, SUPPORTED_KINDS, Lookahead
 from roamcheck.checker.result import Result
-from roamcheck.checker.sampling.lazy_graph import Graph
+from roamcheck.checker.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.system import T
 from roamcheck.checker.traces.replay import (
     Execution,
@@ -85,7 +85,7 @@ class Explorer:
             for step in model.steps
         ]
         self.counterexamples = {name: path_in(model, trace) for name, trace in self.traces.items()}
-        self.graph = Graph(self.model)
+        self.graph = LazyGraph(self.model)
         max_states = max(200, LOOKAHEAD_BUDGET // max(1, len(self.model.steps)))  # states
         self.lookaheads = {
             prop.name: Lookahead(self.model, prop, max_states, self.graph)
@@ -187,7 +187,7 @@ class Explorer:
     def successor_steps(self, trace: Trace) -> Iterator[TraceStep]:
         """Yield the steps that can follow the trace, numbered as rows of the chart."""
         state, has_failed = trace.vectors[-1], trace.steps and trace.steps[-1].error
-        indices = [] if has_failed else self.graph.enabled(self.graph.of(state))
+        indices = [] if has_failed else self.graph.enabled(self.graph.node_of(state))
         for number, index in enumerate(indices, trace.length + 2):
             step = execute_step(self.system.presenter, self.model, number, index, state)
             assert isinstance(step, TraceStep)
@@ -284,7 +284,7 @@ class Explorer:
         """Return, for each property violated so far, the first step that violates it."""
         first_steps = {}
         for name, lookahead in self.lookaheads.items():
-            nodes = (lookahead.graph.of(state) for state in states)
+            nodes = (lookahead.graph.node_of(state) for state in states)
             number = next((n for n, node in enumerate(nodes) if lookahead.violation_in(node)), None)
             if number is not None:
                 first_steps[name] = number

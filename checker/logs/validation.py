@@ -17,7 +17,7 @@ from typing import Any
 
 from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.filenames import log_file_name
-from roamcheck.checker.sampling.lazy_graph import Graph
+from roamcheck.checker.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.sampling.monitor import Finding, Monitor
 from roamcheck.checker.system import System
 from roamcheck.checker.traces.replay import Execution, build_trace
@@ -222,17 +222,17 @@ def check_properties(model: Model, layout: NodeLayout, explanation: LogMatch) ->
     """Check the properties in every state of the execution that matches the logs."""
     if not model.properties:
         return {}
-    monitor, state = Monitor(Graph(model)), model.initial_states[explanation.initial]
+    monitor, state = Monitor(LazyGraph(model)), model.initial_states[explanation.initial]
     is_network = not isinstance(layout, World)  # where a node's step disproves quiescence
     for index in explanation.steps:
         step = model.steps[index]
-        monitor.observe(monitor.graph.of(state), is_busy=is_network and step.kind.is_node_step)
+        monitor.observe(monitor.graph.node_of(state), is_busy=is_network and step.kind.is_node_step)
         after = fire(model, step, state)
         assert not isinstance(after, Disabled)
         state = after
         if len(monitor.graph.nodes) > MAX_CACHED_STATES:
             monitor.clear_cache()
-    last = monitor.graph.of(state)
+    last = monitor.graph.node_of(state)
     monitor.observe(last)
     monitor.finish(last)
     return {

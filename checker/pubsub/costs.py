@@ -1,14 +1,13 @@
-"""What a protocol costs over all runs (`check --cost`): the greatest number of messages, and the
-longest chains in which one message leads to another.
+"""Worst-case message count and longest causal chains over all executions (`check --cost`).
 
-A run is a path through the finite graph of states.  A state holds *items*: the messages under way,
-and the events that brokers keep.  A step leads from an item to those that come of it, so a chain is
-a path from item to item.  Both questions ask for the heaviest path of a finite graph.  There is
-none where a path can go round and gain.
+Each state holds *items*: in-flight messages and events stored at brokers. A step connects an item
+to the items that it causes. An execution is a path of states and a causal chain is a path of items,
+so both costs are longest-path problems on a finite weighted graph. A cost is unbounded if a cycle
+of positive weight is reachable.
 
-An event comes of whatever held it before the step: it bears a mark, so that nothing here knows what
-brokers do with events.  Any other message comes of the one that its sender has just taken.  If
-there is none, a chain begins.
+Events are followed by taint tracking (`TaggedEvent`), so this module need not know how brokers
+handle them. Any other message is caused by the message that its sender just received; if there is
+none, it starts a chain.
 """
 
 from __future__ import annotations
@@ -38,229 +37,261 @@ from roamcheck.spec.messages import KINDS, EventId, Frame, Message, PubFor, Rep,
 from .config import ScenarioConfig
 
 Observe = Callable[[Progress], None]
-MOST = 20_000  # states
-# A chain as one number, so that the longest has the largest: its links, those between brokers, and
-# what brokers have to do.
-LINK, BETWEEN = 1 << 40, 1 << 20
+DEFAULT_MAX_STATES = 20_000
+# A chain is packed into one integer that compares lexicographically: total links, broker links,
+# matchings.
+LINK_WEIGHT, BROKER_LINK_WEIGHT = 1 << 40, 1 << 20
 
 
 class Chain(NamedTuple):
-    """How long one thing leads to another."""
+    """The length of a causal chain of messages."""
 
     client_links: int
     broker_links: int
-    matchings: int  # brokers that match the event; of other messages: that handle one
+    matchings: int  # brokers that match the event, or that handle a message without one
 
 
 @dataclass(frozen=True, slots=True)
 class Cost:
-    """The most over all runs; None: there is no most, since a run goes round for ever."""
+    """Maximum costs over all executions. None means unbounded."""
 
     messages: int | None
-    chains: Mapping[str, Chain | None]  # by the kind of message that begins them
+    chains: Mapping[str, Chain | None]  # by the kind of the first message
 
 
-class Marked(str):
-    """An event that knows the node of its item."""
+class TaggedEvent(str):
+    """An event id tagged with the graph node of the item that holds it."""
 
     __slots__ = ("node",)
     node: int
 
-    def __new__(cls, event: str, node: int) -> Marked:
-        marked = super().__new__(cls, event)
-        marked.node = node
-        return marked
+    def __new__(cls, event: str, node: int) -> TaggedEvent:
+        tagged = super().__new__(cls, event)
+        tagged.node = node
+        return tagged
 
 
 @dataclass
-class Items:
-    """The graph of all items.  Node 0 is where chains end; each state has a node for the run, and
-    one for each of its items.
+class CausalGraph:
+    """A weighted graph with one node per state, followed by one node per item of that state.
+
+    Node 0 is the sink where all chains end.
     """
 
-    question: ScenarioConfig
-    search: Any  # its states are rows
+    config: ScenarioConfig
+    search: Any
     graph: Adjacency = field(default_factory=Adjacency)
     weights: list[int] = field(default_factory=list)  # by edge
-    sent: list[Any] = field(default_factory=list)  # what is under way at the beginning
-    # by the kind of message: the nodes where chains begin
-    begins: defaultdict[str, set[int]] = field(default_factory=lambda: defaultdict(set))
-    sizes: dict[int, int] = field(default_factory=dict)  # how many items: by the number of a value
-    # of the state that is looked at: its items, and the node of a message by its id
-    held: dict[Slot, Sequence[Any]] = field(default_factory=dict)
-    nodes: dict[int, int] = field(default_factory=dict)
+    initial_items: list[Any] = field(default_factory=list)
+    # Nodes that start a chain, by message kind.
+    chain_starts: defaultdict[str, set[int]] = field(default_factory=lambda: defaultdict(set))
+    item_counts: dict[int, int] = field(default_factory=dict)  # by interned value id
+    # For the state being expanded: its items by slot, and each message's node by id().
+    current_items: dict[Slot, Sequence[Any]] = field(default_factory=dict)
+    message_nodes: dict[int, int] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        w = self.question.world()
-        self.brokers, self.channels = {*w.broker.values()}, {*w.channel.values()}
-        self.clients = {*w.subscriber, *w.publisher}
-        # what comes back has slots of its own
-        self.slots = sorted(self.brokers | self.channels | {w.slot[name] for name in w.pending})
-        self.doubted = {w.slot["in doubt", *way] for way in w.doubted}
+        world = self.config.world()
+        self.brokers, self.channels = {*world.broker.values()}, {*world.channel.values()}
+        self.clients = {*world.subscriber, *world.publisher}
+        # Returned messages have separate slots.
+        self.slots = sorted(
+            self.brokers | self.channels | {world.slot[name] for name in world.pending}
+        )
+        self.in_doubt_slots = {world.slot["in doubt", *channel] for channel in world.doubted}
 
-    def connect(self, observe: Observe | None) -> None:
-        """Find all nodes and edges."""
-        due = monotonic()
-        search, sizes, first = self.search, self.sizes, [1]
+    def build_edges(self, observe: Observe | None) -> None:
+        """Number the nodes and add the edges of every explored transition."""
+        next_report = monotonic()
+        search, sizes, offsets = self.search, self.item_counts, [1]
         for row in search.states:
             for slot in self.slots:
                 if row[slot] not in sizes:
                     sizes[row[slot]] = len(self.items(slot, search.values[row[slot]]))
-            first.append(first[-1] + 1 + sum(sizes[row[slot]] for slot in self.slots))
-        begin = search.state(search.states[0])
-        self.sent = [item for slot in self.slots for item in self.items(slot, begin[slot])]
-        for node, item in enumerate(self.sent, first[0] + 1):
-            self.begins[kind(item)].add(node)
+            offsets.append(offsets[-1] + 1 + sum(sizes[row[slot]] for slot in self.slots))
+        initial = search.state(search.states[0])
+        self.initial_items = [
+            item for slot in self.slots for item in self.items(slot, initial[slot])
+        ]
+        for node, item in enumerate(self.initial_items, offsets[0] + 1):
+            self.chain_starts[kind(item)].add(node)
         self.graph.out.extend([0, 0])
         for i, row in enumerate(search.states):
-            edges: list[list[tuple[int, int]]] = [[] for _ in range(first[i], first[i + 1])]
-            state = self.marked(row, first[i] + 1)
-            if observe is not None and (now := monotonic()) >= due:
-                left, taken = len(search.states) - i, now - search.began
-                observe(Progress(i, len(self.weights), left, search.depth(i), taken))
-                due = now + OFTEN
-            for number, after in search.onward(row, bool(search.quiescent[i])):
-                there = first[search.number[after]]
-                for source, target, weight in self.leads(number, state, after, there):
-                    edges[(source or first[i]) - first[i]].append((target, weight))
-            for one in edges:
-                self.graph.targets.extend([target for target, _ in one])
-                self.weights += [weight for _, weight in one]
+            edges: list[list[tuple[int, int]]] = [[] for _ in range(offsets[i], offsets[i + 1])]
+            state = self.tagged_state(row, offsets[i] + 1)
+            if observe is not None and (now := monotonic()) >= next_report:
+                remaining, elapsed = len(search.states) - i, now - search.began
+                observe(Progress(i, len(self.weights), remaining, search.depth(i), elapsed))
+                next_report = now + OFTEN
+            for step_index, after in search.onward(row, bool(search.quiescent[i])):
+                target_offset = offsets[search.number[after]]
+                for source, target, weight in self.step_edges(
+                    step_index, state, after, target_offset
+                ):
+                    edges[(source or offsets[i]) - offsets[i]].append((target, weight))
+            for outgoing in edges:
+                self.graph.targets.extend([target for target, _ in outgoing])
+                self.weights += [weight for _, weight in outgoing]
                 self.graph.out.append(len(self.weights))
 
     def items(self, slot: Slot, value: Any) -> Sequence[Any]:
-        """The events that a broker keeps, or the messages of a link."""
+        """Return the events stored at a broker, or the messages in a channel."""
         if slot not in self.brokers:
             return value  # type: ignore[no-any-return]
-        found: list[str] = []
-        changed(value, None, lambda event: found.append(event) or event)  # type: ignore[func-returns-value]
-        return found
+        events: list[str] = []
+        map_events(value, None, lambda event: events.append(event) or event)  # type: ignore[func-returns-value]
+        return events
 
-    def marked(self, row: Row, node: int) -> State:
-        """The state, whose items know their nodes, from `node` on."""
-        state, numbers = self.search.state(row), count(node)
-        marked: list[Any] = list(state)
-        self.nodes.clear()
-        full = [slot for slot in self.slots if self.sizes[row[slot]]]
-        for slot in full:
+    def tagged_state(self, row: Row, first_node: int) -> State:
+        """Return a copy of the state whose items are numbered from `first_node`."""
+        state, numbers = self.search.state(row), count(first_node)
+        tagged: list[Any] = list(state)
+        self.message_nodes.clear()
+        occupied = [slot for slot in self.slots if self.item_counts[row[slot]]]
+        for slot in occupied:
             if slot in self.brokers:
-                marked[slot] = changed(
-                    state[slot], None, lambda event: Marked(event, next(numbers))
+                tagged[slot] = map_events(
+                    state[slot], None, lambda event: TaggedEvent(event, next(numbers))
                 )
                 continue
             copies = []
             for message in state[slot]:
                 number = next(numbers)
-                copies.append(changed(message, None, partial(Marked, node=number)))
-                self.nodes[id(copies[-1])] = number
-            marked[slot] = tuple(copies)
-        self.held = {slot: self.items(slot, marked[slot]) for slot in full}
-        return tuple(marked)
+                copies.append(map_events(message, None, partial(TaggedEvent, node=number)))
+                self.message_nodes[id(copies[-1])] = number
+            tagged[slot] = tuple(copies)
+        self.current_items = {slot: self.items(slot, tagged[slot]) for slot in occupied}
+        return tuple(tagged)
 
-    def leads(
-        self, number: int, state: State, row: Row, there: int
+    def step_edges(
+        self, step_index: int, state: State, row: Row, target_offset: int
     ) -> Iterator[tuple[int, int, int]]:
-        """The edges of a step to the state of a row, whose nodes begin at `there`: source (0: the
-        run), target and weight.
+        """Yield (source, target, weight) for a transition from `state` to `row`.
+
+        The successor's nodes start at `target_offset`. Source 0 stands for the node of `state`
+        itself.
         """
-        step = self.search.model.steps[number]
-        takes, head, gain = step.touches.takes, 0, 0
+        step = self.search.model.steps[step_index]
+        takes, head, weight = step.footprint.takes, 0, 0
         if takes is not None:
             message = state[takes][0]
-            head = self.nodes[id(message)]
+            head = self.message_nodes[id(message)]
             if step.action == "deliver":
-                gain = self.gain(step, message)
-                yield head, 0, gain
-        after, sent, node = fire(self.search.model, step, state), 0, there
+                weight = self.delivery_weight(step, message)
+                yield head, 0, weight
+        after, sent, node = fire(self.search.model, step, state), 0, target_offset
         assert isinstance(after, tuple)
-        for slot in [slot for slot in self.slots if self.sizes[row[slot]]]:
-            same = after[slot] is state[slot]
-            for item in self.held[slot] if same else self.items(slot, after[slot]):
+        for slot in [slot for slot in self.slots if self.item_counts[row[slot]]]:
+            is_unchanged = after[slot] is state[slot]
+            for item in self.current_items[slot] if is_unchanged else self.items(slot, after[slot]):
                 node += 1
-                known = self.nodes.get(id(item), 0)  # it was there, or is the one taken, sent on
-                sent += slot in self.channels and known in (0, head)
+                previous = self.message_nodes.get(
+                    id(item), 0
+                )  # non-zero if still queued or forwarded
+                sent += slot in self.channels and previous in (0, head)
                 event = item if slot in self.brokers else event_of(item)
                 if event is not None:
                     source = getattr(event, "node", 0)
                 else:
-                    source = known or (head if gain else 0)
+                    source = previous or (head if weight else 0)
                 if source:
-                    yield source, node, gain * (source == head and slot not in self.doubted)
+                    yield (
+                        source,
+                        node,
+                        weight * (source == head and slot not in self.in_doubt_slots),
+                    )
                 else:
-                    self.begins[kind(item)].add(node)
-        yield 0, there, sent
+                    self.chain_starts[kind(item)].add(node)
+        yield 0, target_offset, sent
 
-    def gain(self, step: Step, message: Message) -> int:
-        """What a chain gains when a message arrives."""
+    def delivery_weight(self, step: Step, message: Message) -> int:
+        """Return the packed weight that delivering `message` adds to its chain."""
         ends = dict(step.arguments)
         inner = message.message if isinstance(message, Frame) else message
         matched = isinstance(inner, Rep | PubFor) or bool(getattr(inner, "matched", ()))
-        between = not self.clients & {ends["from"], ends["to"]}
-        return LINK + BETWEEN * between + (ends["to"] not in self.clients and not matched)
+        is_broker_link = not self.clients & {ends["from"], ends["to"]}
+        return (
+            LINK_WEIGHT
+            + BROKER_LINK_WEIGHT * is_broker_link
+            + (ends["to"] not in self.clients and not matched)
+        )
 
 
-def cost(question: ScenarioConfig, most: int = MOST, observe: Observe | None = None) -> Cost | str:
-    """The cost over all runs, or why it is unknown.  Raises UsageError."""
-    see_that_it_counts(question)
-    search = MemoizedSearch(build(question.world(), ()), most, None, False)
+def worst_case_cost(
+    config: ScenarioConfig, max_states: int = DEFAULT_MAX_STATES, observe: Observe | None = None
+) -> Cost | str:
+    """Return the maximum cost over all executions, or the reason why it is unknown.
+
+    Raises UsageError.
+    """
+    require_countable_messages(config)
+    search = MemoizedSearch(build(config.world(), ()), max_states, None, False)
     explored = search.explore(observe)
     if explored.failed is not None:
         return f"a step fails: {explored.failed}"
     if not explored.complete:
-        return "interrupted" if explored.interrupted else f"there are more than {most:,} states"
-    found = Items(question, search)
-    found.connect(observe)
-    heaviest = longest(found.graph, found.weights)
-    messages = len(found.sent) + heaviest[1]
+        return (
+            "interrupted" if explored.interrupted else f"there are more than {max_states:,} states"
+        )
+    causal = CausalGraph(config, search)
+    causal.build_edges(observe)
+    path_weights = longest_paths(causal.graph, causal.weights)
+    messages = len(causal.initial_items) + path_weights[1]
     chains = {
-        name: max(heaviest[node] for node in found.begins[name])
+        name: max(path_weights[node] for node in causal.chain_starts[name])
         for name in dict.fromkeys(KINDS.values())
-        if name in found.begins
+        if name in causal.chain_starts
     }
     return Cost(
         None if messages == inf else int(messages),
-        {name: None if chain == inf else unpacked(int(chain)) for name, chain in chains.items()},
+        {
+            name: None if chain == inf else unpack_chain(int(chain))
+            for name, chain in chains.items()
+        },
     )
 
 
-def see_that_it_counts(question: ScenarioConfig) -> None:
-    """Raises UsageError where messages cannot be counted."""
-    if question.assume.client_links == "instant":
+def require_countable_messages(config: ScenarioConfig) -> None:
+    """Raise UsageError if the scenario has messages that do not pass through channels."""
+    if config.assume.client_links == "instant":
         raise UsageError("--cost counts what is on links: say --client-links queued")
-    if question.scenario.overlay is not None:
+    if config.scenario.overlay is not None:
         raise UsageError(
             "--cost counts no heartbeats: leave it out where the overlay is one by messages"
         )
 
 
-def unpacked(chain: int) -> Chain:
-    """The numbers that are in one."""
-    links, rest = divmod(chain, LINK)
-    between, work = divmod(rest, BETWEEN)
-    return Chain(links - between, between, work)
+def unpack_chain(weight: int) -> Chain:
+    """Decode a packed path weight."""
+    links, rest = divmod(weight, LINK_WEIGHT)
+    broker_links, matchings = divmod(rest, BROKER_LINK_WEIGHT)
+    return Chain(links - broker_links, broker_links, matchings)
 
 
-def longest(graph: Adjacency, weights: list[int]) -> list[float]:
-    """By node, the weight of the heaviest path from there; inf where one goes round and gains."""
+def longest_paths(graph: Adjacency, weights: list[int]) -> list[float]:
+    """Return the maximum path weight from each node, by Bellman-Ford relaxation.
+
+    Nodes that can reach a strongly connected component with a positive edge get `inf`.
+    """
     heaviest: list[float] = [0] * (len(graph.out) - 1)
     for component in cyclic_sccs(range(len(heaviest)), graph.successors):
-        inside = [
+        cycle_weights = [
             weights[edge]
             for node in component
             for edge in range(graph.out[node], graph.out[node + 1])
             if graph.targets[edge] in component
         ]
-        if any(inside):
+        if any(cycle_weights):
             for node in component:
                 heaviest[node] = inf
-    changes = True
-    while changes:  # most edges lead to a node of a higher number
-        changes = False
+    improved = True
+    while improved:  # reverse order converges fast, because most edges point to later nodes
+        improved = False
         for node in reversed(range(len(heaviest))):
             for edge in range(graph.out[node], graph.out[node + 1]):
-                onward = weights[edge] + heaviest[graph.targets[edge]]
-                if onward > heaviest[node]:
-                    heaviest[node], changes = onward, True
+                candidate = weights[edge] + heaviest[graph.targets[edge]]
+                if candidate > heaviest[node]:
+                    heaviest[node], improved = candidate, True
     return heaviest
 
 
@@ -268,34 +299,36 @@ def longest(graph: Adjacency, weights: list[int]) -> list[float]:
 
 
 def event_of(message: Any) -> str | None:
-    """The event that a message carries."""
+    """Return the event that a message carries, if any."""
     return getattr(getattr(message, "message", message), "event", None)
 
 
-def changed(value: Any, hint: Any, change: Callable[[str], str]) -> Any:
-    """A copy of a value of this type, with each event in it changed."""
+def map_events(value: Any, hint: Any, function: Callable[[str], str]) -> Any:
+    """Return a copy of `value`, of type `hint`, with `function` applied to every event id in it."""
     if hint is EventId:
-        return change(value)
-    of: Any = type(value)
-    if is_dataclass(of) or hasattr(of, "_fields"):
+        return function(value)
+    value_type: Any = type(value)
+    if is_dataclass(value_type) or hasattr(value_type, "_fields"):
         parts = {
-            name: changed(getattr(value, name), part, change)
-            for name, part in hints(of)
-            if may_hold(part)
+            name: map_events(getattr(value, name), part, function)
+            for name, part in hints(value_type)
+            if can_contain_event(part)
         }
-        return replace(value, **parts) if is_dataclass(of) else value._replace(**parts)
+        return replace(value, **parts) if is_dataclass(value_type) else value._replace(**parts)
     if isinstance(value, tuple):
-        kinds = get_args(hint)
-        kinds = kinds[:1] * len(value) if kinds[-1] is ... else kinds
-        return tuple(changed(one, part, change) for one, part in zip(value, kinds, strict=True))
+        item_hints = get_args(hint)
+        item_hints = item_hints[:1] * len(value) if item_hints[-1] is ... else item_hints
+        return tuple(
+            map_events(item, part, function) for item, part in zip(value, item_hints, strict=True)
+        )
     return value
 
 
 @cache
-def may_hold(hint: Any) -> bool:
-    """A value of this type may hold an event."""
+def can_contain_event(hint: Any) -> bool:
+    """Return whether a value of this type can contain an event id."""
     if hint in (EventId, Message):
         return True
     if is_dataclass(hint) or hasattr(hint, "_fields"):
-        return any(may_hold(part) for _, part in hints(hint))
-    return any(map(may_hold, get_args(hint)))
+        return any(can_contain_event(part) for _, part in hints(hint))
+    return any(map(can_contain_event, get_args(hint)))

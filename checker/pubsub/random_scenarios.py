@@ -1,4 +1,4 @@
-"""Draws small scenarios: a tree of brokers, who is attached where, and what may move freely."""
+"""Generate small random scenarios: a broker tree, client placements and budgets of free moves."""
 
 from __future__ import annotations
 
@@ -8,36 +8,36 @@ from dataclasses import dataclass
 from roamcheck.model.scenario import FORMAT, JSON, Scenario, from_data
 from roamcheck.spec.protocols import PROTOCOLS
 
-Choose = Callable[[int], int]  # below n
-# a free budget, and the move that a protocol has to know for it
-FREE = {"broker-moves": "migrate", "client-moves": "detach"}
+Choose = Callable[[int], int]  # returns an integer in range(n)
+# For each budget of free moves, the move that the protocol must support.
+REQUIRED_MOVES = {"broker-moves": "migrate", "client-moves": "detach"}
 
 
 @dataclass(frozen=True, slots=True)
 class Bounds:
-    """How large the scenarios may be."""
+    """Upper bounds on the number and size of generated scenarios."""
 
     scenarios: int = 100
     brokers: int = 4
     subscribers: int = 1
-    budget: int = 1  # of each sort of free move
+    budget: int = 1  # per kind of free move
 
 
-def draw(choose: Choose, bounds: Bounds, protocol: str) -> Scenario:
-    """A scenario; smaller choices are smaller scenarios."""
+def draw_scenario(choose: Choose, bounds: Bounds, protocol: str) -> Scenario:
+    """Build a scenario from calls to `choose`. Smaller choices give smaller scenarios."""
     brokers = 2 + choose(bounds.brokers - 1)
     parents = [choose(k) for k in range(1, brokers)]
-    places = [choose(brokers) for _ in range(1 + choose(bounds.subscribers))]
-    known = [name for name, move in FREE.items() if move in PROTOCOLS[protocol].moves]
+    homes = [choose(brokers) for _ in range(1 + choose(bounds.subscribers))]
+    supported = [name for name, move in REQUIRED_MOVES.items() if move in PROTOCOLS[protocol].moves]
     free: dict[str, JSON] = {
         "publish": choose(2),
-        **{name: choose(bounds.budget + 1) for name in known},
+        **{name: choose(bounds.budget + 1) for name in supported},
     }
     if not any(free.values()):
         free["publish"] = 1
     filters: list[JSON] = ["f1"]
     subscribers: dict[str, JSON] = {
-        f"s{k}": {"at": f"b{place + 1}", "filters": filters} for k, place in enumerate(places, 1)
+        f"s{k}": {"at": f"b{home + 1}", "filters": filters} for k, home in enumerate(homes, 1)
     }
     data: dict[str, JSON] = {
         "format": FORMAT,

@@ -1,4 +1,4 @@
-"""A solver that leaves interrupts alone, and what is raised when it has no answer."""
+"""Z3 solver setup shared by proofs, enumeration and reachability queries."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ import z3
 
 
 class Undecided(Exception):
-    """Z3 gave up, or the time is up; one line says which."""
+    """Z3 returned `unknown`, the time limit expired, or a result could not be confirmed."""
 
 
 def new_solver(
-    logic: str | None = None, patience: float | None = None, context: z3.Context | None = None
+    logic: str | None = None, timeout: float | None = None, context: z3.Context | None = None
 ) -> z3.Solver:
-    """For a logic of SMT-LIB or any; an answer takes at most `patience` seconds.
+    """Return a solver for an optional SMT-LIB logic, with `timeout` seconds per query.
 
-    Without this, Z3 takes an interrupt for itself, and loses it where it is about to answer.
+    Z3's own Ctrl-C handler is disabled, because it loses interrupts near the end of a query.
     """
     solver = z3.Solver(ctx=context) if logic is None else z3.SolverFor(logic, ctx=context)
     solver.set("ctrl_c", False)
-    if patience is not None:
-        solver.set("timeout", int(1000 * patience))
+    if timeout is not None:
+        solver.set("timeout", int(1000 * timeout))
     return solver

@@ -1,6 +1,8 @@
-"""Searching by runs instead of by states: a graph that is looked up as far as runs go, single runs
-through it, and how what they find is shrunk.
+"""Randomized search for models that are too large to check exhaustively (like TLC's simulation
+mode).
 
-Strategies choose the steps (`checker/sampling/hypothesis_guide.py`,
-`checker/sampling/random_walks.py`); all else is here, and knows only the narrow waist.
+A strategy (`random_walks`, `hypothesis_guide`) chooses the steps of each run through a state graph
+that is built on demand (`lazy_graph`). `sampler` enforces the budget and collects counterexamples,
+and `shrinking` shortens them. The package works on any `Model`. It can refute a property, but never
+prove one.
 """

@@ -1,11 +1,10 @@
-"""Hypothesis chooses: runs are examples of a strategy over the enabled steps, guided by measures,
-and shrunk by it first.
+"""Targeted property-based search: Hypothesis generates runs, maximizes the model's measures and
+does the first shrinking pass.
 
-A run is drawn: first how much it likes each kind of step, then one of the enabled steps after
-the other.  Nothing is drawn where nothing can be chosen, and a run that finds something ends there,
-so that fewer draws are fewer steps; smaller draws are steps that stand earlier in the model, the
-protocol's before the environment's.  The state machines of `hypothesis.stateful` do as much with
-bundles and rules that nothing here needs, at many times the cost per step.
+An example consists of a weight for each group of steps and a sequence of choices among the enabled
+steps. Forced choices draw nothing and a run ends at its first violation, so fewer draws mean fewer
+steps. Smaller draws select earlier steps of the model: protocol steps before environment steps.
+`hypothesis.stateful` could do the same, but its bundles and rules cost many times more per step.
 """
 
 from __future__ import annotations
@@ -21,31 +20,31 @@ from hypothesis import strategies as st
 from hypothesis.database import DirectoryBasedExampleDatabase
 
 from .random_walks import weight_groups
-from .sampler import Choices, Run, Sampler, measured
+from .sampler import Choices, Run, Sampler, peak_measures
 
-# Hypothesis mixes constants of its own and of the modules that it sees into what it draws: none are
-# here
-FAR = 1_700_000_000_000
+# Hypothesis biases draws towards built-in constants and those in loaded modules. None is near this
+# offset.
+DRAW_OFFSET = 1_700_000_000_000
 PHASES = (Phase.reuse, Phase.generate, Phase.target, Phase.shrink)
-LIKINGS = (1, 4, 16, 64, 0)  # 0: not until nothing else is enabled
-Some = TypeVar("Some")
+WEIGHTS = (1, 4, 16, 64, 0)  # 0: taken only when nothing else is enabled
+T = TypeVar("Some")
 
 
-class Breached(Exception):
-    """A run ends in a breach."""
+class ViolationFound(Exception):
+    """Signals to Hypothesis that a run violates a property."""
 
 
-class Interrupts:
-    """Brings an interrupt out of Hypothesis, which takes one in its last
-    replay of what failed for a flaky strategy.
+class InterruptRelay:
+    """Propagates Ctrl-C through Hypothesis, which would report an interrupt during its final replay
+    as a flaky strategy.
     """
 
     def __init__(self) -> None:
         self.first: KeyboardInterrupt | None = None
 
     @contextmanager
-    def noted(self) -> Iterator[None]:
-        """Around whatever Hypothesis calls."""
+    def recording(self) -> Iterator[None]:
+        """Record the first interrupt raised in a callback of Hypothesis."""
         try:
             yield
         except KeyboardInterrupt as interrupt:
@@ -53,14 +52,13 @@ class Interrupts:
             raise
 
     @contextmanager
-    def brought_out(self) -> Iterator[None]:
-        """Around a call of Hypothesis, of which a Breached is no error.
-
-        Raises the first interrupt, whatever was made of it.
+    def reraising(self) -> Iterator[None]:
+        """Wrap a call to Hypothesis: suppress `ViolationFound`, and replace any other error with
+        the recorded interrupt, if there is one.
         """
         try:
             yield
-        except Breached:
+        except ViolationFound:
             pass
         except BaseException:
             if self.first is not None:
@@ -69,34 +67,35 @@ class Interrupts:
 
 
 def guided(
-    sampler: Sampler, number: int, targets: bool = True, database: Path | None = None
+    sampler: Sampler, base_seed: int, targets: bool = True, database: Path | None = None
 ) -> None:
-    """Search until every property has failed or the budget is spent.  `number` is the seed.  Raises
-    Enough.
+    """Search until every property has failed or the budget is spent. Raises StopSampling.
 
-    Each round ends with a breach of properties that have not failed before, or with the budget.
-    With a `database`, a folder, runs that found something are tried first the next time, each in
-    its own round: in a later one they would be forgotten, as nothing that fails.
+    Each round ends at the first violation of a property that has not failed yet. Failing examples
+    are stored under `database` and tried first next time. Each round has its own subfolder, because
+    a later round would delete them as examples that no longer fail.
     """
-    done, which = -1, 0
-    while done < sampler.done:
-        done, which = sampler.done, which + 1
-        kept = (
-            None if database is None else DirectoryBasedExampleDatabase(database / f"round-{which}")
+    previous_runs, round_number = -1, 0
+    while previous_runs < sampler.run_count:
+        previous_runs, round_number = sampler.run_count, round_number + 1
+        round_database = (
+            None
+            if database is None
+            else DirectoryBasedExampleDatabase(database / f"round-{round_number}")
         )
-        attempt(sampler, number + which - 1, targets, kept)
+        run_round(sampler, base_seed + round_number - 1, targets, round_database)
 
 
-def attempt(
-    sampler: Sampler, number: int, targets: bool, database: DirectoryBasedExampleDatabase | None
+def run_round(
+    sampler: Sampler, round_seed: int, targets: bool, database: DirectoryBasedExampleDatabase | None
 ) -> None:
-    """One round."""
-    names = [of.name for of in sampler.measures] if targets else []
-    interrupts = Interrupts()
+    """Run one Hypothesis test against the properties that have not failed yet."""
+    names = [measure.name for measure in sampler.measures] if targets else []
+    interrupts = InterruptRelay()
 
     @settings(
-        # so that it is the sampler that ends the search
-        max_examples=sampler.examples - sampler.done + 1,
+        # One more than the remaining budget, so that the sampler ends the search.
+        max_examples=sampler.examples - sampler.run_count + 1,
         database=database,
         deadline=None,
         phases=[phase for phase in PHASES if targets or phase is not Phase.target],
@@ -105,59 +104,68 @@ def attempt(
         report_multiple_bugs=False,
         print_blob=False,
     )
-    @seed(number)  # below the settings, since it takes the database away
+    @seed(round_seed)  # must be below @settings, because @seed disables the database
     @given(runs(sampler, interrupts))
     def all_runs_are_good(run: Run) -> None:
         if names:
-            for name, value in zip(names, measured(sampler, run.nodes), strict=True):
+            for name, value in zip(names, peak_measures(sampler, run.nodes), strict=True):
                 target(value, label=name)
-        if run.breaches:
-            raise Breached
+        if run.violations:
+            raise ViolationFound
 
-    with interrupts.brought_out():
+    with interrupts.reraising():
         all_runs_are_good()
 
 
-def runs(sampler: Sampler, interrupts: Interrupts) -> st.SearchStrategy[Run]:
-    """Runs of the model, for one round: once one has found something, those
-    that follow are asked the same and not counted.
+def runs(sampler: Sampler, interrupts: InterruptRelay) -> st.SearchStrategy[Run]:
+    """Return the Hypothesis strategy that generates the runs of one round.
+
+    Runs after the first violation are shrink attempts. They check the same properties and do not
+    count against the budget.
     """
-    wanted = frozenset(sampler.open)
+    properties = frozenset(sampler.pending)
 
     @st.composite
     def run(draw: st.DrawFn) -> Run:
-        initial = one_of(draw, range(len(sampler.model.initial_states)))
-        groups = weight_groups(sampler.model, partial(one_of, draw))
-        liking: dict[Hashable, int] = {}
+        initial = draw_item(draw, range(len(sampler.model.initial_states)))
+        groups = weight_groups(sampler.model, partial(draw_item, draw))
+        group_weights: dict[Hashable, int] = {}
         if sampler.model.declares_quiescence:  # stored examples of scenarios draw all weights first
             kinds = dict.fromkeys(groups, 1)
-            liking = {kind: one_of(draw, LIKINGS) for kind in kinds} if len(kinds) > 1 else kinds
+            group_weights = (
+                {kind: draw_item(draw, WEIGHTS) for kind in kinds} if len(kinds) > 1 else kinds
+            )
 
         def choose(choices: Choices) -> int:
             # Drawn on first use, so that an example means the same after the model is rebuilt.
             for step, _ in choices:
-                if groups[step] not in liking:
-                    liking[groups[step]] = one_of(draw, LIKINGS)
-            likings = [liking[groups[step]] for step, _ in choices]
-            return weighed(draw, likings if any(likings) else [1] * len(choices))
+                if groups[step] not in group_weights:
+                    group_weights[groups[step]] = draw_item(draw, WEIGHTS)
+            weights = [group_weights[groups[step]] for step, _ in choices]
+            return draw_weighted_index(draw, weights if any(weights) else [1] * len(choices))
 
-        with interrupts.noted():
-            if sampler.open >= wanted:
+        with interrupts.recording():
+            if sampler.pending >= properties:
                 return sampler.sample(choose, initial)
-            shorter = sampler.again(choose, wanted, initial)
-            sampler.keep(shorter)
+            shorter = sampler.execute(choose, properties, initial)
+            sampler.record(shorter)
             return shorter
 
     return run()
 
 
-def drawn(make: Callable[[Callable[[int], int]], Some], count: int, number: int) -> list[Some]:
-    """So many things made of choices below n, simple ones first; fewer where there are no more."""
-    found: list[Some] = []
+def generate_examples(
+    make: Callable[[Callable[[int], int]], T], count: int, random_seed: int
+) -> list[T]:
+    """Return up to `count` results of `make`, simplest first.
+
+    `make` receives a function that draws an integer in `range(n)`.
+    """
+    examples: list[T] = []
 
     @st.composite
-    def things(draw: st.DrawFn) -> Some:
-        return make(lambda n: one_of(draw, range(n)))
+    def strategy(draw: st.DrawFn) -> T:
+        return make(lambda n: draw_item(draw, range(n)))
 
     @settings(
         max_examples=count,
@@ -168,30 +176,30 @@ def drawn(make: Callable[[Callable[[int], int]], Some], count: int, number: int)
         suppress_health_check=list(HealthCheck),
         print_blob=False,
     )
-    @seed(number)
-    @given(things())
-    def keep(thing: Some) -> None:
-        found.append(thing)
+    @seed(random_seed)
+    @given(strategy())
+    def collect(example: T) -> None:
+        examples.append(example)
 
-    keep()
-    return found
-
-
-def weighed(draw: st.DrawFn, weights: Sequence[int]) -> int:
-    """A place, by its weight; the first one that has any where Hypothesis shrinks to."""
-    place, drawn = 0, one_of(draw, range(sum(weights)))
-    while drawn >= weights[place]:
-        drawn -= weights[place]
-        place += 1
-    return place
+    collect()
+    return examples
 
 
-def one_of(draw: st.DrawFn, of: Sequence[Some]) -> Some:
-    """One of these; the first where there is no choice, and where Hypothesis shrinks to."""
-    return of[draw(below(len(of))) - FAR] if len(of) > 1 else of[0]
+def draw_weighted_index(draw: st.DrawFn, weights: Sequence[int]) -> int:
+    """Draw an index in proportion to its weight. Shrinks to the first non-zero weight."""
+    index, remainder = 0, draw_item(draw, range(sum(weights)))
+    while remainder >= weights[index]:
+        remainder -= weights[index]
+        index += 1
+    return index
+
+
+def draw_item(draw: st.DrawFn, items: Sequence[T]) -> T:
+    """Draw one of `items`, shrinking towards the first. A single item needs no draw."""
+    return items[draw(offset_integers(len(items))) - DRAW_OFFSET] if len(items) > 1 else items[0]
 
 
 @cache
-def below(n: int) -> st.SearchStrategy[int]:
-    """n numbers from FAR on."""
-    return st.integers(FAR, FAR + n - 1)
+def offset_integers(n: int) -> st.SearchStrategy[int]:
+    """Return a strategy for the `n` integers that start at `DRAW_OFFSET`."""
+    return st.integers(DRAW_OFFSET, DRAW_OFFSET + n - 1)

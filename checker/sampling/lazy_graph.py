@@ -1,6 +1,7 @@
-"""The graph of a model as far as runs have come, by look-up (`engines/rows.py`).
+"""A state graph that is expanded on demand, using the tables of `engines/memo_tables.py`.
 
-Where a state leads is worked out once.  What is found here is replayed by `fire` before it counts.
+Each state's successors are computed once. Counterexamples found on this graph are replayed with
+`fire` before they are reported.
 """
 
 from __future__ import annotations
@@ -13,10 +14,10 @@ from roamcheck.checker.traces.violations import ReferenceSpace, StateSpace
 from roamcheck.model.interface import Measure, Model, Predicate, Property, PropertyKind, Slot, State
 from roamcheck.spec.violation import Violation
 
-MOST = 200_000  # states kept; beyond them the graph is forgotten and begun anew
+MAX_CACHED_STATES = 200_000  # beyond this, the cache is cleared before the next run
 
 
-class Raised(Exception):
+class HandlerRaised(Exception):
     """A handler raised `cause` in the step with index `step`."""
 
     def __init__(self, step: int, cause: Exception) -> None:
@@ -28,105 +29,109 @@ class Raised(Exception):
 
 
 @dataclass(slots=True, eq=False)
-class Node:
-    """A state that some run has come to."""
+class StateNode:
+    """A visited state. The optional fields are computed on first use."""
 
     row: Row
     quiescent: bool
-    spent: bool
-    # enabled steps in the model's order and where they lead, once asked for
-    out: list[tuple[int, Node]] | None = None
-    breaches: dict[int, Violation] | None = None  # by property: what fails here, once asked for
-    measured: list[float] | None = None  # by measure, once asked for
+    is_budget_spent: bool
+    # (step index, target) for each enabled step, in the model's order
+    successors: list[tuple[int, StateNode]] | None = None
+    violations: dict[int, Violation] | None = None  # by property index
+    measure_values: list[float] | None = None  # by measure index
 
 
-class Graph(StateSpace[Node]):
-    """Grows as runs go on.
+class LazyGraph(StateSpace[StateNode]):
+    """The visited part of a model's state graph.
 
-    `Node`s are the same objects for the same states until the graph is forgotten.
+    Equal states share one `StateNode` until the cache is cleared.
     """
 
     def __init__(self, model: Model, measures: tuple[Measure, ...] = ()) -> None:
         super().__init__(model)
         self.rows = Rows(model)
-        self.measures = [question(of.reads, of.value) for of in measures]
-        self._questions: dict[int, Question] = {}  # by predicate
-        self._asked: dict[tuple[int, tuple[Slot, ...]], tuple[Predicate, ...]] = {}
-        self.nodes: dict[Row, Node] = {}
+        self.measures = [question(measure.reads, measure.value) for measure in measures]
+        self._memoized: dict[int, Question] = {}  # by id() of the predicate
+        self._affected: dict[tuple[int, tuple[Slot, ...]], tuple[Predicate, ...]] = {}
+        self.nodes: dict[Row, StateNode] = {}
 
-    def initial(self, which: int = 0) -> Node:
-        """One of the model's initial states."""
-        if len(self.nodes) > MOST:
+    def initial(self, index: int = 0) -> StateNode:
+        """Return the node of an initial state, clearing the cache first if it is full."""
+        if len(self.nodes) > MAX_CACHED_STATES:
             self.nodes, self.fairness_classes = {}, {}
-        return self.of(self.model.initial_states[which])
+        return self.node_of(self.model.initial_states[index])
 
-    def of(self, state: State) -> Node:
-        """The node of a state in full."""
+    def node_of(self, state: State) -> StateNode:
+        """Return the node of a decoded state."""
         return self.node(self.rows.known_as(state))
 
-    def state(self, node: Node) -> State:
-        """The state in full."""
+    def state(self, node: StateNode) -> State:
+        """Decode a node's state vector."""
         return self.rows.state(node.row)
 
-    def node(self, row: Row) -> Node:
-        """The node of a state."""
-        found = self.nodes.get(row)
-        if found is None:
-            over = bool(self.rows.answer(self.rows.over, row))
-            found = self.nodes[row] = Node(row, self.rows.is_quiescent(row), over)
-        return found
+    def node(self, row: Row) -> StateNode:
+        """Return the node of a state vector, creating it if necessary."""
+        node = self.nodes.get(row)
+        if node is None:
+            is_budget_spent = bool(self.rows.answer(self.rows.over, row))
+            node = self.nodes[row] = StateNode(row, self.rows.is_quiescent(row), is_budget_spent)
+        return node
 
-    def busy(self, node: Node) -> frozenset[Slot]:
-        """The slots that are not idle."""
+    def busy_slots(self, node: StateNode) -> frozenset[Slot]:
+        """Return the slots that are not idle."""
         return self.rows.busy_in(node.row)
 
-    def out(self, node: Node) -> list[tuple[int, Node]]:
-        """The enabled steps, in the model's order, and where they lead.  Raises Raised."""
-        if node.out is None:
+    def successors(self, node: StateNode) -> list[tuple[int, StateNode]]:
+        """Return (step index, target) for each enabled step, in order. Raises HandlerRaised."""
+        if node.successors is None:
             try:
-                ways = list(self.rows.onward(node.row, node.quiescent))
+                transitions = list(self.rows.onward(node.row, node.quiescent))
             except Exception as cause:
                 if not is_handler_failure(self.model, cause):
                     raise
-                raise Raised(self.rows.firing, cause) from cause
-            node.out = [(step, self.node(after)) for step, after in ways]
-        return node.out
+                raise HandlerRaised(self.rows.firing, cause) from cause
+            node.successors = [(step, self.node(after)) for step, after in transitions]
+        return node.successors
 
-    def is_step(self, node: Node, step: int, target: Node) -> bool:
+    def is_step(self, node: StateNode, step: int, target: StateNode) -> bool:
         return not self.model.steps[step].needs_effect or target.row != node.row
 
-    def enabled(self, node: Node) -> list[int]:
+    def enabled(self, node: StateNode) -> list[int]:
         try:
-            return [step for step, target in self.out(node) if self.is_step(node, step, target)]
-        except Raised:
+            return [
+                step for step, target in self.successors(node) if self.is_step(node, step, target)
+            ]
+        except HandlerRaised:
             return [*ReferenceSpace(self.model).enabled(self.state(node))]
 
-    def evaluate(self, predicate: Predicate, node: Node) -> Violation | None:
-        return self.breach((predicate,), node.row)
+    def evaluate(self, predicate: Predicate, node: StateNode) -> Violation | None:
+        return self.first_violation((predicate,), node.row)
 
-    def is_quiescent(self, node: Node) -> bool:
+    def is_quiescent(self, node: StateNode) -> bool:
         return node.quiescent if self.model.declares_quiescence else super().is_quiescent(node)
 
-    def is_terminal(self, node: Node) -> bool:
+    def is_terminal(self, node: StateNode) -> bool:
         return (
-            node.quiescent and node.spent
+            node.quiescent and node.is_budget_spent
             if self.model.declares_quiescence
             else super().is_terminal(node)
         )
 
-    def is_within(self, node: Node) -> bool:
+    def is_within(self, node: StateNode) -> bool:
         """Return whether the state satisfies the model's state constraint."""
-        return self.breach(self.model.constraints, node.row) is None
+        return self.first_violation(self.model.constraints, node.row) is None
 
-    def choices(self, node: Node) -> list[tuple[int, Node]]:
-        """Return the transitions that an exhaustive search would follow. Raises Raised."""
+    def choices(self, node: StateNode) -> list[tuple[int, StateNode]]:
+        """Return the transitions that an exhaustive search follows. Raises HandlerRaised."""
         if self.model.declares_quiescence:
-            return self.out(node)
+            return self.successors(node)
         return [
-            (s, to) for s, to in self.out(node) if self.is_step(node, s, to) and self.is_within(to)
+            (s, to)
+            for s, to in self.successors(node)
+            if self.is_step(node, s, to) and self.is_within(to)
         ]
 
-    def is_checked(self, prop: Property, node: Node) -> bool:
+    def is_checked(self, prop: Property, node: StateNode) -> bool:
         """Return whether the state alone can violate the property."""
         match prop.kind:
             case PropertyKind.EVERY_STATE | PropertyKind.REACHABILITY:
@@ -137,61 +142,69 @@ class Graph(StateSpace[Node]):
                 return self.is_terminal(node)
         return False
 
-    # ---- what is asked ---------------------------------------------------------------------------
+    # ---- measures and properties -----------------------------------------------------------------
 
-    def measured(self, node: Node) -> list[float]:
-        """The value of each measure in this state."""
-        if node.measured is None:
-            node.measured = [float(self.rows.answer(of, node.row)) for of in self.measures]
-        return node.measured
+    def measure_values(self, node: StateNode) -> list[float]:
+        """Return the value of each measure in this state."""
+        if node.measure_values is None:
+            node.measure_values = [
+                float(self.rows.answer(measure, node.row)) for measure in self.measures
+            ]
+        return node.measure_values
 
-    def breaches(self, node: Node, before: Node | None = None) -> dict[int, Violation]:
-        """What fails in this state, by property; `before` is a state that a
-        step leads here from, where it is known.
+    def violations(
+        self, node: StateNode, predecessor: StateNode | None = None
+    ) -> dict[int, Violation]:
+        """Return the violations in this state, by property index.
+
+        An invariant that held in `predecessor` is evaluated only on the slots that changed.
         """
-        if node.breaches is None:
+        if node.violations is None:
             violations = {}
-            known = None if before is None else before.breaches
-            changed = () if before is None else differing(before.row, node.row)
-            for i, of in enumerate(self.model.properties):
-                if self.is_checked(of, node):
-                    same = (
-                        of.kind is PropertyKind.EVERY_STATE and known is not None and i not in known
+            previous = None if predecessor is None else predecessor.violations
+            changed = () if predecessor is None else changed_slots(predecessor.row, node.row)
+            for i, prop in enumerate(self.model.properties):
+                if self.is_checked(prop, node):
+                    held_before = (
+                        prop.kind is PropertyKind.EVERY_STATE
+                        and previous is not None
+                        and i not in previous
                     )
-                    breach = self.breach(
-                        self._touched(i, changed) if same else of.predicates, node.row
+                    violation = self.first_violation(
+                        self._affected_predicates(i, changed) if held_before else prop.predicates,
+                        node.row,
                     )
-                    if breach is not None:
-                        violations[i] = breach
-            node.breaches = violations
-        return node.breaches
+                    if violation is not None:
+                        violations[i] = violation
+            node.violations = violations
+        return node.violations
 
-    def _touched(self, of: int, changed: tuple[Slot, ...]) -> tuple[Predicate, ...]:
-        """The property's predicates that look at a slot that has changed;
-        where none failed before, only these may.
-        """
-        key = of, changed
-        if key not in self._asked:
-            self._asked[key] = tuple(
+    def _affected_predicates(
+        self, property_index: int, changed: tuple[Slot, ...]
+    ) -> tuple[Predicate, ...]:
+        """Return the property's predicates that read a changed slot."""
+        key = property_index, changed
+        if key not in self._affected:
+            self._affected[key] = tuple(
                 p
-                for p in self.model.properties[of].predicates
+                for p in self.model.properties[property_index].predicates
                 if not set(changed).isdisjoint(p.reads)
             )
-        return self._asked[key]
+        return self._affected[key]
 
-    def breach(self, asked: tuple[Predicate, ...], row: Row) -> Violation | None:
-        """What the first of the predicates says that fails in a state."""
-        for predicate in asked:
-            of = self._questions.get(id(predicate))
-            if of is None:
-                of = question(predicate.reads, predicate.check)
-                self._questions[id(predicate)] = of
-            breach: Violation | None = self.rows.answer(of, row)
-            if breach is not None:
-                return breach
+    def first_violation(self, predicates: tuple[Predicate, ...], row: Row) -> Violation | None:
+        """Return the violation of the first predicate that fails in the state, if any."""
+        for predicate in predicates:
+            memoized = self._memoized.get(id(predicate))
+            if memoized is None:
+                memoized = question(predicate.reads, predicate.check)
+                self._memoized[id(predicate)] = memoized
+            violation: Violation | None = self.rows.answer(memoized, row)
+            if violation is not None:
+                return violation
         return None
 
 
-def differing(one: Row, other: Row) -> tuple[Slot, ...]:
-    """The slots in which two states differ."""
-    return tuple(slot for slot, (a, b) in enumerate(zip(one, other, strict=True)) if a != b)
+def changed_slots(before: Row, after: Row) -> tuple[Slot, ...]:
+    """Return the slots in which two state vectors differ."""
+    return tuple(slot for slot, (a, b) in enumerate(zip(before, after, strict=True)) if a != b)

@@ -1,6 +1,4 @@
-"""Two unguided strategies: steps drawn alike, and swarms, in
-which each run has likings of its own.
-"""
+"""Unguided sampling strategies: uniform random walks and swarm testing."""
 
 from __future__ import annotations
 
@@ -13,37 +11,36 @@ from .sampler import Choices, Sampler
 
 
 def uniform(sampler: Sampler, seed: int) -> None:
-    """Every enabled step is as likely as every other.  Raises Enough."""
-    draw = Random(seed)
+    """Sample runs that choose uniformly among the enabled steps. Raises StopSampling."""
+    rng = Random(seed)
     while True:
-        sampler.sample(lambda choices: draw.randrange(len(choices)), initial_state(sampler, draw))
+        sampler.sample(lambda choices: rng.randrange(len(choices)), initial_state(sampler, rng))
 
 
 def swarm(sampler: Sampler, seed: int) -> None:
-    """Each run draws how much it likes each kind of step, and which kinds it puts off until nothing
-    else is enabled.  Raises Enough.
+    """Sample runs that each use their own random step weights. Raises StopSampling.
 
-    After Groce et al., "Swarm Testing", ISSTA 2012: a fault may need that something does not
-    happen, or not soon.
+    A step of weight 0 is taken only when nothing else is enabled, because some bugs need an event
+    to be late or absent (Groce et al., "Swarm Testing", ISSTA 2012).
     """
-    draw = Random(seed)
+    rng = Random(seed)
     while True:
-        groups = weight_groups(sampler.model, draw.choice)
-        liking = {
-            kind: 0.0 if draw.random() < 0.25 else 4.0 ** draw.uniform(-2, 2)
+        groups = weight_groups(sampler.model, rng.choice)
+        group_weights = {
+            kind: 0.0 if rng.random() < 0.25 else 4.0 ** rng.uniform(-2, 2)
             for kind in dict.fromkeys(groups)
         }
-        by_step = [liking[group] for group in groups]
+        step_weights = [group_weights[group] for group in groups]
 
-        def choose(choices: Choices, by_step: list[float] = by_step) -> int:
-            weights = [by_step[step] for step, _ in choices]
+        def choose(choices: Choices, step_weights: list[float] = step_weights) -> int:
+            weights = [step_weights[step] for step, _ in choices]
             return (
-                draw.choices(range(len(choices)), weights)[0]
+                rng.choices(range(len(choices)), weights)[0]
                 if any(weights)
-                else draw.randrange(len(choices))
+                else rng.randrange(len(choices))
             )
 
-        sampler.sample(choose, initial_state(sampler, draw))
+        sampler.sample(choose, initial_state(sampler, rng))
 
 
 def weight_groups(model: Model, choose: Callable[[Sequence[bool]], bool]) -> Sequence[Hashable]:
@@ -57,6 +54,6 @@ def weight_groups(model: Model, choose: Callable[[Sequence[bool]], bool]) -> Seq
     return range(len(model.steps))
 
 
-def initial_state(sampler: Sampler, draw: Random) -> int:
-    """One of the model's initial states."""
-    return draw.randrange(len(sampler.model.initial_states))
+def initial_state(sampler: Sampler, rng: Random) -> int:
+    """Return the index of a random initial state."""
+    return rng.randrange(len(sampler.model.initial_states))

@@ -1,6 +1,4 @@
-"""Single runs through the graph of a model, and the search that they make up:
-budget, what was found, what may be claimed.
-"""
+"""Sampled runs, the sampling budget, and the verdicts that sampling can support."""
 
 from __future__ import annotations
 
@@ -26,87 +24,95 @@ from roamcheck.checker.verdict import (
 from roamcheck.model.interface import Measure, Model, PropertyKind
 from roamcheck.spec.violation import Violation
 
-from .lazy_graph import Graph, Node, Raised
+from .lazy_graph import HandlerRaised, LazyGraph, StateNode
 
-Choices = list[tuple[int, Node]]  # enabled steps in the model's order, and where they lead
+Choices = list[tuple[int, StateNode]]  # (step index, target), in the model's order
 EXCEPTION = -1  # the index of the built-in property no_exception
 T = TypeVar("T")
-OFTEN = 0.2  # seconds between two reports of progress
+PROGRESS_INTERVAL = 0.2  # seconds
 
 
 class Run:
-    """A way through the graph.
+    """A path through the state graph.
 
-    Properties are asked in every state that it comes to, and of it when it comes back to one.
+    Safety properties are checked in every state, and liveness properties when a cycle closes.
     """
 
-    def __init__(self, graph: Graph, wanted: Collection[int], initial: int = 0) -> None:
-        self.graph, self.wanted, self.initial = graph, wanted, initial
+    def __init__(
+        self, graph: LazyGraph, property_indices: Collection[int], initial: int = 0
+    ) -> None:
+        self.graph, self.property_indices, self.initial = graph, property_indices, initial
         self.steps: list[int] = []
         self.nodes = [graph.initial(initial)]
-        # by property: what fails at the end, and where the loop begins if it is one
-        self.breaches: dict[int, tuple[Violation, int | None]] = {}
+        # By property index: the violation in the last state, and the cycle start for a lasso.
+        self.violations: dict[int, tuple[Violation, int | None]] = {}
         self.failing_step: int | None = None  # a step whose handler raises in the last state
-        self._since: dict[Node, int] = {}  # when each state that may start a cycle was first seen
+        self._first_visit: dict[StateNode, int] = {}  # position of each possible cycle start
         properties = enumerate(graph.model.properties)
-        self._liveness = [(i, p) for i, p in properties if i in wanted and p.kind in LIVENESS]
+        self._liveness = [
+            (i, p) for i, p in properties if i in property_indices and p.kind in LIVENESS
+        ]
         self._is_admitted = graph.is_within(self.node)
         if self._is_admitted:
-            self._arrive()
+            self._check_last_state()
 
     @property
-    def node(self) -> Node:
-        """Where it is."""
+    def node(self) -> StateNode:
+        """The last state of the run."""
         return self.nodes[-1]
 
     def choices(self) -> Choices:
         """Return the possible next steps; there are none after a violation or an exception."""
         try:
-            return self.graph.choices(self.node) if self._is_admitted and not self.breaches else []
-        except Raised as raised:
-            if EXCEPTION in self.wanted:
+            return (
+                self.graph.choices(self.node) if self._is_admitted and not self.violations else []
+            )
+        except HandlerRaised as raised:
+            if EXCEPTION in self.property_indices:
                 self.failing_step = raised.step
-                self.breaches[EXCEPTION] = Violation(summarize(raised.cause)), None
+                self.violations[EXCEPTION] = Violation(summarize(raised.cause)), None
             return []
 
-    def take(self, step: int, target: Node) -> None:
+    def take(self, step: int, target: StateNode) -> None:
         """Append a step, and evaluate the properties in the new state."""
         model = self.graph.model
         if model.declares_quiescence and not self.graph.fairness.is_internal[step]:
-            self._since.clear()
+            self._first_visit.clear()
         self.steps.append(step)
         self.nodes.append(target)
-        self._arrive()
+        self._check_last_state()
 
     def follow(self, step: int) -> bool:
-        """Go on with this step if it is enabled."""
+        """Take the step if it is enabled, and return whether it was."""
         for index, target in self.choices():
             if index == step:
                 self.take(index, target)
                 return True
         return False
 
-    def counterexample(self, of: int) -> Counterexample:
-        """To a property that fails at its end."""
-        breach, loop = self.breaches[of]
+    def counterexample(self, property_index: int) -> Counterexample:
+        """Return this run as a counterexample to a property that it violates."""
+        violation, loop = self.violations[property_index]
         last = () if self.failing_step is None else (self.failing_step,)
-        return Counterexample(self.initial, (*self.steps, *last), loop, breach)
+        return Counterexample(self.initial, (*self.steps, *last), loop, violation)
 
-    def _arrive(self) -> None:
+    def _check_last_state(self) -> None:
         node = self.nodes[-1]
-        for of, breach in self.graph.breaches(node, self.nodes[-2] if self.steps else None).items():
-            if of in self.wanted:
-                self.breaches[of] = breach, None
-        if not self._liveness or not node.spent or self.breaches:
+        for property_index, violation in self.graph.violations(
+            node, self.nodes[-2] if self.steps else None
+        ).items():
+            if property_index in self.property_indices:
+                self.violations[property_index] = violation, None
+        if not self._liveness or not node.is_budget_spent or self.violations:
             return
-        first_visit = self._since.setdefault(node, len(self.steps))
+        first_visit = self._first_visit.setdefault(node, len(self.steps))
         loop = first_visit if first_visit < len(self.steps) else None
         for index, prop in self._liveness:
             if loop is not None or prop.kind is PropertyKind.LEADS_TO:
                 for start in dict.fromkeys((loop, self._previous_visit(loop))):
                     violations = find_violations(self.graph, prop, self.steps, self.nodes, start)
                     if not isinstance(violations, str):
-                        self.breaches.setdefault(index, (violations[0], start))
+                        self.violations.setdefault(index, (violations[0], start))
 
     def _previous_visit(self, first: int | None) -> int | None:
         """Return where the shortest cycle through the last state starts."""
@@ -116,18 +122,16 @@ class Run:
 
 
 @dataclass(frozen=True, slots=True)
-class Found:
-    """The first counterexample to a property, and the number of the
-    run that it was found in, from 1.
-    """
+class SampledCounterexample:
+    """A counterexample, and the 1-based number of the run that first violated its property."""
 
     counterexample: Counterexample
     example: int
 
 
 @dataclass(frozen=True, slots=True)
-class Sampled:
-    """How far a search has come."""
+class SamplingProgress:
+    """A progress report: `examples` of `of` runs are done and produced `found` traces."""
 
     examples: int
     of: int
@@ -137,18 +141,18 @@ class Sampled:
     seconds: float
 
 
-class Enough(KeyboardInterrupt):
-    """The search is told to end.
+class StopSampling(KeyboardInterrupt):
+    """Ends the search.
 
-    It is an interrupt, which no strategy takes for a failure of the run, and which Hypothesis lets
-    pass at once.
+    Derives from KeyboardInterrupt so that Hypothesis propagates it at once instead of shrinking it
+    as a failure.
     """
 
 
 class Sampler:
-    """A search by runs: strategies ask it for a run, choose its steps, and hand it in.
+    """Executes runs for a strategy, enforces the budget and collects counterexamples.
 
-    A property that has failed once is asked no more.
+    A property is no longer checked after its first violation.
     """
 
     def __init__(
@@ -157,71 +161,69 @@ class Sampler:
         *,
         measures: tuple[Measure, ...] = (),
         examples: int = 2_000,
-        longest: int = 200,
+        max_steps: int = 200,
         seconds: float | None = None,
-        observe: Callable[[Sampled], None] | None = None,
+        observe: Callable[[SamplingProgress], None] | None = None,
     ) -> None:
-        self.model, self.graph = model, Graph(model, measures)
+        self.model, self.graph = model, LazyGraph(model, measures)
         self.measures = measures
-        self.examples, self.longest, self.seconds, self.observe = (
+        self.examples, self.max_steps, self.seconds, self.observe = (
             examples,
-            longest,
+            max_steps,
             seconds,
             observe,
         )
         self.names = {**dict(enumerate(p.name for p in model.properties)), EXCEPTION: NO_EXCEPTION}
-        self.open = set(self.names)  # the properties without a trace so far
+        self.pending = set(self.names)  # the properties without a trace so far
         # With reachability goals alone, the whole budget goes into looking for exceptions.
         self.can_finish = any(p.kind is not PropertyKind.REACHABILITY for p in model.properties)
-        self.found: dict[str, Found] = {}
-        # runs, steps of all of them, steps of the longest
-        self.done = self.steps = self.reached = 0
+        self.counterexamples: dict[str, SampledCounterexample] = {}
+        self.run_count = self.steps = self.max_depth = 0
         self.error: BaseException | None = None  # what stopped the search; the caller raises it
-        self.began = monotonic()
-        self._due = self.began + OFTEN
+        self.start_time = monotonic()
+        self._next_report = self.start_time + PROGRESS_INTERVAL
 
     @property
     def elapsed(self) -> float:
         """Seconds since the search began."""
-        return monotonic() - self.began
+        return monotonic() - self.start_time
 
     def sample(self, choose: Callable[[Choices], int], initial: int = 0) -> Run:
-        """A run, by a strategy that sees nothing but the choices.  Raises Enough."""
-        remaining = self.open - {EXCEPTION} if self.can_finish else self.open
-        if self.done >= self.examples or not remaining:
-            raise Enough
-        run = self.again(choose, self.open, initial)
-        self.done += 1
+        """Execute, count and record one run whose steps `choose` selects. Raises StopSampling."""
+        remaining = self.pending - {EXCEPTION} if self.can_finish else self.pending
+        if self.run_count >= self.examples or not remaining:
+            raise StopSampling
+        run = self.execute(choose, self.pending, initial)
+        self.run_count += 1
         self.steps += len(run.steps)
-        self.reached = max(self.reached, len(run.steps))
-        self.keep(run)
+        self.max_depth = max(self.max_depth, len(run.steps))
+        self.record(run)
         return run
 
-    def again(
-        self, choose: Callable[[Choices], int], wanted: Collection[int], initial: int = 0
+    def execute(
+        self, choose: Callable[[Choices], int], property_indices: Collection[int], initial: int = 0
     ) -> Run:
-        """A run that is not counted, on which these properties are asked: a strategy tries to
-        shorten what it found.
+        """Execute a run that checks the given properties, without counting it against the budget.
 
-        Raises Enough, KeyboardInterrupt.
+        Raises StopSampling or KeyboardInterrupt.
         """
         check_interrupt()
         if self.seconds is not None and self.elapsed >= self.seconds:
-            raise Enough
-        if self.observe is not None and monotonic() >= self._due:
+            raise StopSampling
+        if self.observe is not None and monotonic() >= self._next_report:
             self.observe(
-                Sampled(
-                    self.done,
+                SamplingProgress(
+                    self.run_count,
                     self.examples,
                     self.steps,
                     len(self.graph.nodes),
-                    len(self.found),
+                    len(self.counterexamples),
                     self.elapsed,
                 )
             )
-            self._due = monotonic() + OFTEN
-        run = self._guarded(Run, self.graph, wanted, initial)
-        while choices := self._guarded(run.choices) if len(run.steps) < self.longest else []:
+            self._next_report = monotonic() + PROGRESS_INTERVAL
+        run = self._guarded(Run, self.graph, property_indices, initial)
+        while choices := self._guarded(run.choices) if len(run.steps) < self.max_steps else []:
             self._guarded(run.take, *choices[choose(choices)])
         return run
 
@@ -231,33 +233,35 @@ class Sampler:
             return function(*arguments)
         except (Exception, SystemExit) as error:
             self.error = error
-            raise Enough from error
+            raise StopSampling from error
 
-    def keep(self, run: Run) -> None:
-        """Keep what the run found, where it is new or shorter than what was found before."""
-        for of in run.breaches:
-            name, mine = self.names[of], run.counterexample(of)
-            before = self.found.get(name)
-            if before is None or mine.length < before.counterexample.length:
-                self.found[name] = Found(mine, self.done if before is None else before.example)
-        self.open -= run.breaches.keys()
+    def record(self, run: Run) -> None:
+        """Store the run's counterexamples if they are new or shorter than the stored ones."""
+        for property_index in run.violations:
+            name, path = self.names[property_index], run.counterexample(property_index)
+            previous = self.counterexamples.get(name)
+            if previous is None or path.length < previous.counterexample.length:
+                self.counterexamples[name] = SampledCounterexample(
+                    path, self.run_count if previous is None else previous.example
+                )
+        self.pending -= run.violations.keys()
 
-    def verdict(self, of: int, about: str) -> Verdict:
-        """What may be claimed; `about` says how the runs were chosen."""
-        asked = self.model.properties[of]
-        if asked.name in self.found:
-            return Violated(self.found[asked.name].counterexample)
+    def verdict(self, property_index: int, strategy: str) -> Verdict:
+        """Return a property's verdict, which is never `Holds`. `strategy` is quoted in its text."""
+        prop = self.model.properties[property_index]
+        if prop.name in self.counterexamples:
+            return Violated(self.counterexamples[prop.name].counterexample)
         bound = (
-            f"{self.done:,} {'run' if self.done == 1 else 'runs'} of at most {self.reached} steps,"
-            f" {about}"
+            f"{self.run_count:,} {'run' if self.run_count == 1 else 'runs'} of at most {self.max_depth} steps,"
+            f" {strategy}"
         )
-        if asked.kind is PropertyKind.REACHABILITY:
+        if prop.kind is PropertyKind.REACHABILITY:
             return Unknown(f"not reached in {bound}")
-        if asked.kind in LIVENESS_KINDS:
+        if prop.kind in LIVENESS_KINDS:
             return Unknown(f"not violated in {bound}; liveness is never claimed from single runs")
         return HoldsWithin(bound)
 
 
-def measured(sampler: Sampler, nodes: Sequence[Node]) -> list[float]:
-    """The largest value of each measure in these states."""
-    return [max(values) for values in zip(*map(sampler.graph.measured, nodes), strict=True)]
+def peak_measures(sampler: Sampler, nodes: Sequence[StateNode]) -> list[float]:
+    """Return the maximum of each measure over `nodes`."""
+    return [max(values) for values in zip(*map(sampler.graph.measure_values, nodes), strict=True)]

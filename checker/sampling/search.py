@@ -28,12 +28,14 @@ from roamcheck.model.interface import Model
 from roamcheck.spec.errors import EngineSetupError
 
 from . import random_walks
-from .sampler import Enough, Sampled, Sampler
+from .sampler import Sampler, SamplingProgress, StopSampling
 from .shrinking import shrink
 
 
 def search_system(
-    system: System, options: SamplingOptions, progress: Callable[[Sampled], None] | None = None
+    system: System,
+    options: SamplingOptions,
+    progress: Callable[[SamplingProgress], None] | None = None,
 ) -> Result:
     """Sample executions of the system. After Ctrl-C, the result holds what was found so far."""
     options.validate()
@@ -58,7 +60,7 @@ def search_system(
 def search_model(
     system: System,
     options: SamplingOptions,
-    progress: Callable[[Sampled], None] | None,
+    progress: Callable[[SamplingProgress], None] | None,
     start_time: float,
     model: Model,
 ) -> Result:
@@ -66,36 +68,36 @@ def search_model(
         model,
         measures=system.measures(),
         examples=options.examples,
-        longest=options.max_steps,
+        max_steps=options.max_steps,
         seconds=options.seconds,
         observe=progress,
     )
-    sampler.began = start_time  # the time limit includes attempts before a rebuild
-    interrupted = run(
+    sampler.start_time = start_time  # the time limit includes attempts before a rebuild
+    interrupted = run_strategy(
         sampler, options, options.database and options.database / safe_stem(system.database_name)
     )
     options = options if sampler.measures else replace(options, targets=False)
     seconds, verdicts = sampler.elapsed, {}
     for index, name in sampler.names.items():
-        if name in sampler.found:
+        if name in sampler.counterexamples:
             verdicts[name] = Violated(
-                shrink(sampler.graph, index, sampler.found[name].counterexample)
+                shrink(sampler.graph, index, sampler.counterexamples[name].counterexample)
             )
     undecided = {p.name: sampler.verdict(i, str(options)) for i, p in enumerate(model.properties)}
     stats = Stats(
         states=len(sampler.graph.nodes),
         transitions=sampler.steps,
-        depth=sampler.reached,
+        depth=sampler.max_depth,
         complete=False,
         interrupted=interrupted,
         seconds=seconds,
-        examples=sampler.done,
+        examples=sampler.run_count,
         sampling=options,
     )
     result = make_result(system, options.strategy, model, {**undecided, **verdicts}, stats)
     discoveries = {
         name: replace(result[name], discovery=Discovery(hit.example, hit.counterexample.length))
-        for name, hit in sampler.found.items()
+        for name, hit in sampler.counterexamples.items()
         if name in result.traces
     }
     return replace(result, properties={**result.properties, **discoveries})
@@ -109,7 +111,7 @@ def prepare_database(folder: Path) -> None:
         write_manifest(path, {"format": formats.DATABASE})
 
 
-def run(sampler: Sampler, options: SamplingOptions, database: Path | None = None) -> bool:
+def run_strategy(sampler: Sampler, options: SamplingOptions, database: Path | None = None) -> bool:
     """Sample until the budget is spent, and return whether the search was interrupted."""
     try:
         with defer_interrupts():
@@ -119,7 +121,7 @@ def run(sampler: Sampler, options: SamplingOptions, database: Path | None = None
                 random_walks.swarm(sampler, options.seed)
             else:
                 import_hypothesis_guide().guided(sampler, options.seed, options.targets, database)
-    except Enough:
+    except StopSampling:
         pass
     except KeyboardInterrupt:
         return True

@@ -1,8 +1,7 @@
-"""Makes a counterexample shorter: steps are left out, exchanged, or gone round, as long as the same
-property fails at the end.
+"""Shrink a counterexample by delta debugging, step replacement and local breadth-first search.
 
-Whatever is tried is a run of the model.  Nothing promises that the result is the shortest, or
-that it tells the same story.
+Every candidate is a real run of the model that violates the same property. The result need not be
+minimal, and may violate the property for a different reason than the original.
 """
 
 from __future__ import annotations
@@ -18,97 +17,113 @@ from roamcheck.spec.errors import (
     RebuildModel,
 )
 
-from .lazy_graph import Graph, Node, Raised
+from .lazy_graph import HandlerRaised, LazyGraph, StateNode
 from .sampler import EXCEPTION, Run
 
-EFFORT = 200_000  # steps of runs that are tried for one counterexample
-WANDER_EFFORT = 100_000  # likewise, for random edits in a large network
-AROUND = 4_000  # states that are looked at for ways round, for one counterexample
+STEP_BUDGET = 200_000  # candidate steps executed per counterexample
+RANDOM_EDIT_BUDGET = 100_000  # likewise, for random edits in a large network
+BFS_BUDGET = 4_000  # states expanded to find shortcuts, per counterexample
 
 
-def shrink(graph: Graph, of: int, found: Counterexample, around: int = AROUND) -> Counterexample:
-    """A counterexample to the same property, no longer than the one given.
+def shrink(
+    graph: LazyGraph,
+    property_index: int,
+    counterexample: Counterexample,
+    bfs_budget: int = BFS_BUDGET,
+) -> Counterexample:
+    """Return a counterexample to the same property that is no longer than the original.
 
-    Of each pass the first run that is shorter is taken.  `around` states are looked at for ways
-    round; where a model has no more, the result is the shortest of all.
+    Each pass greedily accepts its first improvement. The search for shortcuts expands at most
+    `bfs_budget` states; if that covers the model, the result is a shortest counterexample.
     """
     try:
-        shrinker = _Shrinker(graph, of, found, around)
-    except _Weary:
-        return found
+        shrinker = _Shrinker(graph, property_index, counterexample, bfs_budget)
+    except _StopShrinking:
+        return counterexample
     try:
         while (
-            shrinker.leave_out()
-            or shrinker.exchange()
-            or shrinker.leave_out_two()
-            or shrinker.go_round()
+            shrinker.delete_chunk()
+            or shrinker.replace_step()
+            or shrinker.delete_pair()
+            or shrinker.find_shortcut()
         ):
             pass
-    except _Weary:
+    except _StopShrinking:
         if not graph.model.declares_quiescence:
-            with suppress(_Weary):
-                shrinker.wander()
-    return shrinker.best.counterexample(of)
+            with suppress(_StopShrinking):
+                shrinker.edit_randomly()
+    return shrinker.best.counterexample(property_index)
 
 
-class _Weary(Exception):
-    """As much has been tried as is worth it."""
+class _StopShrinking(Exception):
+    """A budget is exhausted, or the counterexample cannot be executed on the graph."""
 
 
 class _Shrinker:
-    """The best run so far, and what may still be tried."""
+    """Holds the shortest failing run so far. Each pass returns whether it shortened that run."""
 
-    def __init__(self, graph: Graph, of: int, found: Counterexample, around: int) -> None:
-        self.graph, self.of = graph, of
-        self.effort, self.around = EFFORT, around
-        best = self.play(found.initial, found.steps, len(found.steps), settle=False)
+    def __init__(
+        self, graph: LazyGraph, property_index: int, counterexample: Counterexample, bfs_budget: int
+    ) -> None:
+        self.graph, self.property_index = graph, property_index
+        self.step_budget, self.bfs_budget = STEP_BUDGET, bfs_budget
+        best = self.execute(
+            counterexample.initial, counterexample.steps, len(counterexample.steps), settle=False
+        )
         if best is None:  # a simulated execution may leave the state constraint
-            raise _Weary
+            raise _StopShrinking
         self.best = best
 
-    def play(self, initial: int, steps: Iterable[int], longest: int, settle: bool) -> Run | None:
-        """Take the steps that are enabled, then, to `settle`, protocol steps as they come;
-        the run, if it is no longer and the property fails.
+    def execute(
+        self, initial: int, steps: Iterable[int], max_steps: int, settle: bool
+    ) -> Run | None:
+        """Execute `steps`, skipping disabled ones; return the run if it fails within `max_steps`.
+
+        With `settle`, continue with protocol steps afterwards.
         """
-        run = Run(self.graph, (self.of,), initial)
+        run = Run(self.graph, (self.property_index,), initial)
         try:
             for step in steps:
-                if run.breaches or len(run.steps) >= longest:
+                if run.violations or len(run.steps) >= max_steps:
                     break
                 run.follow(step)
-                self.effort -= 1
-            while settle and len(run.steps) < longest and (onward := self.owed(run)) is not None:
-                run.take(*onward)
-                self.effort -= 1
-            if self.of == EXCEPTION:
+                self.step_budget -= 1
+            while (
+                settle
+                and len(run.steps) < max_steps
+                and (choice := self.next_protocol_step(run)) is not None
+            ):
+                run.take(*choice)
+                self.step_budget -= 1
+            if self.property_index == EXCEPTION:
                 run.choices()  # records an exception in the last state
         except RebuildModel:  # not worth repeating the search for
             return None
-        if self.effort < 0:
-            raise _Weary
-        return run if run.breaches else None
+        if self.step_budget < 0:
+            raise _StopShrinking
+        return run if run.violations else None
 
-    def owed(self, run: Run) -> tuple[int, Node] | None:
-        """The first protocol step with which the run can go on."""
+    def next_protocol_step(self, run: Run) -> tuple[int, StateNode] | None:
+        """Return the first enabled protocol step and its target, if any."""
         steps = self.graph.model.steps
         return next(
             (choice for choice in run.choices() if steps[choice[0]].kind is StepKind.PROTOCOL), None
         )
 
-    def better(self, steps: Sequence[int]) -> bool:
-        """Take the run of these steps, with or without what settles it, if it is shorter."""
+    def accept_if_shorter(self, steps: Sequence[int]) -> bool:
+        """Adopt `steps`, possibly extended by protocol steps, if that fails sooner."""
         for settle in (False, True):
-            run = self.play(self.best.initial, steps, len(self.best.steps) - 1, settle)
+            run = self.execute(self.best.initial, steps, len(self.best.steps) - 1, settle)
             if run is not None:
                 self.best = run
                 return True
         return False
 
-    def wander(self) -> None:
+    def edit_randomly(self) -> None:
         """Leave a local minimum by seeded random edits that do not make the run longer."""
-        random, self.effort = Random(0), WANDER_EFFORT
+        random, self.step_budget = Random(0), RANDOM_EDIT_BUDGET
         while self.best.steps:
-            steps, self.effort = [*self.best.steps], self.effort - 1
+            steps, self.step_budget = [*self.best.steps], self.step_budget - 1
             position = random.randrange(len(steps))
             match random.randrange(3):
                 case 0:  # reorder
@@ -125,87 +140,91 @@ class _Shrinker:
                     other, _ = random.choice(self.graph.choices(self.best.nodes[position]))
                     steps.insert(position, other)
                     del steps[random.randrange(len(steps))]
-            self.best = self.play(self.best.initial, steps, len(self.best.steps), True) or self.best
+            self.best = (
+                self.execute(self.best.initial, steps, len(self.best.steps), True) or self.best
+            )
 
-    def leave_out(self) -> bool:
-        """Leave out half of the steps, a quarter, …, one."""
+    def delete_chunk(self) -> bool:
+        """Try deleting a block of half the steps, then a quarter, down to a single step."""
         steps = self.best.steps
         size = len(steps) // 2
         while size:
             if any(
-                self.better([*steps[:k], *steps[k + size :]])
+                self.accept_if_shorter([*steps[:k], *steps[k + size :]])
                 for k in range(len(steps) - size, -1, -1)
             ):
                 return True
             size //= 2
         return False
 
-    def leave_out_two(self) -> bool:
-        """Leave out any two steps."""
+    def delete_pair(self) -> bool:
+        """Try deleting each pair of steps."""
         steps = self.best.steps
         return any(
-            self.better([*steps[:a], *steps[a + 1 : b], *steps[b + 1 :]])
+            self.accept_if_shorter([*steps[:a], *steps[a + 1 : b], *steps[b + 1 :]])
             for a, b in combinations(range(len(steps)), 2)
         )
 
-    def exchange(self) -> bool:
-        """Take another step at one place, and then those that
-        followed, as far as they are enabled.
-        """
+    def replace_step(self) -> bool:
+        """Try inserting or substituting another enabled step at each position."""
         best = self.best
-        for place in range(len(best.steps) - 1, -1, -1):
-            others = [s for s, _ in self._out(best.nodes[place]) if s != best.steps[place]]
+        for position in range(len(best.steps) - 1, -1, -1):
+            others = [
+                s for s, _ in self._successors(best.nodes[position]) if s != best.steps[position]
+            ]
             for other in others:
                 if any(
-                    self.better([*best.steps[:place], other, *best.steps[rest:]])
-                    for rest in (place, place + 1)
+                    self.accept_if_shorter([*best.steps[:position], other, *best.steps[rest:]])
+                    for rest in (position, position + 1)
                 ):
                     return True
         return False
 
-    def go_round(self) -> bool:
-        """From some place on, find the shortest way to a breach, breadth first:
-        from the last place, then from those before.
-        """
-        return any(self._go_round(place) for place in range(len(self.best.steps) - 2, -1, -1))
+    def find_shortcut(self) -> bool:
+        """Search breadth-first for a shorter suffix, from each position in reverse order."""
+        return any(
+            self._shortcut_from(position) for position in range(len(self.best.steps) - 2, -1, -1)
+        )
 
-    def _go_round(self, place: int) -> bool:
-        start, limit = self.best.nodes[place], len(self.best.steps) - place - 1
-        before: dict[Node, tuple[Node, int] | None] = {start: None}
+    def _shortcut_from(self, position: int) -> bool:
+        start, limit = self.best.nodes[position], len(self.best.steps) - position - 1
+        parents: dict[StateNode, tuple[StateNode, int] | None] = {start: None}
         layer = [start]
         for _ in range(limit):
-            following = []
+            next_layer = []
             for node in layer:
-                self.around -= 1
-                if self.around < 0:
-                    raise _Weary
-                for step, target in self._out(node):
-                    if target not in before:
-                        before[target] = node, step
-                        following.append(target)
+                self.bfs_budget -= 1
+                if self.bfs_budget < 0:
+                    raise _StopShrinking
+                for step, target in self._successors(node):
+                    if target not in parents:
+                        parents[target] = node, step
+                        next_layer.append(target)
                         if self._violates(target, node):
-                            return self.better([*self.best.steps[:place], *_way(before, target)])
-            layer = following
+                            return self.accept_if_shorter(
+                                [*self.best.steps[:position], *_path_to(parents, target)]
+                            )
+            layer = next_layer
         return False
 
-    def _violates(self, node: Node, before: Node) -> bool:
+    def _violates(self, node: StateNode, before: StateNode) -> bool:
         try:
-            if self.of == EXCEPTION:
-                self.graph.out(node)
-            return self.of in self.graph.breaches(node, before)
-        except (Raised, RebuildModel) as error:
-            return isinstance(error, Raised)
+            if self.property_index == EXCEPTION:
+                self.graph.successors(node)
+            return self.property_index in self.graph.violations(node, before)
+        except (HandlerRaised, RebuildModel) as error:
+            return isinstance(error, HandlerRaised)
 
-    def _out(self, node: Node) -> list[tuple[int, Node]]:
+    def _successors(self, node: StateNode) -> list[tuple[int, StateNode]]:
         try:
             return self.graph.choices(node)
-        except (Raised, RebuildModel):
+        except (HandlerRaised, RebuildModel):
             return []
 
 
-def _way(before: dict[Node, tuple[Node, int] | None], node: Node) -> list[int]:
+def _path_to(parents: dict[StateNode, tuple[StateNode, int] | None], node: StateNode) -> list[int]:
     steps = []
-    while (arrival := before[node]) is not None:
-        node, step = arrival
+    while (edge := parents[node]) is not None:
+        node, step = edge
         steps.append(step)
     return steps[::-1]

@@ -1,5 +1,7 @@
-"""All scenarios within bounds the slow way: every labelled one, told apart by networkx' isomorphism
-test, or counted by the renamings that leave each as it is.  Knows nothing of Z3 and of least forms.
+"""A brute-force oracle for scenario enumeration that uses neither Z3 nor canonical forms.
+
+It generates all labelled scenarios and counts their isomorphism classes in two ways: with
+networkx's isomorphism test and with Burnside's lemma.
 """
 
 from __future__ import annotations
@@ -20,36 +22,34 @@ from roamcheck.checker.pubsub.enumeration.space import (
     Candidate,
     Size,
     actions,
-    fires,
+    is_feasible,
 )
 
 MOVERS = {CLIENT_MOVE: "subscriber", PUBLISHER_MOVE: "publisher"}
-ALIKE = {
+LABEL_MATCHERS = {
     "node_match": nx.algorithms.isomorphism.categorical_node_match("kind", None),
     "edge_match": nx.algorithms.isomorphism.categorical_edge_match("role", None),
 }
 
 
-def classes(bounds: Bounds) -> list[nx.DiGraph]:
-    """One graph for each class of scenarios whose moves all fire."""
-    found: dict[int, list[nx.DiGraph]] = {}
+def isomorphism_classes(bounds: Bounds) -> list[nx.DiGraph]:
+    """Return one graph per isomorphism class of feasible scenarios."""
+    buckets: dict[int, list[nx.DiGraph]] = {}
     for size in bounds.sizes:
-        for c in filter(fires, labelled(size, bounds)):
+        for c in filter(is_feasible, labelled(size, bounds)):
             graph = as_graph(c)
-            some = found.setdefault(rough(graph), [])
-            if not any(nx.is_isomorphic(graph, other, **ALIKE) for other in some):
-                some.append(graph)
-    return [graph for some in found.values() for graph in some]
+            bucket = buckets.setdefault(graph_hash(graph), [])
+            if not any(nx.is_isomorphic(graph, other, **LABEL_MATCHERS) for other in bucket):
+                bucket.append(graph)
+    return [graph for bucket in buckets.values() for graph in bucket]
 
 
-Fact = tuple[str, tuple[tuple[str, int], ...]]  # what is said, of which numbered things
+Fact = tuple[str, tuple[tuple[str, int], ...]]  # a relation and its (sort, index) arguments
 Renaming = dict[str, tuple[int, ...]]
 
 
-def count(size: Size, bounds: Bounds) -> int:
-    """As many as `classes`, by the lemma that is not Burnside's: each labelled scenario
-    counts as many times as renamings leave it as it is.
-    """
+def burnside_count(size: Size, bounds: Bounds) -> int:
+    """Count the isomorphism classes: each labelled scenario adds |stabiliser| / |group|."""
     total = Fraction(0)
     overlays: list[nx.DiGraph] = []
     for parents in forests(size.brokers, size.components):
@@ -59,28 +59,28 @@ def count(size: Size, bounds: Bounds) -> int:
         overlays.append(graph)
         matches = nx.algorithms.isomorphism.DiGraphMatcher(graph, graph).isomorphisms_iter()
         brokers = [tuple(match[b] for b in range(size.brokers)) for match in matches]
-        every = [*renamings(brokers, size)]
-        alike: tuple[frozenset[Fact], list[Renaming]] = frozenset(), []
+        group = [*renamings(brokers, size)]
+        stabiliser: tuple[frozenset[Fact], list[Renaming]] = frozenset(), []
         for c in labelled(size, bounds, (parents,)):
             placed, rest = facts(c)
-            if placed != alike[0] or not alike[1]:
-                alike = placed, [g for g in every if renamed(placed, g) == placed]
-            fixing = sum(renamed(rest, g) == rest for g in alike[1])
-            if fires(c):
-                total += Fraction(fixing, len(every))
+            if placed != stabiliser[0] or not stabiliser[1]:
+                stabiliser = placed, [g for g in group if renamed(placed, g) == placed]
+            fixing = sum(renamed(rest, g) == rest for g in stabiliser[1])
+            if is_feasible(c):
+                total += Fraction(fixing, len(group))
     assert total.denominator == 1
     return int(total)
 
 
 def overlay(parents: tuple[int, ...]) -> nx.DiGraph:
-    """Who follows whom; leaders follow nobody."""
+    """Return the graph with an edge from each broker to its parent."""
     graph = nx.DiGraph((b, parent) for b, parent in enumerate(parents) if parent != NONE)
     graph.add_nodes_from(range(len(parents)))
     return graph
 
 
 def renamings(brokers: list[tuple[int, ...]], size: Size) -> Iterator[Renaming]:
-    """Every way to rename everything, brokers in these ways."""
+    """Combine each given broker permutation with all permutations of the other sorts."""
     others = (size.subscribers, size.publishers, size.filters, size.events, size.moves)
     for g in product(brokers, *(permutations(range(n)) for n in others)):
         yield dict(
@@ -88,17 +88,20 @@ def renamings(brokers: list[tuple[int, ...]], size: Size) -> Iterator[Renaming]:
         )
 
 
-def renamed(some: frozenset[Fact], g: Renaming) -> frozenset[Fact]:
-    """What is said of the things under their other names."""
-    new = ((what, tuple((of, g[of][n]) for of, n in things)) for what, things in some)
+def renamed(original: frozenset[Fact], g: Renaming) -> frozenset[Fact]:
+    """Apply the renaming `g` to a set of facts."""
+    new = (
+        (relation, tuple((sort, g[sort][n]) for sort, n in arguments))
+        for relation, arguments in original
+    )
     return frozenset(
-        (what, tuple(sorted(things)) if what == f"move {LINK_DOWN}" else things)
-        for what, things in new
+        (relation, tuple(sorted(arguments)) if relation == f"move {LINK_DOWN}" else arguments)
+        for relation, arguments in new
     )
 
 
 def facts(c: Candidate) -> tuple[frozenset[Fact], frozenset[Fact]]:
-    """What is said of the clients, and of the moves and their order."""
+    """Return the facts about client placement, and those about moves and their order."""
     placed = {
         ("at", (("subscriber", s), ("broker", b), ("filter", f)))
         for s, (b, f) in enumerate(c.subscribers)
@@ -123,22 +126,24 @@ def facts(c: Candidate) -> tuple[frozenset[Fact], frozenset[Fact]]:
     return frozenset(placed), frozenset(rest)
 
 
-def rough(graph: nx.DiGraph) -> int:
-    """Equal for graphs that are alike, and for few others: it tells what is how near to what."""
-    known = {node: hash(kind) for node, kind in graph.nodes(data="kind")}
+def graph_hash(graph: nx.DiGraph) -> int:
+    """Return an isomorphism-invariant Weisfeiler-Lehman hash."""
+    colours = {node: hash(kind) for node, kind in graph.nodes(data="kind")}
     for _ in range(3):
-        near: dict[object, list[int]] = {node: [] for node in graph}
-        for one, other, role in graph.edges(data="role"):
-            near[one].append(hash((role, "to", known[other])))
-            near[other].append(hash((role, "from", known[one])))
-        known = {node: hash((known[node], *sorted(some))) for node, some in near.items()}
-    return hash((*sorted(known.values()),))
+        adjacent: dict[object, list[int]] = {node: [] for node in graph}
+        for source, target, role in graph.edges(data="role"):
+            adjacent[source].append(hash((role, "to", colours[target])))
+            adjacent[target].append(hash((role, "from", colours[source])))
+        colours = {
+            node: hash((colours[node], *sorted(hashes))) for node, hashes in adjacent.items()
+        }
+    return hash((*sorted(colours.values()),))
 
 
 def labelled(
     size: Size, bounds: Bounds, overlays: Iterable[tuple[int, ...]] | None = None
 ) -> Iterator[Candidate]:
-    """Every choice of everything, or of everything but the overlay."""
+    """Yield every labelled candidate, optionally restricted to `overlays`."""
     spots = [*product(range(size.brokers), range(size.filters))]
     topics = [*product(range(size.publishers), range(size.filters))]
     for parents in overlays or forests(size.brokers, size.components):
@@ -157,35 +162,38 @@ def labelled(
 
 
 def forests(brokers: int, components: int) -> Iterator[tuple[int, ...]]:
-    """Every way to say who follows whom."""
+    """Yield the parent array of every labelled rooted forest."""
     for parents in product((NONE, *range(brokers)), repeat=brokers):
         graph = nx.Graph((b, parent) for b, parent in enumerate(parents) if parent != NONE)
         graph.add_nodes_from(range(brokers))
         leaders = parents.count(NONE)
-        one_each = all(
-            sum(parents[b] == NONE for b in part) == 1 for part in nx.connected_components(graph)
+        has_unique_leaders = all(
+            sum(parents[b] == NONE for b in component) == 1
+            for component in nx.connected_components(graph)
         )
-        if leaders == components and graph.number_of_edges() == brokers - components and one_each:
+        if (
+            leaders == components
+            and graph.number_of_edges() == brokers - components
+            and has_unique_leaders
+        ):
             yield parents
 
 
 def orders(units: int) -> Iterator[tuple[tuple[int, int], ...]]:
-    """Every strict partial order."""
+    """Yield every strict partial order on `range(units)`."""
     pairs = [*permutations(range(units), 2)]
     for size in range(len(pairs) + 1):
         for before in combinations(pairs, size):
-            some = {*before}
+            relation = {*before}
             if not any(
-                (j, i) in some or any(k == j and (i, m) not in some for k, m in some)
-                for i, j in some
+                (j, i) in relation or any(k == j and (i, m) not in relation for k, m in relation)
+                for i, j in relation
             ):
                 yield tuple(sorted(before))
 
 
 def as_graph(c: Candidate) -> nx.DiGraph:
-    """Nodes are brokers, clients, filters, events and units; edges
-    say what they are to each other.
-    """
+    """Encode a candidate as a labelled graph of brokers, clients, filters, events and moves."""
     graph = nx.DiGraph()
     graph.add_nodes_from(
         (("broker", b), {"kind": f"broker {parent == NONE}"}) for b, parent in enumerate(c.parents)
@@ -214,15 +222,15 @@ def as_graph(c: Candidate) -> nx.DiGraph:
 
 
 def add_move(graph: nx.DiGraph, node: tuple[str, int], action: Action) -> None:
-    """A move, with its subject and its goal; the ends of a link are alike."""
+    """Add a move with edges to its subject and target. Both ends of a link get the same label."""
     kind, x, y = action
     graph.add_node(node, kind=f"move {kind}")
     subject = MOVERS.get(kind, "broker")
-    for role, there in (
+    for role, target in (
         ("subject", (subject, x)),
         *(() if y == NONE else (("goal", ("broker", y)),)),
     ):
-        ends = "end" if kind == LINK_DOWN else role
-        if graph.has_edge(node, there):  # it goes to itself: cannot be
+        label = "end" if kind == LINK_DOWN else role
+        if graph.has_edge(node, target):  # subject and target must differ
             raise AssertionError(action)
-        graph.add_edge(node, there, role=ends)
+        graph.add_edge(node, target, role=label)

@@ -1,6 +1,4 @@
-"""Many scenarios, one after the other or on several processes: each is explored to
-the end, and what is violated is grouped by its cause.
-"""
+"""Model-check many scenarios, optionally in parallel, and group the violations by cause."""
 
 from __future__ import annotations
 
@@ -26,71 +24,68 @@ from roamcheck.checker.verdict import ExitCode, Violated
 from roamcheck.model.scenario import Scenario
 from roamcheck.spec.properties import PROPERTIES
 
-CHUNK = 32  # scenarios that a process is given at once
+CHUNK_SIZE = 32  # scenarios per job sent to a worker
 
 
 @dataclass(frozen=True, slots=True)
-class Task:
-    """What is asked of each scenario; can be sent to other processes."""
+class BatchOptions:
+    """How to check each scenario. Must be picklable, because it is sent to worker processes."""
 
-    ask: Callable[[Scenario], ScenarioConfig]
+    configure: Callable[[Scenario], ScenarioConfig]
     mutant: str | None = None
     max_states: int | None = None
     max_depth: int | None = None
-    reduce: bool = True  # where there are many states
+    reduce: bool = True  # apply partial-order reduction to large state spaces
     fingerprint_bits: int = 64
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
-    """What came of one scenario."""
+class ScenarioResult:
+    """The result of checking one scenario."""
 
     scenario: Scenario
     states: int
     # property, verdict, length of the counterexample
     verdicts: tuple[tuple[str, str, int | None], ...]
-    causes: tuple[tuple[Cause, int], ...]  # of each violation, and its length
+    causes: tuple[tuple[Cause, int], ...]  # cause and length of each counterexample
     warnings: tuple[str, ...]
-    failed: str | None = None  # a step raised
+    failed: str | None = None  # the error, if a step raised or a trace did not replay
 
     @property
-    def counted(self) -> list[str]:
-        """The verdicts that the exit code counts."""
+    def required_verdicts(self) -> list[str]:
+        """The verdicts that affect the exit code."""
         return [verdict for name, verdict, _ in self.verdicts if PROPERTIES[name].decisive]
 
 
-def explore(scenario: Scenario, task: Task, finder: CauseFinder) -> Finding:
-    """One scenario, to the end or as far as the task allows.
-
-    Raises MutantError, KeyboardInterrupt.
-    """
-    question = task.ask(scenario)
+def check_scenario(scenario: Scenario, task: BatchOptions, finder: CauseFinder) -> ScenarioResult:
+    """Check one scenario within the limits of `task`. Raises MutantError or KeyboardInterrupt."""
+    config = task.configure(scenario)
     options = EngineOptions(
         task.max_states, task.max_depth, reduce=task.reduce, fingerprint_bits=task.fingerprint_bits
     )
-    result = check_system(scenario_system(question, mutant=task.mutant), options=options)
+    result = check_system(scenario_system(config, mutant=task.mutant), options=options)
     if result.stats.interrupted:
         raise KeyboardInterrupt
     verdicts, causes = [], []
-    for name in question.properties:
+    for name in config.properties:
         verdict, trace = result[name].verdict, result[name].trace
         verdicts.append((name, result[name].status, trace.length if trace else None))
         if isinstance(verdict, Violated) and trace:
             path = verdict.counterexample
             causes.append(
-                (finder.cause(question, trace.model, name, path, task.mutant is None), path.length)
+                (finder.cause(config, trace.model, name, path, task.mutant is None), path.length)
             )
-    why = question.why_not_applicable()
-    warnings = result.warnings if why is None else (why,)
+    reason = config.why_not_applicable()
+    warnings = result.warnings if reason is None else (reason,)
     failed = "; ".join(result.disagreements) if result.failure is None else str(result.failure)
-    return Finding(
+    return ScenarioResult(
         scenario, result.stats.states, tuple(verdicts), tuple(causes), warnings, failed or None
     )
 
 
 @dataclass(slots=True)
-class Example:
-    """Counterexamples of one cause: how many scenarios have one, and the shortest."""
+class CauseGroup:
+    """The number of scenarios that share a cause, and the one with the shortest counterexample."""
 
     count: int
     length: int
@@ -98,43 +93,43 @@ class Example:
 
 
 @dataclass(slots=True)
-class Tally:
-    """What came of all of them so far."""
+class BatchSummary:
+    """Running totals over the scenarios checked so far."""
 
     scenarios: int = 0
     violating: int = 0
     states: int = 0
     undecided: int = 0
-    # a scenario, and what a step raised
+    # (scenario name, error message)
     failed: list[tuple[str, str]] = field(default_factory=list)
-    violated: Counter[str] = field(default_factory=Counter)  # by property, how many scenarios
+    violated: Counter[str] = field(default_factory=Counter)  # scenario count by property
     shortest: dict[str, int] = field(default_factory=dict)
-    causes: dict[Cause, Example] = field(default_factory=dict)
+    causes: dict[Cause, CauseGroup] = field(default_factory=dict)
     unfired: int = 0  # scenarios with a move that fires in no run
 
-    def add(self, finding: Finding) -> None:
-        """One more."""
+    def add(self, result: ScenarioResult) -> None:
+        """Add one scenario's result to the totals."""
         self.scenarios += 1
-        self.states += finding.states
-        self.violating += "violated" in finding.counted
-        self.undecided += bool({"unknown", "holds-within"} & {*finding.counted})
-        self.unfired += any("fired in no run" in warning for warning in finding.warnings)
-        if finding.failed is not None:
-            self.failed.append((finding.scenario.name, finding.failed))
-        for cause, length in finding.causes:
+        self.states += result.states
+        self.violating += "violated" in result.required_verdicts
+        self.undecided += bool({"unknown", "holds-within"} & {*result.required_verdicts})
+        self.unfired += any("fired in no run" in warning for warning in result.warnings)
+        if result.failed is not None:
+            self.failed.append((result.scenario.name, result.failed))
+        for cause, length in result.causes:
             self.violated[cause.property] += 1
             self.shortest[cause.property] = min(length, self.shortest.get(cause.property, length))
-            known = self.causes.get(cause)
-            if known is None:
-                self.causes[cause] = Example(1, length, finding.scenario)
+            group = self.causes.get(cause)
+            if group is None:
+                self.causes[cause] = CauseGroup(1, length, result.scenario)
             else:
-                known.count += 1
-                if length < known.length:
-                    known.length, known.scenario = length, finding.scenario
+                group.count += 1
+                if length < group.length:
+                    group.length, group.scenario = length, result.scenario
 
     @property
     def exit_code(self) -> ExitCode:
-        """Violated before undecided before holds."""
+        """The overall exit code. A violation takes precedence over an undecided result."""
         return (
             ExitCode.VIOLATED
             if self.violating
@@ -143,10 +138,8 @@ class Tally:
             else ExitCode.HOLDS
         )
 
-    def ordered(self) -> list[tuple[Cause, Example]]:
-        """The causes, those of the properties that the papers promise
-        first, and of these the commonest.
-        """
+    def ranked_causes(self) -> list[tuple[Cause, CauseGroup]]:
+        """Return the causes: required properties first, then by decreasing frequency."""
         return sorted(
             self.causes.items(),
             key=lambda item: (
@@ -158,90 +151,92 @@ class Tally:
         )
 
 
-# ---- on several processes ------------------------------------------------------------------------
+# ---- worker pool ---------------------------------------------------------------------------------
 
 
-def findings(scenarios: Iterable[Scenario], task: Task, processes: int = 1) -> Iterator[Finding]:
-    """What came of each scenario, in order, whatever the number of processes."""
+def check_scenarios(
+    scenarios: Iterable[Scenario], task: BatchOptions, processes: int = 1
+) -> Iterator[ScenarioResult]:
+    """Yield each scenario's result in input order, for any number of processes."""
     if processes == 1:
         finder = CauseFinder()
-        yield from (explore(scenario, task, finder) for scenario in scenarios)
+        yield from (check_scenario(scenario, task, finder) for scenario in scenarios)
         return
-    waiting: deque[Future[list[Finding]]] = deque()
+    pending: deque[Future[list[ScenarioResult]]] = deque()
     source = iter(scenarios)
     with ProcessPoolExecutor(
-        processes, multiprocessing.get_context("spawn"), initializer=_begin
+        processes, multiprocessing.get_context("spawn"), initializer=_init_worker
     ) as pool:
         try:
-            while chunk := list(islice(source, CHUNK)):
-                waiting.append(pool.submit(_explore_all, chunk, task))
-                while len(waiting) > 4 * processes or (waiting and waiting[0].done()):
-                    yield from waiting.popleft().result()
-            while waiting:
-                yield from waiting.popleft().result()
-        except BaseException:  # what is still waiting is not to be explored first
+            while chunk := list(islice(source, CHUNK_SIZE)):
+                pending.append(pool.submit(_check_chunk, chunk, task))
+                while len(pending) > 4 * processes or (pending and pending[0].done()):
+                    yield from pending.popleft().result()
+            while pending:
+                yield from pending.popleft().result()
+        except BaseException:  # cancel queued jobs instead of waiting for them
             pool.shutdown(cancel_futures=True)
-            check_interrupt()  # the request to end may have ended the others
+            check_interrupt()  # a termination signal may be what killed the workers
             raise
 
 
 _finder = CauseFinder()
 
 
-def _begin() -> None:
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the process that asks deals with it
-    threading.Thread(target=_end_with_the_asker, daemon=True).start()
+def _init_worker() -> None:
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent handles Ctrl-C
+    threading.Thread(target=_exit_with_parent, daemon=True).start()
 
 
-def _end_with_the_asker() -> None:
-    """A process of the pool waits for more for ever when the one that asks was killed."""
-    asker = multiprocessing.parent_process()
-    assert asker is not None
-    wait([asker.sentinel])
+def _exit_with_parent() -> None:
+    """Exit when the parent dies; an orphaned pool worker would wait for jobs forever."""
+    parent = multiprocessing.parent_process()
+    assert parent is not None
+    wait([parent.sentinel])
     os._exit(1)
 
 
-def _explore_all(scenarios: Sequence[Scenario], task: Task) -> list[Finding]:
-    return [explore(scenario, task, _finder) for scenario in scenarios]
+def _check_chunk(scenarios: Sequence[Scenario], task: BatchOptions) -> list[ScenarioResult]:
+    return [check_scenario(scenario, task, _finder) for scenario in scenarios]
 
 
-# ---- told as data --------------------------------------------------------------------------------
+# ---- JSON output ---------------------------------------------------------------------------------
 
 
-def finding_record(finding: Finding) -> dict[str, Any]:
-    """One scenario's line of `--json`."""
+def result_record(result: ScenarioResult) -> dict[str, Any]:
+    """Return one scenario's `--json` record."""
     properties = {
-        name: {"verdict": verdict, "length": length} for name, verdict, length in finding.verdicts
+        name: {"verdict": verdict, "length": length} for name, verdict, length in result.verdicts
     }
     return {
-        "scenario": finding.scenario.name,
-        "title": finding.scenario.title,
-        "states": finding.states,
+        "scenario": result.scenario.name,
+        "title": result.scenario.title,
+        "states": result.states,
         "properties": properties,
     }
 
 
-def tally_record(tally: Tally, complete: bool, seconds: float) -> dict[str, Any]:
-    """The last line of `--json`."""
+def summary_record(summary: BatchSummary, complete: bool, seconds: float) -> dict[str, Any]:
+    """Return the final `--json` record, which holds the totals."""
     return {
-        "scenarios": tally.scenarios,
+        "scenarios": summary.scenarios,
         "complete": complete,
-        "violating": tally.violating,
-        "undecided": tally.undecided,
-        "states": tally.states,
+        "violating": summary.violating,
+        "undecided": summary.undecided,
+        "states": summary.states,
         "seconds": round(seconds, 3),
-        "violated": dict(sorted(tally.violated.items())),
-        "shortest": dict(sorted(tally.shortest.items())),
+        "violated": dict(sorted(summary.violated.items())),
+        "shortest": dict(sorted(summary.shortest.items())),
         "causes": [
             {
                 "protocol": cause.protocol,
                 "property": cause.property,
                 "conjunct": cause.conjunct,
-                "lines": [str(some) for some in cause.lines],
-                "scenarios": example.count,
-                "length": example.length,
-                "example": example.scenario.name,
+                "lines": [str(lines) for lines in cause.lines],
+                "scenarios": group.count,
+                "length": group.length,
+                "example": group.scenario.name,
             }
-            for cause, example in tally.ordered()
+            for cause, group in summary.ranked_causes()
         ],
     }

@@ -1,7 +1,8 @@
-"""Constraints on scenarios in words: `--where "two migrations concurrent and the moving broker has
-a child"`.
+"""A recursive-descent parser that translates `--where` expressions to Z3 constraints.
 
-Phrases are joined by `and`, `or` (which binds less) and `not`; brackets group.
+Example: "two migrations concurrent and the moving broker has a child". Phrases are combined with
+`not`, `and` and `or`, in decreasing precedence, and grouped with parentheses. Each `_parse_*`
+function returns a constraint and the unparsed rest of its input.
 """
 
 from __future__ import annotations
@@ -32,18 +33,18 @@ from .space import (
 )
 
 if TYPE_CHECKING:
-    from .generator import Problem
+    from .generator import ScenarioEncoding
 
 Constraint = Callable[["Problem"], z3.BoolRef]
-# numbers of moves and publications, and what is true if they are of the kind
+# (index of a move or publication, formula that is true if it has the requested kind)
 Units = list[tuple[int, z3.BoolRef]]
 
 
 class PhraseError(UsageError):
-    """Words that are not understood; one line says where and what would be."""
+    """A `--where` expression cannot be parsed."""
 
 
-KINDS: dict[str, tuple[int, ...]] = {  # the first letters are enough: "migrations"
+KINDS: dict[str, tuple[int, ...]] = {  # plurals are accepted too
     "client move": (CLIENT_MOVE, PUBLISHER_MOVE),
     "subscriber move": (CLIENT_MOVE,),
     "publisher move": (PUBLISHER_MOVE,),
@@ -75,91 +76,98 @@ PHRASES = (
     "an event matches",
 )
 _KIND = "(" + "|".join(sorted(KINDS, key=len, reverse=True)) + ")(?:s|es)?"
-_RULES: list[tuple[re.Pattern[str], Callable[[Problem, re.Match[str]], z3.BoolRef]]] = []
+_RULES: list[tuple[re.Pattern[str], Callable[[ScenarioEncoding, re.Match[str]], z3.BoolRef]]] = []
 
 
 def _rule(
     pattern: str,
 ) -> Callable[
-    [Callable[[Problem, re.Match[str]], z3.BoolRef]], Callable[[Problem, re.Match[str]], z3.BoolRef]
+    [Callable[[ScenarioEncoding, re.Match[str]], z3.BoolRef]],
+    Callable[[ScenarioEncoding, re.Match[str]], z3.BoolRef],
 ]:
+    """Register a constraint builder for the phrase `pattern`, in which KIND matches a kind of
+    move.
+    """
+
     def register(
-        build: Callable[[Problem, re.Match[str]], z3.BoolRef],
-    ) -> Callable[[Problem, re.Match[str]], z3.BoolRef]:
+        build: Callable[[ScenarioEncoding, re.Match[str]], z3.BoolRef],
+    ) -> Callable[[ScenarioEncoding, re.Match[str]], z3.BoolRef]:
         _RULES.append((re.compile(pattern.replace("KIND", _KIND) + r"(?![\w-])"), build))
         return build
 
     return register
 
 
-def constraint(text: str) -> Constraint:
-    """What a `--where` asks for.  Raises PhraseError."""
-    words = " ".join(text.split()).lower()
-    found, rest = _either(words)
+def parse_constraint(text: str) -> Constraint:
+    """Parse a `--where` expression. Raises PhraseError."""
+    normalized = " ".join(text.split()).lower()
+    parsed, rest = _parse_or(normalized)
     if rest:
         raise PhraseError(
             f"--where {text!r}: {rest!r} is not understood; phrases are joined by and, or, not:"
             f" {'; '.join(PHRASES)}"
         )
-    return found
+    return parsed
 
 
 # ---- and, or, not --------------------------------------------------------------------------------
 
 
-def _either(words: str) -> tuple[Constraint, str]:
-    found, rest = _both(words)
+def _parse_or(text: str) -> tuple[Constraint, str]:
+    left, rest = _parse_and(text)
     while rest.startswith("or "):
-        other, rest = _both(rest[3:])
-        found = _joined(z3.Or, found, other)
-    return found, rest
+        right, rest = _parse_and(rest[3:])
+        left = _combine(z3.Or, left, right)
+    return left, rest
 
 
-def _both(words: str) -> tuple[Constraint, str]:
-    found, rest = _one(words)
+def _parse_and(text: str) -> tuple[Constraint, str]:
+    left, rest = _parse_atom(text)
     while rest.startswith("and "):
-        other, rest = _one(rest[4:])
-        found = _joined(z3.And, found, other)
-    return found, rest
+        right, rest = _parse_atom(rest[4:])
+        left = _combine(z3.And, left, right)
+    return left, rest
 
 
-def _joined(join: Callable[..., z3.BoolRef], one: Constraint, other: Constraint) -> Constraint:
-    return lambda problem: join(one(problem), other(problem))
+def _combine(
+    operator: Callable[..., z3.BoolRef], left: Constraint, right: Constraint
+) -> Constraint:
+    return lambda problem: operator(left(problem), right(problem))
 
 
-def _one(words: str) -> tuple[Constraint, str]:
-    if words.startswith("not "):
-        found, rest = _one(words[4:])
-        return lambda problem: z3.Not(found(problem)), rest
-    if words.startswith("("):
-        found, rest = _either(words[1:].lstrip())
+def _parse_atom(text: str) -> tuple[Constraint, str]:
+    if text.startswith("not "):
+        inner, rest = _parse_atom(text[4:])
+        return lambda problem: z3.Not(inner(problem)), rest
+    if text.startswith("("):
+        inner, rest = _parse_or(text[1:].lstrip())
         if not rest.startswith(")"):
             raise PhraseError(f"--where: a bracket is not closed before {rest!r}")
-        return found, rest[1:].lstrip()
+        return inner, rest[1:].lstrip()
     for pattern, build in _RULES:
-        if match := pattern.match(words):
-            return _built(build, match), words[match.end() :].lstrip()
+        if match := pattern.match(text):
+            return _bind_match(build, match), text[match.end() :].lstrip()
     raise PhraseError(
-        f"--where: {words!r} is not understood; phrases are joined by and, or, not:"
+        f"--where: {text!r} is not understood; phrases are joined by and, or, not:"
         f" {'; '.join(PHRASES)}"
     )
 
 
-def _built(
-    build: Callable[[Problem, re.Match[str]], z3.BoolRef], match: re.Match[str]
+def _bind_match(
+    build: Callable[[ScenarioEncoding, re.Match[str]], z3.BoolRef], match: re.Match[str]
 ) -> Constraint:
     return lambda problem: build(problem, match)
 
 
-# ---- how many, and in what order -----------------------------------------------------------------
+# ---- counts and ordering -------------------------------------------------------------------------
 
 
-def units(problem: Problem, kind: str) -> Units:
-    """The moves, or the publications, of a kind."""
+def units_of_kind(problem: ScenarioEncoding, kind: str) -> Units:
+    """Return each move or publication with the condition under which it has this kind."""
     if kind == "publication":
         return [(problem.size.moves + e, z3.BoolVal(True)) for e in range(problem.size.events)]
     return [
-        (k, problem.moving(k, lambda action: action[0] in KINDS[kind]))
+        (k, problem.move_matches(k, lambda action: action[0] in KINDS[kind]))
         for k in range(problem.size.moves)
     ]
 
@@ -168,108 +176,118 @@ def units(problem: Problem, kind: str) -> Units:
     "(?P<least>at least |at most |)(?P<number>no|one|two|three|four|five|[0-9]+) KIND(?P<how>"
     " concurrent| in a row|)"
 )
-def _how_many(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
-    word = match["number"]
-    number, found = NUMBERS[word] if word in NUMBERS else int(word), units(problem, match[3])
+def _count_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    numeral = match["number"]
+    number, candidates = (
+        NUMBERS[numeral] if numeral in NUMBERS else int(numeral),
+        units_of_kind(problem, match[3]),
+    )
     if match["how"]:
         return z3.Or(
             *(
                 z3.And(
-                    *(is_one for _, is_one in some),
+                    *(has_kind for _, has_kind in subset),
                     *(
-                        _in_order(problem, i, j, match["how"])
-                        for (i, _), (j, _) in combinations(some, 2)
+                        _pair_constraint(problem, i, j, match["how"])
+                        for (i, _), (j, _) in combinations(subset, 2)
                     ),
                 )
-                for some in combinations(found, number)
+                for subset in combinations(candidates, number)
             )
         )
-    literals = [(is_one, 1) for _, is_one in found]
+    literals = [(has_kind, 1) for _, has_kind in candidates]
     if not literals:
         return z3.BoolVal(number == 0 or match["least"] == "at most ")
     count = {"": z3.PbEq, "at least ": z3.PbGe, "at most ": z3.PbLe}[match["least"]]
     return count(literals, number)
 
 
-def _in_order(problem: Problem, i: int, j: int, how: str) -> z3.BoolRef:
-    return problem.concurrent(i, j) if how == " concurrent" else z3.Not(problem.concurrent(i, j))
+def _pair_constraint(problem: ScenarioEncoding, i: int, j: int, relation: str) -> z3.BoolRef:
+    return (
+        problem.concurrent(i, j) if relation == " concurrent" else z3.Not(problem.concurrent(i, j))
+    )
 
 
 @_rule("an? KIND (?P<how>after|before|concurrent with) an? (?:other )?KIND")
-def _two_kinds(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
-    one, other = units(problem, match[1]), units(problem, match[3])
+def _order_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    left, right = units_of_kind(problem, match[1]), units_of_kind(problem, match[3])
     order = {
-        "after": lambda i, j: problem.first(j, i),
-        "before": problem.first,
+        "after": lambda i, j: problem.precedes(j, i),
+        "before": problem.precedes,
         "concurrent with": problem.concurrent,
     }[match["how"]]
-    return z3.Or(*(z3.And(a, b, order(i, j)) for i, a in one for j, b in other if i != j))
+    return z3.Or(*(z3.And(a, b, order(i, j)) for i, a in left for j, b in right if i != j))
 
 
 @_rule("(?:at least )?an? KIND")
-def _some(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
-    return z3.Or(*(is_one for _, is_one in units(problem, match[1])))
+def _exists_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    return z3.Or(*(has_kind for _, has_kind in units_of_kind(problem, match[1])))
 
 
 @_rule("everything (?P<how>concurrent|in a row)")
-def _everything(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
-    return z3.And(*(_in_order(problem, i, j, f" {match['how']}") for i, j in problem.order))
+def _all_pairs_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    return z3.And(*(_pair_constraint(problem, i, j, f" {match['how']}") for i, j in problem.order))
 
 
-# ---- who is where --------------------------------------------------------------------------------
+# ---- placement -----------------------------------------------------------------------------------
 
 
-def _mover(problem: Problem, holds: Callable[[int], bool]) -> z3.BoolRef:
-    """Some broker moves for which this holds."""
+def _any_moving_broker(problem: ScenarioEncoding, predicate: Callable[[int], bool]) -> z3.BoolRef:
+    """Return the formula: some broker that satisfies `predicate` migrates or merges."""
     return z3.Or(
         *(
-            problem.moving(k, lambda action: _moves(action) and holds(action[1]))
+            problem.move_matches(k, lambda action: _is_broker_move(action) and predicate(action[1]))
             for k in range(problem.size.moves)
         )
     )
 
 
-def _moves(action: Action) -> bool:
+def _is_broker_move(action: Action) -> bool:
     return action[0] in (MIGRATE, MERGE)
 
 
-def _places(problem: Problem, who: str) -> list[list[tuple[int, z3.BoolRef]]]:
-    """By client: the brokers at which it may be, and what is true if it is there."""
-    if who == "publisher":
-        return [[*choice.items()] for choice in problem.home]
-    return [[(broker, literal) for (broker, _), literal in choice.items()] for choice in problem.at]
+def _client_placements(problem: ScenarioEncoding, role: str) -> list[list[tuple[int, z3.BoolRef]]]:
+    """Return, for each client with this role, the (broker, literal) pairs of its initial
+    position.
+    """
+    if role == "publisher":
+        return [[*choice.items()] for choice in problem.publishers]
+    return [
+        [(broker, literal) for (broker, _), literal in choice.items()]
+        for choice in problem.subscribers
+    ]
 
 
 @_rule("the moving broker (?P<how>has a child|has no child|is a leaf|is next to the leader)")
-def _moving_broker(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
-    def holds(b: int) -> bool:
+def _moving_broker(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    def predicate(b: int) -> bool:
         if match["how"] == "is next to the leader":
             return problem.parents[b] != NONE and problem.parents[problem.parents[b]] == NONE
         return (len(problem.branch(b)) > 1) == (match["how"] == "has a child")
 
-    return _mover(problem, holds)
+    return _any_moving_broker(problem, predicate)
 
 
 @_rule("the same broker moves twice")
-def _twice(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
+def _broker_moves_twice(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
     brokers, pairs = range(problem.size.brokers), [*combinations(range(problem.size.moves), 2)]
 
     def moved(k: int, b: int) -> z3.BoolRef:
-        return problem.moving(k, lambda action: _moves(action) and action[1] == b)
+        return problem.move_matches(k, lambda action: _is_broker_move(action) and action[1] == b)
 
     return z3.Or(*(z3.And(moved(i, b), moved(j, b)) for b in brokers for i, j in pairs))
 
 
 @_rule("(?:the |a )?(?P<who>publisher|subscriber) (?P<how>inside|outside) the moving branch")
-def _branch(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
-    def beside(place: int, b: int) -> bool:
-        return (place in problem.branch(b)) == (match["how"] == "inside")
+def _client_in_moving_branch(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    def is_on_requested_side(home: int, b: int) -> bool:
+        return (home in problem.branch(b)) == (match["how"] == "inside")
 
     return z3.Or(
         *(
-            z3.And(literal, _mover(problem, partial(beside, place)))
-            for places in _places(problem, match["who"])
-            for place, literal in places
+            z3.And(literal, _any_moving_broker(problem, partial(is_on_requested_side, home)))
+            for placements in _client_placements(problem, match["who"])
+            for home, literal in placements
         )
     )
 
@@ -277,22 +295,22 @@ def _branch(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
 @_rule(
     "(?:the |a )?(?P<who>publisher|subscriber) at (?P<where>the leader|a leaf|the moving broker)"
 )
-def _at(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
-    def there(place: int) -> z3.BoolRef:
+def _client_position(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    def has_position(home: int) -> z3.BoolRef:
         if match["where"] == "the moving broker":
-            return _mover(problem, lambda b: b == place)
-        is_there = (
-            problem.parents[place] == NONE
+            return _any_moving_broker(problem, lambda b: b == home)
+        matches = (
+            problem.parents[home] == NONE
             if match["where"] == "the leader"
-            else place not in problem.parents
+            else home not in problem.parents
         )
-        return z3.BoolVal(is_there)
+        return z3.BoolVal(matches)
 
     return z3.Or(
         *(
-            z3.And(literal, there(place))
-            for places in _places(problem, match["who"])
-            for place, literal in places
+            z3.And(literal, has_position(home))
+            for placements in _client_placements(problem, match["who"])
+            for home, literal in placements
         )
     )
 
@@ -300,9 +318,13 @@ def _at(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
 @_rule(
     "(?:the |a )?publisher and (?:the |a )?subscriber at (?P<how>the same broker|different brokers)"
 )
-def _together(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
+def _clients_colocated(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
     same = match["how"] == "the same broker"
-    pairs = [(p, s) for p in _places(problem, "publisher") for s in _places(problem, "subscriber")]
+    pairs = [
+        (p, s)
+        for p in _client_placements(problem, "publisher")
+        for s in _client_placements(problem, "subscriber")
+    ]
     return z3.Or(
         *(
             z3.And(at_p, at_s)
@@ -315,29 +337,31 @@ def _together(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
 
 
 @_rule("(?:the |a )?subscriber returns")
-def _returns(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
-    """It moves to where it was at the start."""
+def _subscriber_returns(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: some subscriber moves to its initial broker."""
     return z3.Or(
         *(
             z3.And(at, literal)
-            for choice in problem.move
+            for choice in problem.moves
             for action, literal in choice.items()
             if action[0] == CLIENT_MOVE
-            for (broker, _), at in problem.at[action[1]].items()
+            for (broker, _), at in problem.subscribers[action[1]].items()
             if broker == action[2]
         )
     )
 
 
 @_rule("an event matches")
-def _matches(problem: Problem, match: re.Match[str]) -> z3.BoolRef:
-    pairs = [(wanted, about) for wanted in problem.at for about in problem.event]
+def _event_matches(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    pairs = [
+        (subscription, event) for subscription in problem.subscribers for event in problem.events
+    ]
     return z3.Or(
         *(
-            z3.And(wanted[s], about[e])
-            for wanted, about in pairs
-            for s in wanted
-            for e in about
+            z3.And(subscription[s], event[e])
+            for subscription, event in pairs
+            for s in subscription
+            for e in event
             if s[1] == e[1]
         )
     )

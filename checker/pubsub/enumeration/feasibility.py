@@ -1,5 +1,7 @@
-"""Whether all of a scenario's moves can happen in one run, as far as the overlay and the
-clients' links decide it: no message has a say in that.
+"""Decide whether one execution can fire all moves of a scenario.
+
+The guards of moves depend only on the overlay and the client links, so a depth-first search over
+that abstraction suffices; messages are ignored.
 """
 
 from __future__ import annotations
@@ -14,87 +16,93 @@ from roamcheck.spec.messages import BrokerId
 
 
 @dataclass(frozen=True, slots=True)
-class Situation:
-    """What decides whether a move can fire."""
+class TopologyState:
+    """The part of the global state that determines which moves are enabled."""
 
     overlay: Overlay
     fired: frozenset[str]
-    places: tuple[tuple[str, str | None], ...]  # clients, and the broker that each is attached to
+    attachments: tuple[tuple[str, str | None], ...]  # (client, broker or None)
 
-    def place(self, client: str) -> str | None:
-        """The broker that the client is attached to."""
-        return dict(self.places)[client]
+    def broker_of(self, client: str) -> str | None:
+        """Return the client's broker, or None if it is detached."""
+        return dict(self.attachments)[client]
 
-    def with_place(self, client: str, broker: str | None) -> Situation:
-        """The client is there now."""
+    def with_attachment(self, client: str, broker: str | None) -> TopologyState:
+        """Return a copy in which `client` is attached to `broker` (None: detached)."""
         return replace(
-            self, places=tuple((name, broker if name == client else at) for name, at in self.places)
+            self,
+            attachments=tuple(
+                (name, broker if name == client else at) for name, at in self.attachments
+            ),
         )
 
 
 def all_moves_fire(scenario: Scenario) -> bool:
-    """Some run fires every move of the scenario; free budgets are left out."""
+    """Return whether some execution fires every listed move. Free moves are ignored."""
     clients = [(client.name, client.at) for client in scenario.subscribers] + [
         (client.name, client.at) for client in scenario.publishers
     ]
-    start = Situation(initial(scenario), frozenset(), tuple(clients))
-    seen, todo = {start}, [start]
-    while todo:
-        here = todo.pop()
-        if len(here.fired) == len(scenario.moves):
+    start = TopologyState(initial(scenario), frozenset(), tuple(clients))
+    seen, stack = {start}, [start]
+    while stack:
+        state = stack.pop()
+        if len(state.fired) == len(scenario.moves):
             return True
-        for after in _next(scenario, here):
+        for after in _successors(scenario, state):
             if after not in seen:
                 seen.add(after)
-                todo.append(after)
+                stack.append(after)
     return False
 
 
-def _next(scenario: Scenario, here: Situation) -> Iterator[Situation]:
-    for b in here.overlay.next_turns():
-        yield replace(here, overlay=here.overlay.turned(b))
+def _successors(scenario: Scenario, state: TopologyState) -> Iterator[TopologyState]:
+    for b in state.overlay.next_turns():
+        yield replace(state, overlay=state.overlay.turned(b))
     for move in scenario.moves:
-        if move.id not in here.fired and here.fired.issuperset(move.after):
-            after = _moved(scenario, move, here)
+        if move.id not in state.fired and state.fired.issuperset(move.after):
+            after = _apply_move(scenario, move, state)
             if after is not None:
-                yield replace(after, fired=here.fired | {move.id})
+                yield replace(after, fired=state.fired | {move.id})
 
 
-def _moved(scenario: Scenario, move: Move, here: Situation) -> Situation | None:
-    """After the move; None where its guard refuses, as those of
-    `environment` and `overlay_moves` do.
+def _apply_move(scenario: Scenario, move: Move, state: TopologyState) -> TopologyState | None:
+    """Return the state after `move`, or None if it is disabled.
+
+    The guards mirror those of the environment and overlay steps in `model/pubsub/`.
     """
-    overlay, b, to = here.overlay, BrokerId(move.broker or ""), BrokerId(move.to or "")
+    overlay, b, to = state.overlay, BrokerId(move.broker or ""), BrokerId(move.to or "")
     client = move.subscriber or move.publisher or ""
     match move.do:
         case "publish":
             publisher = next(
                 event.publisher for event in scenario.events if event.name == move.event
             )
-            return here if here.place(publisher) is not None else None
+            return state if state.broker_of(publisher) is not None else None
         case "detach":
-            return here.with_place(client, None) if here.place(client) is not None else None
+            return (
+                state.with_attachment(client, None) if state.broker_of(client) is not None else None
+            )
         case "attach":
-            return here.with_place(client, to) if here.place(client) is None else None
+            return state.with_attachment(client, to) if state.broker_of(client) is None else None
         case "link-down" | "link-up" if isinstance(overlay, Heartbeats):
             assert move.link is not None
             pair, up = link(*map(BrokerId, move.link)), move.do == "link-up"
             if (pair in overlay.radio) == up:
                 return None
-            others = tuple([one for one in overlay.radio if one != pair])
-            return replace(here, overlay=overlay.with_radio((*others, *[pair] * up)))
+            others = tuple([edge for edge in overlay.radio if edge != pair])
+            return replace(state, overlay=overlay.with_radio((*others, *[pair] * up)))
         case "link-down":
             assert move.link is not None
             u, v = map(BrokerId, move.link)
             return (
-                replace(here, overlay=overlay.without_link(u, v)) if overlay.is_up(u, v) else None
+                replace(state, overlay=overlay.without_link(u, v)) if overlay.is_up(u, v) else None
             )
         case "migrate":
             old = overlay.follows(b)
             if old == to or to in overlay.branch(b):
                 return None
             return replace(
-                here,
+                state,
                 overlay=(overlay if old is None else overlay.without_link(b, old)).moved(b, to),
             )
         case "merge":
@@ -106,7 +114,7 @@ def _moved(scenario: Scenario, move: Move, here: Situation) -> Situation | None:
             path = overlay.path_to_leader(b)
             turning = (*overlay.turning, *((path,) if len(path) > 1 else ()))
             return replace(
-                here, overlay=replace(overlay.with_link(b, to).with_parent(b, to), turning=turning)
+                state, overlay=replace(overlay.with_link(b, to).with_parent(b, to), turning=turning)
             )
         case "crash":
             if isinstance(overlay, Heartbeats):
@@ -115,11 +123,13 @@ def _moved(scenario: Scenario, move: Move, here: Situation) -> Situation | None:
                 overlay = overlay.without_link(b, neighbour)
             if move.state == "volatile":
                 overlay = overlay.with_parent(b, None)
-            gone = replace(
-                here,
+            crashed = replace(
+                state,
                 overlay=overlay,
-                places=tuple((name, None if at == b else at) for name, at in here.places),
+                attachments=tuple(
+                    (name, None if at == b else at) for name, at in state.attachments
+                ),
             )
-            return gone
-        case _:  # subscribe, unsubscribe: what a client wants can change at any time
-            return here
+            return crashed
+        case _:  # subscribe and unsubscribe are always enabled
+            return state

@@ -1,9 +1,7 @@
-"""Z3 chooses scenarios: every one within bounds that meets the constraints, in a fixed order, one
-decision after the other.
+"""Enumerate scenarios in a fixed order, by backtracking with incremental SAT queries.
 
-Each decision is a set of Booleans of which one is true.  The solver is asked at each whether
-what is chosen so far can be completed; only then is it followed further.  So nothing has to be
-blocked, and memory does not grow with what was found.
+Each decision is a one-hot set of Booleans. A partial assignment is extended only if Z3 finds it
+satisfiable. This needs no blocking clauses, so memory does not grow with the number of solutions.
 """
 
 from __future__ import annotations
@@ -37,61 +35,60 @@ from .space import (
     Renaming,
     Size,
     actions,
-    alike,
-    fires,
-    is_least,
+    are_isomorphic,
+    is_canonical,
+    is_feasible,
+    overlay_graph,
     stabiliser,
-    tree,
 )
 
-FINITE = "QF_FD"  # decisions between finitely many values
-PATIENCE = 60.0  # seconds for one answer, which takes a thousandth of one
-Choice = dict[Any, z3.BoolRef]  # the values of a decision, and what is true if it is the one
+FINITE_DOMAIN_LOGIC = "QF_FD"
+QUERY_TIMEOUT = 60.0  # seconds; a typical query takes a millisecond
+Choice = dict[Any, z3.BoolRef]  # one-hot encoding: the literal for each possible value
 
 
-def decide(solver: z3.Solver, name: str, values: Sequence[Hashable]) -> Choice:
-    """A decision between values."""
+def add_choice(solver: z3.Solver, name: str, values: Sequence[Hashable]) -> Choice:
+    """Create a literal for each value and require exactly one of them to be true."""
     choice = {value: z3.Bool(f"{name}={value}") for value in values}
     solver.add(z3.PbEq([(literal, 1) for literal in choice.values()], 1))
     return choice
 
 
-def is_possible(solver: z3.Solver, chosen: Sequence[z3.BoolRef]) -> bool:
-    """What is chosen can be completed.  Raises Undecided, KeyboardInterrupt."""
+def is_satisfiable(solver: z3.Solver, assumptions: Sequence[z3.BoolRef]) -> bool:
+    """Return whether `assumptions` extend to a solution. Raises Undecided or KeyboardInterrupt."""
     check_interrupt()
-    answer = solver.check(*chosen)
-    if answer == z3.unknown:
+    result = solver.check(*assumptions)
+    if result == z3.unknown:
         raise Undecided(
             f"Z3 does not say whether there is such a scenario: {solver.reason_unknown()}; narrow"
             " the bounds"
         )
-    return bool(answer == z3.sat)
+    return bool(result == z3.sat)
 
 
 def overlays(brokers: int, components: int = 1, rooted: bool = True) -> Iterator[Parents]:
-    """Forests of so many brokers in so many components, one of each isomorphism
-    class; with `rooted`, one for each choice of leaders.
-    """
-    solver = new_solver(FINITE, PATIENCE)
+    """Yield one forest of brokers per isomorphism class. `rooted` distinguishes the leaders."""
+    solver = new_solver(FINITE_DOMAIN_LOGIC, QUERY_TIMEOUT)
     parent = [
-        decide(solver, f"parent{b}", [NONE] if b < components else range(b)) for b in range(brokers)
+        add_choice(solver, f"parent{b}", [NONE] if b < components else range(b))
+        for b in range(brokers)
     ]
-    # numbered breadth first: parents never go back
-    for one, other in zip(parent[components:], parent[components + 1 :], strict=False):
-        solver.add(*(z3.Implies(one[b], z3.Not(other[a])) for b in one for a in other if a < b))
-    found: dict[tuple[int, ...], list[Any]] = {}  # by sorted degrees, the overlays met
+    # Brokers are numbered breadth-first, so parent indices never decrease.
+    for current, other in zip(parent[components:], parent[components + 1 :], strict=False):
+        solver.add(
+            *(z3.Implies(current[b], z3.Not(other[a])) for b in current for a in other if a < b)
+        )
+    by_degrees: dict[tuple[int, ...], list[Any]] = {}  # overlays seen, by degree sequence
     for parents in _solutions(solver, parent):
-        graph = tree(parents, rooted)
-        alikes = found.setdefault(tuple(sorted(degree for _, degree in graph.degree)), [])
-        if not any(alike(graph, other) for other in alikes):
-            alikes.append(graph)
+        graph = overlay_graph(parents, rooted)
+        bucket = by_degrees.setdefault(tuple(sorted(degree for _, degree in graph.degree)), [])
+        if not any(are_isomorphic(graph, other) for other in bucket):
+            bucket.append(graph)
             yield parents
 
 
-def overlays_by_messages(brokers: int, components: int = 1) -> Iterator[tuple[Parents, Radio]]:
-    """All ways in which so many brokers may hear each other, each with all trees by which they may
-    follow the first of them.
-    """
+def heartbeat_overlays(brokers: int, components: int = 1) -> Iterator[tuple[Parents, Radio]]:
+    """Yield every radio graph with each of its spanning forests, rooted at the lowest brokers."""
     import networkx as nx  # slow to import, and seldom needed
 
     pairs = [*combinations(range(brokers), 2)]
@@ -99,120 +96,127 @@ def overlays_by_messages(brokers: int, components: int = 1) -> Iterator[tuple[Pa
         for radio in combinations(pairs, count):
             graph: Any = nx.Graph(radio)
             graph.add_nodes_from(range(brokers))
-            parts = [graph.subgraph(part) for part in nx.connected_components(graph)]
-            if len(parts) == components:
-                for trees in product(*(nx.SpanningTreeIterator(part) for part in parts)):
+            subgraphs = [graph.subgraph(component) for component in nx.connected_components(graph)]
+            if len(subgraphs) == components:
+                for trees in product(
+                    *(nx.SpanningTreeIterator(component) for component in subgraphs)
+                ):
                     parents = [NONE] * brokers
-                    for part in trees:
-                        for parent, child in nx.bfs_edges(part, min(part)):
+                    for component in trees:
+                        for parent, child in nx.bfs_edges(component, min(component)):
                             parents[child] = parent
                     yield tuple(parents), radio
 
 
 def _solutions(
-    solver: z3.Solver, choices: Sequence[Choice], chosen: tuple[z3.BoolRef, ...] = ()
+    solver: z3.Solver, choices: Sequence[Choice], assumptions: tuple[z3.BoolRef, ...] = ()
 ) -> Iterator[tuple[Any, ...]]:
+    """Yield every satisfiable assignment of values to `choices`, depth-first."""
     if not choices:
         yield ()
         return
     for value, literal in choices[0].items():
-        if is_possible(solver, (*chosen, literal)):
-            for rest in _solutions(solver, choices[1:], (*chosen, literal)):
+        if is_satisfiable(solver, (*assumptions, literal)):
+            for rest in _solutions(solver, choices[1:], (*assumptions, literal)):
                 yield (value, *rest)
 
 
 @dataclass(frozen=True)
-class Problem:
-    """All scenarios of one size on one overlay, as decisions and constraints."""
+class ScenarioEncoding:
+    """The SAT encoding of all scenarios of one size on one overlay."""
 
     bounds: Bounds
     size: Size
     parents: Parents
-    constraints: tuple[Callable[[Problem], z3.BoolRef], ...] = ()
-    radio: Radio | None = None  # of an overlay by messages
-    solver: z3.Solver = field(default_factory=lambda: new_solver(FINITE, PATIENCE))
+    constraints: tuple[Callable[[ScenarioEncoding], z3.BoolRef], ...] = ()
+    radio: Radio | None = None  # only for heartbeat overlays
+    solver: z3.Solver = field(
+        default_factory=lambda: new_solver(FINITE_DOMAIN_LOGIC, QUERY_TIMEOUT)
+    )
 
     # ---- decisions -------------------------------------------------------------------------------
 
     @cached_property
-    def at(self) -> list[Choice]:
-        """By subscriber: its broker and its filter."""
+    def subscribers(self) -> list[Choice]:
+        """The choice of (broker, filter) for each subscriber."""
         values = [(b, f) for b in range(self.size.brokers) for f in range(self.size.filters)]
-        return [decide(self.solver, f"subscriber{s}", values) for s in range(self.size.subscribers)]
+        return [
+            add_choice(self.solver, f"subscriber{s}", values) for s in range(self.size.subscribers)
+        ]
 
     @cached_property
-    def home(self) -> list[Choice]:
-        """By publisher: its broker."""
+    def publishers(self) -> list[Choice]:
+        """The choice of broker for each publisher."""
         return [
-            decide(self.solver, f"publisher{p}", range(self.size.brokers))
+            add_choice(self.solver, f"publisher{p}", range(self.size.brokers))
             for p in range(self.size.publishers)
         ]
 
     @cached_property
-    def event(self) -> list[Choice]:
-        """By event: its publisher, and the filter that it matches."""
+    def events(self) -> list[Choice]:
+        """The choice of (publisher, matched filter) for each event."""
         values = [(p, f) for p in range(self.size.publishers) for f in range(self.size.filters)]
-        return [decide(self.solver, f"event{e}", values) for e in range(self.size.events)]
+        return [add_choice(self.solver, f"event{e}", values) for e in range(self.size.events)]
 
     @cached_property
-    def move(self) -> list[Choice]:
-        """By number: the move."""
+    def moves(self) -> list[Choice]:
+        """The choice of action for each move."""
         return [
-            decide(self.solver, f"move{k}", actions(self.size, self.bounds.kinds))
+            add_choice(self.solver, f"move{k}", actions(self.size, self.bounds.kinds))
             for k in range(self.size.moves)
         ]
 
     @cached_property
     def order(self) -> dict[tuple[int, int], Choice]:
-        """By pair of units i < j: 1 if i comes first, -1 if j does, 0 if they are concurrent."""
+        """For each pair i < j of moves or publications: 1 if i is first, -1 if j is, else 0."""
         units = range(self.size.units)
         values = (0, 1, -1) if self.bounds.ordered else (0,)
         return {
-            (i, j): decide(self.solver, f"order{i},{j}", values)
+            (i, j): add_choice(self.solver, f"order{i},{j}", values)
             for i in units
             for j in units
             if i < j
         }
 
-    def first(self, i: int, j: int) -> z3.BoolRef:
-        """Unit i comes before unit j."""
+    def precedes(self, i: int, j: int) -> z3.BoolRef:
+        """Return the formula: move or publication `i` precedes `j`."""
         return self.order[min(i, j), max(i, j)].get(1 if i < j else -1, z3.BoolVal(False))
 
     def concurrent(self, i: int, j: int) -> z3.BoolRef:
-        """Neither of the units waits for the other."""
+        """Return the formula: moves or publications `i` and `j` are unordered."""
         return self.order[min(i, j), max(i, j)][0]
 
-    def moving(self, k: int, holds: Callable[[Action], bool]) -> z3.BoolRef:
-        """Move k is one of those for which this holds."""
-        return z3.Or(*(literal for action, literal in self.move[k].items() if holds(action)))
+    def move_matches(self, k: int, predicate: Callable[[Action], bool]) -> z3.BoolRef:
+        """Return the formula: the action of move `k` satisfies `predicate`."""
+        return z3.Or(*(literal for action, literal in self.moves[k].items() if predicate(action)))
 
     def branch(self, b: int) -> frozenset[int]:
-        """The brokers below b at the start, itself among them."""
-        found = {b}
+        """Return the initial subtree of broker `b`, including `b`."""
+        subtree = {b}
         for child, parent in enumerate(self.parents):
-            if parent in found:
-                found.add(child)
-        return frozenset(found)
+            if parent in subtree:
+                subtree.add(child)
+        return frozenset(subtree)
 
-    def joined(self, u: int, v: int) -> bool:
-        """The brokers are in one component at the start."""
+    def are_connected(self, u: int, v: int) -> bool:
+        """Return whether two brokers start in the same component."""
 
-        def top(b: int) -> int:
-            return b if self.parents[b] == NONE else top(self.parents[b])
+        def root(b: int) -> int:
+            return b if self.parents[b] == NONE else root(self.parents[b])
 
-        return top(u) == top(v)
+        return root(u) == root(v)
 
     # ---- constraints -----------------------------------------------------------------------------
 
-    def state(self) -> None:
-        """Tell the solver all that must hold."""
+    def add_constraints(self) -> None:
+        """Add the well-formedness, symmetry-breaking and `--where` constraints to the solver."""
         size, solver = self.size, self.solver
-        for f in range(size.filters):  # no filter is idle
+        for f in range(size.filters):  # every filter is used
             solver.add(
                 z3.Or(
                     *(
                         lit
-                        for choice in (*self.at, *self.event)
+                        for choice in (*self.subscribers, *self.events)
                         for (_, topic), lit in choice.items()
                         if topic == f
                     )
@@ -223,45 +227,58 @@ class Problem:
                 z3.Or(
                     *(
                         lit
-                        for choice in self.event
+                        for choice in self.events
                         for (publisher, _), lit in choice.items()
                         if publisher == p
                     )
                 )
             )
-        # the least form names the moves in order
-        for one, other in zip(self.move, self.move[1:], strict=False):
-            solver.add(*(z3.Implies(one[a], z3.Not(other[b])) for a in one for b in other if b < a))
+        # In the canonical form, the moves are sorted.
+        for current, following in zip(self.moves, self.moves[1:], strict=False):
+            solver.add(
+                *(
+                    z3.Implies(current[a], z3.Not(following[b]))
+                    for a in current
+                    for b in following
+                    if b < a
+                )
+            )
         units = range(size.units)
         solver.add(
             *(
-                z3.Implies(z3.And(self.first(i, j), self.first(j, k)), self.first(i, k))
+                z3.Implies(z3.And(self.precedes(i, j), self.precedes(j, k)), self.precedes(i, k))
                 for i, j, k in permutations(units, 3)
             )
         )
         for k in range(size.moves):
-            for action, literal in self.move[k].items():
-                needed = self.needs(k, action)
+            for action, literal in self.moves[k].items():
+                needed = self.precondition(k, action)
                 if needed is not None:
                     solver.add(z3.Implies(literal, needed))
         solver.add(*(constraint(self) for constraint in self.constraints))
 
-    def needs(self, k: int, action: Action) -> z3.BoolRef | None:
-        """What must come about, by a move that is not later, for this one to be possible;
-        None if nothing must.  Necessary, not sufficient.
+    def precondition(self, k: int, action: Action) -> z3.BoolRef | None:
+        """Return a necessary, but not sufficient, condition for move `k` to perform `action`.
+
+        It requires an enabling move that is not ordered after `k`. None means that none is needed.
         """
         kind, x, y = action
 
-        def helped(holds: Callable[[Action], bool]) -> z3.BoolRef:
+        def enabled_by(predicate: Callable[[Action], bool]) -> z3.BoolRef:
             others = (j for j in range(self.size.moves) if j != k)
-            return z3.Or(*(z3.And(self.moving(j, holds), z3.Not(self.first(k, j))) for j in others))
+            return z3.Or(
+                *(
+                    z3.And(self.move_matches(j, predicate), z3.Not(self.precedes(k, j)))
+                    for j in others
+                )
+            )
 
         if self.radio is not None:
             pair = {x, y}
             if kind == LINK_DOWN and (x, y) not in self.radio:
-                return helped(lambda other: other[0] == LINK_UP and {*other[1:]} == pair)
+                return enabled_by(lambda other: other[0] == LINK_UP and {*other[1:]} == pair)
             if kind == LINK_UP and (x, y) in self.radio:
-                return helped(
+                return enabled_by(
                     lambda other: (
                         (other[0] == LINK_DOWN and {*other[1:]} == pair)
                         or (other[0] in (DURABLE, VOLATILE) and other[1] in pair)
@@ -270,114 +287,117 @@ class Problem:
             return None
         overlay = (LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
         if kind == LINK_DOWN and self.parents[x] != y and self.parents[y] != x:
-            return helped(
+            return enabled_by(
                 lambda other: other[0] in (MIGRATE, MERGE) and {other[1], other[2]} == {x, y}
             )
         if kind == MIGRATE and (self.parents[x] == y or y in self.branch(x)):
-            return helped(lambda other: other[0] in overlay)
-        if kind == MERGE and self.joined(x, y):
-            return helped(lambda other: other[0] in (LINK_DOWN, DURABLE, VOLATILE))
+            return enabled_by(lambda other: other[0] in overlay)
+        if kind == MERGE and self.are_connected(x, y):
+            return enabled_by(lambda other: other[0] in (LINK_DOWN, DURABLE, VOLATILE))
         return None
 
     # ---- solutions -------------------------------------------------------------------------------
 
     def candidates(self) -> Iterator[Candidate]:
-        """The least forms that meet the constraints and whose moves all fire in some run."""
-        placing = [*self.at, *self.home, *self.event]
-        self.state()
-        for placed in _solutions(self.solver, placing):
-            c = self.candidate(placed)
-            kept = stabiliser(c, self.bounds.rooted)
-            if kept is not None:
-                yield from self.completed(
-                    c, [choice[value] for choice, value in zip(placing, placed, strict=True)], kept
+        """Yield the canonical candidates that satisfy the constraints and can fire all moves."""
+        choices = [*self.subscribers, *self.publishers, *self.events]
+        self.add_constraints()
+        for placement in _solutions(self.solver, choices):
+            candidate = self.candidate(placement)
+            symmetries = stabiliser(candidate, self.bounds.rooted)
+            if symmetries is not None:
+                yield from self.completions(
+                    candidate,
+                    [choice[value] for choice, value in zip(choices, placement, strict=True)],
+                    symmetries,
                 )
 
-    def candidate(self, placed: Sequence[Any]) -> Candidate:
-        """Who is where; no moves yet."""
+    def candidate(self, placement: Sequence[Any]) -> Candidate:
+        """Return a candidate with this placement of clients and events, and no moves."""
         s, p = self.size.subscribers, self.size.publishers
         return Candidate(
             self.size,
             self.parents,
-            tuple(placed[:s]),
-            tuple(placed[s : s + p]),
-            tuple(placed[s + p :]),
+            tuple(placement[:s]),
+            tuple(placement[s : s + p]),
+            tuple(placement[s + p :]),
             (),
             (),
             self.radio,
         )
 
-    def completed(
-        self, c: Candidate, chosen: list[z3.BoolRef], kept: tuple[Renaming, ...]
+    def completions(
+        self, candidate: Candidate, assumptions: list[z3.BoolRef], symmetries: tuple[Renaming, ...]
     ) -> Iterator[Candidate]:
-        """With moves and order."""
-        moving, ordering, pairs = self.move, [*self.order.values()], [*self.order]
-        for found in _solutions(self.solver, [*moving, *ordering], tuple(chosen)):
-            order = zip(pairs, found[len(moving) :], strict=True)
-            before = tuple((i, j) if way > 0 else (j, i) for (i, j), way in order if way)
-            whole = replace(c, moves=tuple(found[: len(moving)]), before=before)
-            if is_least(whole, kept) and fires(whole):
-                yield whole
+        """Yield the canonical, feasible extensions of a placement with moves and their order."""
+        moves, ordering, pairs = self.moves, [*self.order.values()], [*self.order]
+        for values in _solutions(self.solver, [*moves, *ordering], tuple(assumptions)):
+            order = zip(pairs, values[len(moves) :], strict=True)
+            before = tuple(
+                (i, j) if direction > 0 else (j, i) for (i, j), direction in order if direction
+            )
+            complete = replace(candidate, moves=tuple(values[: len(moves)]), before=before)
+            if is_canonical(complete, symmetries) and is_feasible(complete):
+                yield complete
 
-    def probe(self, random: Random) -> float:
-        """A guess at the number of solutions: a way down to one at random, and
-        how many ways there were at each decision.
+    def estimate_solutions(self, random: Random) -> float:
+        """Estimate the number of solutions with Knuth's estimator: the product of the branching
+        factors along one random path.
         """
-        decisions, chosen, weight = (
-            [*self.at, *self.home, *self.event, *self.move, *self.order.values()],
+        decisions, assumptions, weight = (
+            [*self.subscribers, *self.publishers, *self.events, *self.moves, *self.order.values()],
             list[z3.BoolRef](),
             1.0,
         )
         for choice in decisions:
-            ways = [
+            feasible = [
                 literal
                 for literal in choice.values()
-                if is_possible(self.solver, (*chosen, literal))
+                if is_satisfiable(self.solver, (*assumptions, literal))
             ]
-            if not ways:
+            if not feasible:
                 return 0.0
-            weight *= len(ways)
-            chosen.append(random.choice(ways))
+            weight *= len(feasible)
+            assumptions.append(random.choice(feasible))
         return weight
 
 
-def problems(
-    bounds: Bounds, constraints: tuple[Callable[[Problem], z3.BoolRef], ...] = ()
-) -> Iterator[Problem]:
-    """One for each size and overlay."""
+def encodings(
+    bounds: Bounds, constraints: tuple[Callable[[ScenarioEncoding], z3.BoolRef], ...] = ()
+) -> Iterator[ScenarioEncoding]:
+    """Yield an encoding for each size and overlay."""
     for size in bounds.sizes:
-        if bounds.by_messages:
-            for parents, radio in overlays_by_messages(size.brokers, size.components):
-                yield Problem(bounds, size, parents, constraints, radio)
+        if bounds.heartbeats:
+            for parents, radio in heartbeat_overlays(size.brokers, size.components):
+                yield ScenarioEncoding(bounds, size, parents, constraints, radio)
         else:
             for parents in overlays(size.brokers, size.components, bounds.rooted):
-                yield Problem(bounds, size, parents, constraints)
+                yield ScenarioEncoding(bounds, size, parents, constraints)
 
 
 def enumerate_scenarios(
-    bounds: Bounds, constraints: tuple[Callable[[Problem], z3.BoolRef], ...] = ()
+    bounds: Bounds, constraints: tuple[Callable[[ScenarioEncoding], z3.BoolRef], ...] = ()
 ) -> Iterator[Candidate]:
-    """All scenarios within bounds that meet the constraints, one of each
-    isomorphism class, in a fixed order.  Raises Undecided.
+    """Yield one scenario per isomorphism class that satisfies the bounds and constraints.
+
+    The order is deterministic. Raises Undecided.
     """
-    for problem in problems(bounds, constraints):
+    for problem in encodings(bounds, constraints):
         yield from problem.candidates()
 
 
 def estimate(
     bounds: Bounds,
-    constraints: tuple[Callable[[Problem], z3.BoolRef], ...] = (),
+    constraints: tuple[Callable[[ScenarioEncoding], z3.BoolRef], ...] = (),
     probes: int = 8,
     seed: int = 0,
-    enough: float = inf,
+    limit: float = inf,
 ) -> float:
-    """About how many candidates there are, before renamed ones are taken for one; where
-    they are more than `enough`, those of the first overlays.
-    """
+    """Estimate the number of candidates before symmetry reduction; stop once it exceeds `limit`."""
     total, random = 0.0, Random(seed)
-    for problem in problems(bounds, constraints):
-        problem.state()
-        total += sum(problem.probe(random) for _ in range(probes)) / probes
-        if total > enough:
+    for problem in encodings(bounds, constraints):
+        problem.add_constraints()
+        total += sum(problem.estimate_solutions(random) for _ in range(probes)) / probes
+        if total > limit:
             break
     return total

@@ -1,8 +1,7 @@
-"""Scenarios within bounds, up to renaming: what is chosen for each, the form that stands for its
-isomorphism class, and the scenario itself.
+"""The space of bounded scenarios: bounds, candidates and their canonical forms.
 
-Of the scenarios that are the same up to renaming brokers, clients, filters, events and moves,
-the one with the least form is enumerated.
+Two scenarios are isomorphic if they differ only in the names of brokers, clients, filters, events
+and moves. The lexicographically least member of each class is its canonical form.
 """
 
 from __future__ import annotations
@@ -25,8 +24,8 @@ if TYPE_CHECKING:
     import networkx as nx
 
 NONE = -1
-# The kinds of moves; each has a subject, and those below a second one: where it goes, or the other
-# end.
+# Every move has a subject. All but crashes also have a target: the destination, or the other end of
+# the link.
 KINDS = (
     "client-move",
     "link-down",
@@ -47,25 +46,25 @@ KINDS = (
     PUBLISHER_MOVE,
     LINK_UP,
 ) = range(len(KINDS))
-# publishers stay where they are unless one asks for it
-USUAL = (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
-# of an overlay by messages, which migrates and merges by itself: all, and the usual ones
-BY_MESSAGES = (CLIENT_MOVE, LINK_DOWN, DURABLE, VOLATILE, LINK_UP)
-LINKS = (LINK_DOWN, LINK_UP)
-Action = tuple[int, int, int]  # kind, subject, second or NONE
-# by broker its next hop to the leader, NONE where it leads; parents come before their children,
-# unless the overlay is one by messages, where names say who leads
+# Publishers move only if --kinds requests it.
+DEFAULT_KINDS = (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
+# A heartbeat overlay migrates and merges by itself. These are its allowed and its default kinds.
+HEARTBEAT_KINDS = (CLIENT_MOVE, LINK_DOWN, DURABLE, VOLATILE, LINK_UP)
+LINK_KINDS = (LINK_DOWN, LINK_UP)
+Action = tuple[int, int, int]  # kind, subject, target or NONE
+# Each broker's next hop towards its leader, or NONE for a leader. Parents precede their children,
+# except in heartbeat overlays, where names determine the leader.
 Parents = tuple[int, ...]
-Radio = tuple[tuple[int, int], ...]  # who hears whom
+Radio = tuple[tuple[int, int], ...]  # pairs of brokers in radio range
 
 
 class BoundsError(UsageError):
-    """Bounds that make no sense; one line."""
+    """The enumeration bounds are inconsistent, too large or unsatisfiable."""
 
 
 @dataclass(frozen=True, slots=True)
 class Size:
-    """How many there are of each in a scenario."""
+    """The dimensions of a scenario."""
 
     brokers: int = 3
     components: int = 1
@@ -77,29 +76,32 @@ class Size:
 
     @property
     def units(self) -> int:
-        """Moves and publications: what the partial order is about."""
+        """The number of moves and publications, which are the elements of the partial order."""
         return self.moves + self.events
 
 
 @dataclass(frozen=True, slots=True)
 class Bounds:
-    """Which scenarios to enumerate: sizes, in order, and what may move."""
+    """The sizes and kinds of moves to enumerate."""
 
     sizes: tuple[Size, ...]
-    kinds: tuple[int, ...] = USUAL
-    rooted: bool = True  # False: where the leader plays no part, one leader stands for all
-    ordered: bool = True  # False: no move waits for another
-    by_messages: bool = False  # the overlay
+    kinds: tuple[int, ...] = DEFAULT_KINDS
+    rooted: bool = True  # False: overlays that differ only in their leader are isomorphic
+    ordered: bool = True  # False: all moves are concurrent
+    heartbeats: bool = False  # whether the brokers build the overlay from heartbeats
 
     def __post_init__(self) -> None:
         for kind in self.kinds:
-            if kind not in (*(BY_MESSAGES if self.by_messages else USUAL), PUBLISHER_MOVE):
+            if kind not in (
+                *(HEARTBEAT_KINDS if self.heartbeats else DEFAULT_KINDS),
+                PUBLISHER_MOVE,
+            ):
                 raise BoundsError(
                     f"--kinds {KINDS[kind]}: "
                     + (
                         "brokers migrate and merge by themselves with --overlay heartbeat; change"
                         " who hears whom, by link-up and link-down"
-                        if self.by_messages
+                        if self.heartbeats
                         else "it needs --overlay heartbeat; here brokers migrate and merge"
                     )
                 )
@@ -127,9 +129,9 @@ class Bounds:
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """A scenario by numbers.
+    """A scenario with indices in place of names.
 
-    `before` is a strict partial order of the units: the moves, then the publications.
+    `before` is a strict partial order on the *units*: the moves, followed by the publications.
     """
 
     size: Size
@@ -139,14 +141,14 @@ class Candidate:
     events: tuple[tuple[int, int], ...]  # publisher, filter
     moves: tuple[Action, ...]
     before: tuple[tuple[int, int], ...]
-    radio: Radio | None = None  # of an overlay by messages
+    radio: Radio | None = None  # only for heartbeat overlays
 
 
-# ---- the least form ------------------------------------------------------------------------------
+# ---- canonical form ------------------------------------------------------------------------------
 
 
-def tree(parents: Parents, rooted: bool) -> nx.Graph[int]:
-    """The overlay; with `rooted`, leaders are told from the others."""
+def overlay_graph(parents: Parents, rooted: bool) -> nx.Graph[int]:
+    """Return the overlay as a graph. With `rooted`, the leaders are labelled."""
     import networkx as nx  # slow to import, and seldom needed
 
     graph: nx.Graph[int] = nx.Graph()
@@ -157,26 +159,26 @@ def tree(parents: Parents, rooted: bool) -> nx.Graph[int]:
     return graph
 
 
-def alike(one: nx.Graph[int], other: nx.Graph[int]) -> bool:
-    """The overlays are the same up to renaming brokers."""
+def are_isomorphic(left: nx.Graph[int], right: nx.Graph[int]) -> bool:
+    """Return whether two overlays are equal up to renaming brokers."""
     import networkx as nx
 
     return nx.is_isomorphic(
-        one, other, node_match=nx.algorithms.isomorphism.categorical_node_match("leads", False)
+        left, right, node_match=nx.algorithms.isomorphism.categorical_node_match("leads", False)
     )
 
 
 @cache
-def renamings(parents: Parents, rooted: bool) -> tuple[tuple[int, ...], ...]:
-    """The renamings of the brokers under which the overlay stays
-    the same: broker b becomes g[b].
-    """
+def automorphisms(parents: Parents, rooted: bool) -> tuple[tuple[int, ...], ...]:
+    """Return the permutations of the brokers that preserve the overlay."""
     import networkx as nx
 
-    graph = tree(parents, rooted)
-    same = nx.algorithms.isomorphism.categorical_node_match("leads", False)
-    matcher = nx.algorithms.isomorphism.GraphMatcher(graph, graph, node_match=same)
-    return tuple(tuple(g[b] for b in range(len(parents))) for g in matcher.isomorphisms_iter())
+    graph = overlay_graph(parents, rooted)
+    node_match = nx.algorithms.isomorphism.categorical_node_match("leads", False)
+    matcher = nx.algorithms.isomorphism.GraphMatcher(graph, graph, node_match=node_match)
+    return tuple(
+        tuple(renaming[b] for b in range(len(parents))) for renaming in matcher.isomorphisms_iter()
+    )
 
 
 def renamed_action(
@@ -185,7 +187,7 @@ def renamed_action(
     subscribers: tuple[int, ...],
     publishers: tuple[int, ...],
 ) -> Action:
-    """A move under a renaming of brokers and clients; a link is named by its lesser end first."""
+    """Apply a renaming of brokers and clients to a move. The ends of a link are sorted."""
     kind, x, y = action
     if kind in (CLIENT_MOVE, PUBLISHER_MOVE):
         return kind, (subscribers if kind == CLIENT_MOVE else publishers)[x], brokers[y]
@@ -197,76 +199,87 @@ Placements = tuple[tuple[tuple[int, int], ...], tuple[int, ...], tuple[tuple[int
 Renaming = tuple[tuple[int, ...], ...]  # of brokers, subscribers, publishers, filters and events
 
 
-def placements(c: Candidate, g: Renaming) -> Placements:
-    """Who is where under a renaming."""
-    brokers, subscribers, publishers, filters, events = g
-    at, home, of = [(0, 0)] * len(c.subscribers), [0] * len(c.publishers), [(0, 0)] * len(c.events)
-    for s, (broker, topic) in enumerate(c.subscribers):
-        at[subscribers[s]] = brokers[broker], filters[topic]
-    for p, broker in enumerate(c.publishers):
-        home[publishers[p]] = brokers[broker]
-    for e, (publisher, topic) in enumerate(c.events):
-        of[events[e]] = publishers[publisher], filters[topic]
-    return tuple(at), tuple(home), tuple(of)
+def renamed_placements(candidate: Candidate, renaming: Renaming) -> Placements:
+    """Apply a renaming to the candidate's subscribers, publishers and events."""
+    brokers, subscribers, publishers, filters, events = renaming
+    new_subscribers, new_publishers, new_events = (
+        [(0, 0)] * len(candidate.subscribers),
+        [0] * len(candidate.publishers),
+        [(0, 0)] * len(candidate.events),
+    )
+    for s, (broker, topic) in enumerate(candidate.subscribers):
+        new_subscribers[subscribers[s]] = brokers[broker], filters[topic]
+    for p, broker in enumerate(candidate.publishers):
+        new_publishers[publishers[p]] = brokers[broker]
+    for e, (publisher, topic) in enumerate(candidate.events):
+        new_events[events[e]] = publishers[publisher], filters[topic]
+    return tuple(new_subscribers), tuple(new_publishers), tuple(new_events)
 
 
-def stabiliser(c: Candidate, rooted: bool) -> tuple[Renaming, ...] | None:
-    """The renamings that leave all placements as they are; None if one
-    of them makes the placements less.
-    """
-    size, mine = c.size, (c.subscribers, c.publishers, c.events)
+def stabiliser(candidate: Candidate, rooted: bool) -> tuple[Renaming, ...] | None:
+    """Return the renamings that fix the placements, or None if the placements are not canonical."""
+    size, original = candidate.size, (candidate.subscribers, candidate.publishers, candidate.events)
     counts = (size.subscribers, size.publishers, size.filters, size.events)
-    kept = []
-    # of brokers that lead by name no two are alike
-    same = renamings(c.parents, rooted) if c.radio is None else (tuple(range(size.brokers)),)
-    for g in product(same, *(permutations(range(n)) for n in counts)):
-        other = placements(c, g)
-        if other < mine:
+    symmetries = []
+    # Heartbeat overlays elect leaders by name, so their brokers are not interchangeable.
+    broker_renamings = (
+        automorphisms(candidate.parents, rooted)
+        if candidate.radio is None
+        else (tuple(range(size.brokers)),)
+    )
+    for renaming in product(broker_renamings, *(permutations(range(n)) for n in counts)):
+        renamed = renamed_placements(candidate, renaming)
+        if renamed < original:
             return None
-        if other == mine:
-            kept.append(g)
-    return tuple(kept)
+        if renamed == original:
+            symmetries.append(renaming)
+    return tuple(symmetries)
 
 
-def is_least(c: Candidate, kept: tuple[Renaming, ...]) -> bool:
-    """No renaming that leaves the placements as they are makes moves and order less."""
-    moves = range(len(c.moves))
-    order = sorted(c.before)
-    for g in kept:
-        renamed = [renamed_action(move, g[0], g[1], g[2]) for move in c.moves]
+def is_canonical(candidate: Candidate, symmetries: tuple[Renaming, ...]) -> bool:
+    """Return whether the moves and their order are lexicographically least under `symmetries`."""
+    moves = range(len(candidate.moves))
+    order = sorted(candidate.before)
+    for renaming in symmetries:
+        renamed = [
+            renamed_action(move, renaming[0], renaming[1], renaming[2]) for move in candidate.moves
+        ]
         ranked = sorted(renamed)
-        if tuple(ranked) > c.moves:
+        if tuple(ranked) > candidate.moves:
             continue
-        if tuple(ranked) < c.moves:
+        if tuple(ranked) < candidate.moves:
             return False
-        for ranks in _ranks(renamed, ranked):
-            place = [ranks[k] for k in moves] + [len(moves) + e for e in g[4]]
-            if sorted((place[i], place[j]) for i, j in c.before) < order:
+        for ranks in _sorting_permutations(renamed, ranked):
+            position = [ranks[k] for k in moves] + [len(moves) + e for e in renaming[4]]
+            if sorted((position[i], position[j]) for i, j in candidate.before) < order:
                 return False
     return True
 
 
-def _ranks(moves: list[Action], ranked: list[Action]) -> Iterator[tuple[int, ...]]:
-    """The ways to number the moves in order; equal ones can be numbered either way."""
+def _sorting_permutations(moves: list[Action], ranked: list[Action]) -> Iterator[tuple[int, ...]]:
+    """Yield each permutation that sorts `moves`; equal moves allow more than one."""
     for ranks in permutations(range(len(moves))):
         if all(ranked[rank] == move for rank, move in zip(ranks, moves, strict=True)):
             yield ranks
 
 
-# ---- the scenario --------------------------------------------------------------------------------
+# ---- conversion to scenarios ---------------------------------------------------------------------
 
 
-def to_scenario(c: Candidate, name: str = "enumerated", title: str = "") -> Scenario:
-    """The scenario that a candidate stands for."""
-    brokers = [f"b{b + 1}" for b in range(c.size.brokers)]
-    units = [_unit(k, action, brokers) for k, action in enumerate(c.moves)]
+def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "") -> Scenario:
+    """Convert a candidate to a scenario, keeping the transitive reduction of its order."""
+    brokers = [f"b{b + 1}" for b in range(candidate.size.brokers)]
+    units = [_scenario_moves(k, action, brokers) for k, action in enumerate(candidate.moves)]
     units += [
-        (Move(f"publish-e{e + 1}", "publish", event=f"e{e + 1}"),) for e in range(c.size.events)
+        (Move(f"publish-e{e + 1}", "publish", event=f"e{e + 1}"),)
+        for e in range(candidate.size.events)
     ]
     direct = [
         (i, j)
-        for i, j in c.before
-        if not any((i, k) in c.before and (k, j) in c.before for k in range(len(units)))
+        for i, j in candidate.before
+        if not any(
+            (i, k) in candidate.before and (k, j) in candidate.before for k in range(len(units))
+        )
     ]
     moves: list[Move] = []
     for j, unit in enumerate(units):
@@ -276,30 +289,35 @@ def to_scenario(c: Candidate, name: str = "enumerated", title: str = "") -> Scen
         name=name,
         title=title,
         brokers=tuple(brokers),
-        leaders=tuple(brokers[b] for b, parent in enumerate(c.parents) if parent == NONE),
+        leaders=tuple(brokers[b] for b, parent in enumerate(candidate.parents) if parent == NONE),
         links=tuple(
-            (brokers[parent], brokers[b]) for b, parent in enumerate(c.parents) if parent != NONE
+            (brokers[parent], brokers[b])
+            for b, parent in enumerate(candidate.parents)
+            if parent != NONE
         ),
         overlay=None
-        if c.radio is None
-        else Heartbeats(tuple((brokers[u], brokers[v]) for u, v in c.radio)),
+        if candidate.radio is None
+        else Heartbeats(tuple((brokers[u], brokers[v]) for u, v in candidate.radio)),
         filters=tuple(
-            (f"f{f + 1}", parse_filter({"topic": f"t{f + 1}"})) for f in range(c.size.filters)
+            (f"f{f + 1}", parse_filter({"topic": f"t{f + 1}"}))
+            for f in range(candidate.size.filters)
         ),
         subscribers=tuple(
             Subscriber(f"s{s + 1}", brokers[b], (f"f{f + 1}",))
-            for s, (b, f) in enumerate(c.subscribers)
+            for s, (b, f) in enumerate(candidate.subscribers)
         ),
-        publishers=tuple(Publisher(f"p{p + 1}", brokers[b]) for p, b in enumerate(c.publishers)),
+        publishers=tuple(
+            Publisher(f"p{p + 1}", brokers[b]) for p, b in enumerate(candidate.publishers)
+        ),
         events=tuple(
             Event(f"e{e + 1}", f"p{p + 1}", (("topic", f"t{f + 1}"),))
-            for e, (p, f) in enumerate(c.events)
+            for e, (p, f) in enumerate(candidate.events)
         ),
         moves=tuple(moves),
     )
 
 
-def _unit(number: int, action: Action, brokers: list[str]) -> tuple[Move, ...]:
+def _scenario_moves(number: int, action: Action, brokers: list[str]) -> tuple[Move, ...]:
     kind, x, y = action
     name = f"move-{number + 1}"
     if kind == CLIENT_MOVE:
@@ -321,23 +339,23 @@ def _unit(number: int, action: Action, brokers: list[str]) -> tuple[Move, ...]:
     )
 
 
-def fires(c: Candidate) -> bool:
-    """Some run fires all its moves."""
-    return all_moves_fire(to_scenario(c))
+def is_feasible(candidate: Candidate) -> bool:
+    """Return whether some execution fires all moves of the candidate."""
+    return all_moves_fire(to_scenario(candidate))
 
 
 def actions(size: Size, kinds: tuple[int, ...]) -> tuple[Action, ...]:
-    """Every move of these kinds that can be named."""
-    brokers, named = range(size.brokers), []
+    """Return all moves of the given kinds, sorted, whether or not they can fire."""
+    brokers, result = range(size.brokers), []
     for kind in kinds:
         if kind == CLIENT_MOVE:
-            named += [(kind, s, b) for s in range(size.subscribers) for b in brokers]
+            result += [(kind, s, b) for s in range(size.subscribers) for b in brokers]
         elif kind == PUBLISHER_MOVE:
-            named += [(kind, p, b) for p in range(size.publishers) for b in brokers]
+            result += [(kind, p, b) for p in range(size.publishers) for b in brokers]
         elif kind in (LINK_DOWN, LINK_UP):
-            named += [(kind, u, v) for u, v in combinations(brokers, 2)]
+            result += [(kind, u, v) for u, v in combinations(brokers, 2)]
         elif kind in (MIGRATE, MERGE):
-            named += [(kind, u, v) for u, v in permutations(brokers, 2)]
+            result += [(kind, u, v) for u, v in permutations(brokers, 2)]
         else:
-            named += [(kind, b, NONE) for b in brokers]
-    return tuple(sorted(named))
+            result += [(kind, b, NONE) for b in brokers]
+    return tuple(sorted(result))

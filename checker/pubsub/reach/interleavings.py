@@ -236,7 +236,7 @@ class Interleavings:
         if run.steps in self.met:
             return
         self.met.add(run.steps)
-        solver, n = new_solver(patience=PATIENCE, context=self.context), len(run.events)
+        solver, n = new_solver(timeout=PATIENCE, context=self.context), len(run.events)
         included, place = (
             [z3.Bool(f"in{e}", self.context) for e in range(n)],
             [z3.Int(f"at{e}", self.context) for e in range(n)],

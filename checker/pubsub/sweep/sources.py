@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from roamcheck.checker.files import FileError, bundled_scenarios, load_scenario
-from roamcheck.checker.pubsub.random_scenarios import Bounds, draw
+from roamcheck.checker.pubsub.random_scenarios import Bounds, draw_scenario
 from roamcheck.checker.sampling.search import import_hypothesis_guide
 from roamcheck.model.scenario import Scenario, ScenarioError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
@@ -57,7 +57,7 @@ def generated(bounds: Bounds, seed: int, protocols: Sequence[str]) -> Iterator[S
     """
     fewest = min(protocols, key=lambda name: len(KNOWN_PROTOCOLS[name].moves))
     found: list[Scenario] = import_hypothesis_guide().drawn(
-        lambda choose: draw(choose, bounds, fewest), bounds.scenarios, seed
+        lambda choose: draw_scenario(choose, bounds, fewest), bounds.scenarios, seed
     )
     for number, scenario in enumerate(found, 1):
         yield Source("generated", replace(scenario, name=f"generated-{number:06}"))

@@ -33,30 +33,30 @@ from support.ideal_world import ideal_config
 SMALL = ("--enumerate", "--brokers", "3", "--kinds", "migrate")
 
 
-def here(
-    words: tuple[str, ...], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+def run_main(
+    args: tuple[str, ...], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> tuple[int, str, str]:
-    """The same in this process: exit code, standard output and standard error."""
-    monkeypatch.setattr(sys, "argv", ["roamcheck", *words])
-    with pytest.raises(SystemExit) as done:
+    """Run the CLI in-process and return its exit code, stdout and stderr."""
+    monkeypatch.setattr(sys, "argv", ["roamcheck", *args])
+    with pytest.raises(SystemExit) as exit_info:
         main()
-    told = capsys.readouterr()
-    return int(done.value.code or 0), told.out, told.err
+    captured = capsys.readouterr()
+    return int(exit_info.value.code or 0), captured.out, captured.err
 
 
-def test_a_line_for_each(tmp_path: Path) -> None:
-    ran = roamcheck("scenarios", *SMALL, "--unordered", cwd=tmp_path)
-    assert ran.returncode == 0, ran.stderr
-    lines = ran.stdout.splitlines()
+def test_enumerate_prints_one_line_per_scenario(tmp_path: Path) -> None:
+    process = roamcheck("scenarios", *SMALL, "--unordered", cwd=tmp_path)
+    assert process.returncode == 0, process.stderr
+    lines = process.stdout.splitlines()
     assert len(lines) == 18
     assert len({line.split("  ")[1] for line in lines}) == 18
-    assert "18 scenarios" in ran.stderr
+    assert "18 scenarios" in process.stderr
     assert not [*tmp_path.iterdir()]
 
 
-def test_files_that_check_takes(tmp_path: Path) -> None:
-    ran = roamcheck("scenarios", *SMALL, "--at-most", "3", "--out", "found", cwd=tmp_path)
-    assert ran.returncode == 0, ran.stderr
+def test_saved_scenarios_can_be_checked(tmp_path: Path) -> None:
+    process = roamcheck("scenarios", *SMALL, "--at-most", "3", "--out", "found", cwd=tmp_path)
+    assert process.returncode == 0, process.stderr
     files = sorted(f"found/{path.name}" for path in (tmp_path / "found").iterdir())
     assert len(files) == 3
     checked = roamcheck("check", *files, "--json", "-", cwd=tmp_path)
@@ -64,8 +64,8 @@ def test_files_that_check_takes(tmp_path: Path) -> None:
     assert len(checked.stdout.splitlines()) == 3
 
 
-def test_check_tells_what_is_violated_and_why(tmp_path: Path) -> None:
-    ran = roamcheck(
+def test_check_enumerate_reports_causes_and_saves_replayable_traces(tmp_path: Path) -> None:
+    process = roamcheck(
         "check",
         *SMALL,
         "--moves",
@@ -76,24 +76,29 @@ def test_check_tells_what_is_violated_and_why(tmp_path: Path) -> None:
         "traces",
         cwd=tmp_path,
     )
-    assert ran.returncode == 1, ran.stderr
-    assert "distinct causes" in ran.stdout
-    assert "fires in no run" not in ran.stdout
+    assert process.returncode == 1, process.stderr
+    assert "distinct causes" in process.stdout
+    assert "fires in no run" not in process.stdout
     traces = sorted((tmp_path / "traces").iterdir())
     assert traces
     assert roamcheck("replay", str(traces[0])).returncode == 0
 
 
 @pytest.mark.integration
-def test_processes_change_nothing(tmp_path: Path) -> None:
-    words = ("check", *SMALL, "--moves", "2", "--unordered", "--json", "-")
-    one, two = roamcheck(*words, cwd=tmp_path), roamcheck(*words, "--workers", "2", cwd=tmp_path)
-    told = [[json.loads(line) for line in ran.stdout.splitlines()] for ran in (one, two)]
-    for lines in told:
+def test_worker_count_does_not_change_results(tmp_path: Path) -> None:
+    args = ("check", *SMALL, "--moves", "2", "--unordered", "--json", "-")
+    serial, parallel = (
+        roamcheck(*args, cwd=tmp_path),
+        roamcheck(*args, "--workers", "2", cwd=tmp_path),
+    )
+    outputs = [
+        [json.loads(line) for line in process.stdout.splitlines()] for process in (serial, parallel)
+    ]
+    for lines in outputs:
         lines[-1].pop("seconds")
-    assert told[0] == told[1]
-    summary = told[0][-1]
-    assert summary["scenarios"] == len(told[0]) - 1
+    assert outputs[0] == outputs[1]
+    summary = outputs[0][-1]
+    assert summary["scenarios"] == len(outputs[0]) - 1
     assert summary["violating"] > 0
     assert sum(cause["scenarios"] for cause in summary["causes"]) == sum(
         summary["violated"].values()
@@ -101,9 +106,8 @@ def test_processes_change_nothing(tmp_path: Path) -> None:
     assert not [*tmp_path.iterdir()]
 
 
-def test_what_holds_everywhere() -> None:
-    """On static brokers without moves nothing is violated."""
-    ran = roamcheck(
+def test_simple_routing_holds_on_all_static_scenarios() -> None:
+    process = roamcheck(
         "check",
         "--enumerate",
         "--brokers",
@@ -115,13 +119,13 @@ def test_what_holds_everywhere() -> None:
         "--json",
         "-",
     )
-    assert ran.returncode == 0, ran.stderr
-    assert json.loads(ran.stdout.splitlines()[-1])["violating"] == 0
+    assert process.returncode == 0, process.stderr
+    assert json.loads(process.stdout.splitlines()[-1])["violating"] == 0
 
 
 CLIENTS, BROKERS, BOTH = (CLIENT_MOVE,), (MIGRATE,), (CLIENT_MOVE, MIGRATE)
-# by mutant, one for each algorithm: under which protocol and readings, and on which scenarios
-FOUND = {
+# One mutant per algorithm, with the protocol, readings and bounds that expose it.
+MUTANT_CASES = {
     "rp16-1-l11-only-to-sender": ("simple-routing", "printed", Bounds((Size(2, moves=0),))),
     "rp16-2-l13-only-to-sender": ("modular-2016", "printed", Bounds((Size(2),), CLIENTS)),
     "rp16-3-l33-never": ("modular-2016", "printed", Bounds((Size(3),), BROKERS)),
@@ -150,47 +154,46 @@ FOUND = {
 }
 
 
-@pytest.mark.parametrize("mutant", FOUND)
+@pytest.mark.parametrize("mutant", MUTANT_CASES)
 @pytest.mark.integration
-def test_a_mutant_of_each_algorithm_is_found(mutant: str) -> None:
-    """Some enumerated scenario shows nothing wrong with the algorithm as
-    printed, and something with the mutant.
-    """
-    protocol, readings, bounds = FOUND[mutant]
+def test_enumeration_kills_a_mutant_of_each_algorithm(mutant: str) -> None:
+    """Some enumerated scenario passes with the published algorithm and fails with the mutant."""
+    protocol, readings, bounds = MUTANT_CASES[mutant]
     scenarios = [to_scenario(c) for c in islice(enumerate_scenarios(bounds), 60)]
-    chosen = {"readings": readings}
+    options = {"readings": readings}
     if readings == "first-broker":
-        chosen = {"reading": {"matching": readings}}
-    ask = partial(ideal_config, protocol=protocol, **chosen)
-    as_printed, planted = (
-        batch.findings(scenarios, batch.Task(ask, name)) for name in (None, mutant)
+        options = {"reading": {"matching": readings}}
+    configure = partial(ideal_config, protocol=protocol, **options)
+    as_printed, mutated = (
+        batch.check_scenarios(scenarios, batch.BatchOptions(configure, name))
+        for name in (None, mutant)
     )
     assert any(
-        "violated" not in one.counted and "violated" in other.counted
-        for one, other in zip(as_printed, planted, strict=True)
+        "violated" not in original_result.required_verdicts
+        and "violated" in mutant_result.required_verdicts
+        for original_result, mutant_result in zip(as_printed, mutated, strict=True)
     )
 
 
-def test_causes_that_are_as_common_have_an_order() -> None:
-    """Two with the same property, conjunct, count and length are told apart by their lines."""
-    scenario, tally = (
+def test_equally_frequent_causes_are_ranked_by_line_numbers() -> None:
+    scenario, summary = (
         to_scenario(next(enumerate_scenarios(Bounds((Size(2),), CLIENTS)))),
-        batch.Tally(),
+        batch.BatchSummary(),
     )
     for number in (2, 1):
         cause = Cause("mft-pubsub", "delivered", "not all", (Lines("TR19", "Alg. 1", (number,)),))
-        tally.causes[cause] = batch.Example(1, 3, scenario)
-    assert [cause.lines[0].numbers for cause, _ in tally.ordered()] == [(1,), (2,)]
+        summary.causes[cause] = batch.CauseGroup(1, 3, scenario)
+    assert [cause.lines[0].numbers for cause, _ in summary.ranked_causes()] == [(1,), (2,)]
 
 
-def test_there_is_a_mutant_of_each_algorithm() -> None:
-    assert {MUTANTS[name].algorithm for name in FOUND} == {
+def test_mutant_cases_cover_every_algorithm() -> None:
+    assert {MUTANTS[name].algorithm for name in MUTANT_CASES} == {
         mutant.algorithm for mutant in MUTANTS.values()
     }
 
 
 @pytest.mark.parametrize(
-    ("words", "says"),
+    ("args", "fragments"),
     [
         (("--kinds", "teleport"), ("teleport", "migrate")),
         (("--brokers", "4-2"), ("4-2", "2-4")),
@@ -214,21 +217,21 @@ def test_there_is_a_mutant_of_each_algorithm() -> None:
         (("--traces", os.devnull + "/traces"), ("no files can be written there",)),
     ],
 )
-def test_bad_input(
-    words: tuple[str, ...],
-    says: tuple[str, ...],
+def test_enumerate_rejects_bad_input_in_one_line(
+    args: tuple[str, ...],
+    fragments: tuple[str, ...],
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    code, out, err = here(("check", *SMALL, *words, "--json", "-"), monkeypatch, capsys)
+    code, out, err = run_main(("check", *SMALL, *args, "--json", "-"), monkeypatch, capsys)
     assert code == 2
     (line,) = err.splitlines()
-    assert all(text in line for text in says), line
+    assert all(text in line for text in fragments), line
     assert out == ""
 
 
 @pytest.mark.parametrize(
-    "words",
+    "args",
     [
         ("check", *SMALL),
         ("scenarios", *SMALL),
@@ -243,11 +246,11 @@ def test_bad_input(
         ),
     ],
 )
-def test_without_z3(
-    words: tuple[str, ...], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+def test_missing_z3_gives_install_hint(
+    args: tuple[str, ...], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setitem(sys.modules, "z3", None)
-    code, out, err = here((*words, "--json", "-"), monkeypatch, capsys)
+    code, out, err = run_main((*args, "--json", "-"), monkeypatch, capsys)
     assert code == 2
     (line,) = err.splitlines()
     assert "pip install '.[guides]'" in line
@@ -255,7 +258,7 @@ def test_without_z3(
 
 
 @pytest.mark.parametrize(
-    "words",
+    "args",
     [
         ("check",),
         ("check", "figure-1b", "--enumerate"),
@@ -263,31 +266,31 @@ def test_without_z3(
         ("scenarios", "--enumerate", "list"),
     ],
 )
-def test_one_or_the_other(
-    words: tuple[str, ...], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+def test_exactly_one_of_target_and_enumerate_is_required(
+    args: tuple[str, ...], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    code, _, err = here(words, monkeypatch, capsys)
+    code, _, err = run_main(args, monkeypatch, capsys)
     assert code == 2
     assert "--enumerate" in err
 
 
-def test_an_interrupt_leaves_what_was_found(tmp_path: Path) -> None:
-    words = ("check", "--enumerate", "--brokers", "4", "--moves", "2", "--yes", "--json", "-")
-    ran = subprocess.Popen(
-        [sys.executable, "-m", "roamcheck", *words],
+def test_interrupted_enumeration_reports_partial_results(tmp_path: Path) -> None:
+    args = ("check", "--enumerate", "--brokers", "4", "--moves", "2", "--yes", "--json", "-")
+    process = subprocess.Popen(
+        [sys.executable, "-m", "roamcheck", *args],
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
         cwd=tmp_path,
     )
-    assert ran.stdout is not None
-    first = ran.stdout.readline()
-    os.kill(ran.pid, signal.SIGINT)
+    assert process.stdout is not None
+    first = process.stdout.readline()
+    os.kill(process.pid, signal.SIGINT)
     try:
-        out, err = ran.communicate(timeout=300)
+        out, err = process.communicate(timeout=300)
     finally:
-        ran.kill()
-    assert ran.returncode == 130, err
+        process.kill()
+    assert process.returncode == 130, err
     summary = json.loads(out.splitlines()[-1])
     assert summary["complete"] is False
     assert summary["scenarios"] >= 1
@@ -295,8 +298,8 @@ def test_an_interrupt_leaves_what_was_found(tmp_path: Path) -> None:
 
 
 @pytest.mark.integration
-def test_a_kill_leaves_no_process_behind(tmp_path: Path) -> None:
-    words = (
+def test_workers_exit_when_parent_is_killed(tmp_path: Path) -> None:
+    args = (
         "check",
         "--enumerate",
         "--brokers",
@@ -309,21 +312,21 @@ def test_a_kill_leaves_no_process_behind(tmp_path: Path) -> None:
         "--json",
         "-",
     )
-    ran = subprocess.Popen(
-        [sys.executable, "-m", "roamcheck", *words],
+    process = subprocess.Popen(
+        [sys.executable, "-m", "roamcheck", *args],
         stdout=subprocess.PIPE,
         cwd=tmp_path,
         start_new_session=True,
     )
-    assert ran.stdout is not None
-    ran.stdout.readline()
-    ran.kill()
-    ran.wait(timeout=300)
+    assert process.stdout is not None
+    process.stdout.readline()
+    process.kill()
+    process.wait(timeout=300)
     for _ in range(1000):
         try:
-            os.killpg(ran.pid, 0)
+            os.killpg(process.pid, 0)
         except ProcessLookupError:
             return
         time.sleep(0.1)
-    os.killpg(ran.pid, signal.SIGKILL)
-    pytest.fail("a process of the pool goes on")
+    os.killpg(process.pid, signal.SIGKILL)
+    pytest.fail("a worker outlived its parent")

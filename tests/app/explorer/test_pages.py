@@ -25,7 +25,7 @@ from roamcheck.app.explorer.condition import ConditionError, parse
 from roamcheck.app.explorer.server import Explorer
 from roamcheck.checker.outlook import Lookahead
 from roamcheck.checker.pubsub.presenter.explanations import EXPLAINERS, explain_violation
-from roamcheck.checker.sampling.lazy_graph import Graph
+from roamcheck.checker.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.traces import export
 from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.checker.verdict import Violated
@@ -53,9 +53,11 @@ def random_trace(system: System, seed: int) -> Trace:
     """Return a random execution of at most thirty steps."""
 
     def walk(model: Model) -> Trace:
-        graph, rng, steps = Graph(model), random.Random(seed), list[int]()
+        graph, rng, steps = LazyGraph(model), random.Random(seed), list[int]()
         node = graph.initial()
-        while len(steps) < 30 and (edges := [e for e in graph.out(node) if e[1] is not node]):
+        while len(steps) < 30 and (
+            edges := [e for e in graph.successors(node) if e[1] is not node]
+        ):
             step, node = rng.choice(edges)
             steps.append(step)
         return build_trace(system, model, Execution(tuple(steps)), engine="explore")

@@ -1,6 +1,4 @@
-"""What a protocol costs over all runs: the formulas on still trees, a brute search, and runs that
-have no end.
-"""
+"""Worst-case costs, validated against the papers' formulas and a brute-force search."""
 
 from __future__ import annotations
 
@@ -14,7 +12,7 @@ import pytest
 
 from roamcheck.checker.files import load_scenario
 from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.costs import Chain, Cost, cost
+from roamcheck.checker.pubsub.costs import Chain, Cost, worst_case_cost
 from roamcheck.model.interface import Disabled, Model, Step, StepKind, fire
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.scenario import Scenario, from_data
@@ -22,7 +20,7 @@ from roamcheck.spec.errors import (
     UsageError,
 )
 
-TREES = {  # links, and the ends of a longest way
+TREES = {  # links, and the endpoints of a longest path
     "one broker": ("", "b1 b1"),
     "two": ("b1-b2", "b1 b2"),
     "three in a row": ("b1-b2 b2-b3", "b1 b3"),
@@ -36,8 +34,8 @@ TREES = {  # links, and the ends of a longest way
 }
 
 
-def still(links: str, ends: str) -> Scenario:
-    """s subscribes, p publishes, and s unsubscribes, one after the other."""
+def static_scenario(links: str, ends: str) -> Scenario:
+    """Return a static tree on which s subscribes, p publishes and s unsubscribes, in that order."""
     at_p, at_s = ends.split()
     one_by_one = [
         {"id": "publish", "do": "publish", "event": "e"},
@@ -65,21 +63,21 @@ def still(links: str, ends: str) -> Scenario:
 
 @pytest.mark.parametrize("protocol", ["phoenix", "mft-pubsub"])
 @pytest.mark.parametrize("tree", TREES)
-def test_still_trees_cost_what_the_formulas_say(tree: str, protocol: str) -> None:
+def test_static_tree_costs_match_published_formulas(tree: str, protocol: str) -> None:
     """PF12 §4.1: Δ_SUB, Δ_UNS and Δ_PUB for a tree of diameter d."""
     links, ends = TREES[tree]
-    scenario = still(links, ends)
-    w = make_config(scenario).world()
-    d = max(w.net.ground.distance(u, v) for u in w.broker for v in w.broker)
-    found = cost(make_config(scenario, protocol=protocol))
-    assert isinstance(found, Cost)
-    assert found.chains == {
+    scenario = static_scenario(links, ends)
+    world = make_config(scenario).world()
+    d = max(world.net.ground.distance(u, v) for u in world.broker for v in world.broker)
+    result = worst_case_cost(make_config(scenario, protocol=protocol))
+    assert isinstance(result, Cost)
+    assert result.chains == {
         "SUB": Chain(1, d, d + 1),
         "PUB": Chain(2, d, d + 1),
         "UNS": Chain(1, d, d + 1),
     }
-    brokers = len(w.broker)
-    assert found.messages == brokers + (2 + d) + brokers
+    brokers = len(world.broker)
+    assert result.messages == brokers + (2 + d) + brokers
 
 
 @pytest.mark.parametrize(
@@ -91,67 +89,79 @@ def test_still_trees_cost_what_the_formulas_say(tree: str, protocol: str) -> Non
         ("4", "figure-1b", "mft-pubsub", 13),
     ],
 )
-def test_no_run_costs_more_than_the_papers_figure(
+def test_message_count_matches_published_figure(
     figure: str, scenario: str, protocol: str, messages: int
 ) -> None:
-    found = cost(make_config(load_scenario(scenario), protocol=protocol, world="ideal"))
-    assert isinstance(found, Cost)
-    assert found.messages == messages, figure
+    result = worst_case_cost(make_config(load_scenario(scenario), protocol=protocol, world="ideal"))
+    assert isinstance(result, Cost)
+    assert result.messages == messages, figure
 
 
 def test_single_matching_matches_once() -> None:
-    asked = make_config(
-        still(*TREES["fork"]), protocol="phoenix", reading={"matching": "first-broker"}
+    config = make_config(
+        static_scenario(*TREES["fork"]), protocol="phoenix", reading={"matching": "first-broker"}
     )
-    found = cost(asked)
-    assert isinstance(found, Cost)
-    assert found.chains["PUB"] == Chain(2, 3, 1)
+    result = worst_case_cost(config)
+    assert isinstance(result, Cost)
+    assert result.chains["PUB"] == Chain(2, 3, 1)
 
 
-def brute(asked: Any) -> tuple[int, Chain]:
-    """The most messages, and the longest chain of an event, over every run: by a search for states
-    that know how much was sent and how far each copy of an event has come.
+def brute_force_cost(config: Any) -> tuple[int, Chain]:
+    """Return the maximum message count and the longest event chain.
+
+    Runs BFS over states extended with the number of sent messages and each event copy's chain.
     """
-    w = asked.world()
-    model = build(w, ())
-    ways = w.channel
-    start = (model.initial_states[0], 0, tuple((way, ()) for way in ways), ())
-    seen, frontier, most, longest = {start}, [start], 0, Chain(0, 0, 0)
-    for state, sent, far, came in frontier:  # grows
-        most = max(most, sent)
+    world = config.world()
+    model = build(world, ())
+    channels = world.channel
+    start = (model.initial_states[0], 0, tuple((channel, ()) for channel in channels), ())
+    seen, frontier, max_messages, longest = {start}, [start], 0, Chain(0, 0, 0)
+    for state, sent, in_flight, arrived in frontier:  # grows
+        max_messages = max(max_messages, sent)
         for step in model.steps:
             after = fire(model, step, state)
             if isinstance(after, Disabled):
                 continue
-            now, here = {way: list(some) for way, some in far}, dict(came)
-            given = dict(step.arguments)
-            if step.action == "deliver":
-                way = given["from"], given["to"]
-                one, message = now[way].pop(0), state[ways[way]][0]
-                between = not {*way} - {*w.broker}
-                works = way[1] in w.broker and type(message).__name__ == "Pub"
-                one = Chain(one[0] + (not between), one[1] + between, one[2] + works)
-                if hasattr(message, "event"):
-                    here[way[1], message.event] = one
-                    longest = max(longest, one, key=lambda chain: (chain[0] + chain[1], *chain[1:]))
-            more = sent
-            for way, slot in ways.items():
-                if step.action != "deliver" and len(after[slot]) < len(state[slot]):
-                    now[way] = []  # it went with the link
-                for message in after[slot][len(now[way]) :]:
-                    event = getattr(message, "event", None)
-                    now[way].append(here.get((way[0], event), Chain(0, 0, 0)))
-                    more += 1
-            following = (
-                after,
-                more,
-                tuple((way, tuple(some)) for way, some in now.items()),
-                tuple(sorted(here.items())),
+            next_in_flight, next_arrived = (
+                {channel: list(chains) for channel, chains in in_flight},
+                dict(arrived),
             )
-            if following not in seen:
-                seen.add(following)
-                frontier.append(following)
-    return most, longest
+            arguments = dict(step.arguments)
+            if step.action == "deliver":
+                channel = arguments["from"], arguments["to"]
+                current, message = next_in_flight[channel].pop(0), state[channels[channel]][0]
+                is_broker_link = not {*channel} - {*world.broker}
+                is_matching = channel[1] in world.broker and type(message).__name__ == "Pub"
+                current = Chain(
+                    current[0] + (not is_broker_link),
+                    current[1] + is_broker_link,
+                    current[2] + is_matching,
+                )
+                if hasattr(message, "event"):
+                    next_arrived[channel[1], message.event] = current
+                    longest = max(
+                        longest, current, key=lambda chain: (chain[0] + chain[1], *chain[1:])
+                    )
+            next_sent = sent
+            for channel, slot in channels.items():
+                if step.action != "deliver" and len(after[slot]) < len(state[slot]):
+                    next_in_flight[channel] = []  # lost when the link went down
+                for message in after[slot][len(next_in_flight[channel]) :]:
+                    event = getattr(message, "event", None)
+                    next_in_flight[channel].append(
+                        next_arrived.get((channel[0], event), Chain(0, 0, 0))
+                    )
+                    next_sent += 1
+            successor = (
+                after,
+                next_sent,
+                tuple((channel, tuple(chains)) for channel, chains in next_in_flight.items()),
+                tuple(sorted(next_arrived.items())),
+            )
+            if successor not in seen:
+                seen.add(successor)
+                frontier.append(successor)
+    return max_messages, longest
 
 
 @pytest.mark.parametrize("protocol", ["phoenix", "mft-pubsub", "modular"])
@@ -164,81 +174,81 @@ def brute(asked: Any) -> tuple[int, Chain]:
         "broker-migration-publish",
     ],
 )
-def test_a_brute_search_finds_the_same(scenario: str, protocol: str) -> None:
-    asked = make_config(load_scenario(scenario), protocol=protocol, world="ideal")
-    if asked.why_not_applicable() is None:
-        found = cost(asked)
-        assert isinstance(found, Cost)
-        assert (found.messages, found.chains["PUB"]) == brute(asked)
+def test_cost_matches_brute_force_search(scenario: str, protocol: str) -> None:
+    config = make_config(load_scenario(scenario), protocol=protocol, world="ideal")
+    if config.why_not_applicable() is None:
+        result = worst_case_cost(config)
+        assert isinstance(result, Cost)
+        assert (result.messages, result.chains["PUB"]) == brute_force_cost(config)
 
 
-def test_an_event_that_goes_round_has_no_longest_chain() -> None:
-    found = cost(make_config(load_scenario("child-above-parent")))
-    assert isinstance(found, Cost)
-    assert (found.messages, found.chains["PUB"]) == (None, None)
-    assert found.chains["BMIG"] == Chain(0, 2, 2)
+def test_routing_loop_has_unbounded_cost() -> None:
+    result = worst_case_cost(make_config(load_scenario("child-above-parent")))
+    assert isinstance(result, Cost)
+    assert (result.messages, result.chains["PUB"]) == (None, None)
+    assert result.chains["BMIG"] == Chain(0, 2, 2)
 
 
-def test_too_many_states_are_no_answer() -> None:
-    asked = make_config(load_scenario("client-migration-publish"))
-    assert cost(asked, 490) == "there are more than 490 states"
-    assert isinstance(cost(asked, 491), Cost)
+def test_cost_is_unknown_beyond_state_limit() -> None:
+    config = make_config(load_scenario("client-migration-publish"))
+    assert worst_case_cost(config, 490) == "there are more than 490 states"
+    assert isinstance(worst_case_cost(config, 491), Cost)
 
 
-def test_a_step_that_fails_is_no_answer(monkeypatch: pytest.MonkeyPatch) -> None:
-    def broken(w: Any, properties: Any) -> Model:
-        model = build(w, properties)
+def test_cost_is_unknown_if_a_step_raises(monkeypatch: pytest.MonkeyPatch) -> None:
+    def broken(world: Any, properties: Any) -> Model:
+        model = build(world, properties)
         return replace(model, steps=(Step("break", (), StepKind.PROTOCOL, lambda at: 1 / 0),))
 
     monkeypatch.setattr("roamcheck.checker.pubsub.costs.build", broken)
-    found = cost(make_config(load_scenario("client-migration")))
-    assert str(found).startswith("a step fails: break()")
+    result = worst_case_cost(make_config(load_scenario("client-migration")))
+    assert str(result).startswith("a step fails: break()")
 
 
 @pytest.mark.parametrize(
-    ("scenario", "says"),
+    ("scenario", "message"),
     [
         ("client-there-and-back-instant", "--cost counts what is on links"),
         ("restless-ring", "--cost counts no heartbeats"),
     ],
 )
-def test_what_it_cannot_count_is_refused(scenario: str, says: str) -> None:
-    with pytest.raises(UsageError, match=says):
-        cost(make_config(load_scenario(scenario)))
+def test_cost_rejects_instant_links_and_heartbeat_overlays(scenario: str, message: str) -> None:
+    with pytest.raises(UsageError, match=message):
+        worst_case_cost(make_config(load_scenario(scenario)))
 
 
 # ---- check --cost --------------------------------------------------------------------------------
 
 
-def check(*words: str) -> subprocess.CompletedProcess[str]:
+def check(*args: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, "-m", "roamcheck", "check", *words, "--cost"],
+        [sys.executable, "-m", "roamcheck", "check", *args, "--cost"],
         capture_output=True,
         text=True,
         check=False,
     )
 
 
-def test_the_command_tells_the_cost_as_a_table_and_as_json() -> None:
-    """The messages are those that the papers count for Figure 2a."""
-    words = "figure-1a", "--protocol", "modular", "--world", "ideal"
-    table = check(*words, "--tell", "none", "--property", "well-formed")
+def test_cost_option_prints_table_and_json() -> None:
+    """The message count is the one that the papers give for Figure 2a."""
+    args = "figure-1a", "--protocol", "modular", "--world", "ideal"
+    table = check(*args, "--tell", "none", "--property", "well-formed")
     assert "messages in a run: at most 13;" in table.stdout
     assert table.stdout.splitlines()[-1].split() == ["BMIG", "0", "6", "6"]
-    record = json.loads(check(*words, "--json", "-").stdout)
+    record = json.loads(check(*args, "--json", "-").stdout)
     chain = {"client_links": 0, "broker_links": 6, "matchings": 6}
     assert record["cost"] == {"messages": 13, "chains": {"BMIG": chain}}
 
 
-def test_the_command_says_where_it_stops() -> None:
-    words = "client-migration-publish", "--max-states", "100"
-    assert "cost unknown: there are more than 100 states" in check(*words).stdout
-    record = json.loads(check(*words, "--json", "-").stdout)
+def test_cost_option_reports_state_limit() -> None:
+    args = "client-migration-publish", "--max-states", "100"
+    assert "cost unknown: there are more than 100 states" in check(*args).stdout
+    record = json.loads(check(*args, "--json", "-").stdout)
     assert record["cost"] == {"unknown": "there are more than 100 states"}
 
 
 @pytest.mark.parametrize(
-    "words",
+    "args",
     [
         ("client-migration", "--world", "both"),
         ("client-migration", "--mutant", "rp16-1-l12-no-match"),
@@ -246,9 +256,9 @@ def test_the_command_says_where_it_stops() -> None:
         ("client-migration", "--client-links", "instant"),
     ],
 )
-def test_the_command_refuses_what_does_not_go_together_in_one_line(words: tuple[str, ...]) -> None:
-    ran = check(*words)
-    assert ran.returncode == 2
-    assert ran.stdout == ""
-    (line,) = ran.stderr.splitlines()
+def test_cost_option_rejects_incompatible_options_in_one_line(args: tuple[str, ...]) -> None:
+    process = check(*args)
+    assert process.returncode == 2
+    assert process.stdout == ""
+    (line,) = process.stderr.splitlines()
     assert "--cost" in line

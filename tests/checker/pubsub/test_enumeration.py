@@ -1,6 +1,4 @@
-"""Enumerated scenarios: all of them, each once, each able to move;
-`--where` leaves out what it says.
-"""
+"""Scenario enumeration is complete, free of duplicates, feasible and filtered by `--where`."""
 
 from __future__ import annotations
 
@@ -13,12 +11,12 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.checker.engines import auto
-from roamcheck.checker.pubsub.enumeration.constraints import PhraseError, constraint
+from roamcheck.checker.pubsub.enumeration.constraints import PhraseError, parse_constraint
 from roamcheck.checker.pubsub.enumeration.generator import (
-    Problem,
+    ScenarioEncoding,
     enumerate_scenarios,
     estimate,
-    is_possible,
+    is_satisfiable,
     overlays,
 )
 from roamcheck.checker.pubsub.enumeration.space import (
@@ -34,7 +32,7 @@ from roamcheck.checker.pubsub.enumeration.space import (
     BoundsError,
     Candidate,
     Size,
-    fires,
+    is_feasible,
     to_scenario,
 )
 from roamcheck.checker.verdict import Violated
@@ -44,7 +42,7 @@ from roamcheck.spec.violation import Violation
 from support import brute_force
 from support.ideal_world import ideal_config
 
-# what takes long to begin is shared by its tests
+# One worker runs these tests, so that they share the expensive fixtures.
 pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("enumeration")]
 
 
@@ -52,28 +50,30 @@ pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("enumeration")]
     ("rooted", "counts"),
     [(True, [1, 1, 2, 4, 9, 20, 48, 115]), (False, [1, 1, 1, 2, 3, 6, 11, 23])],
 )
-def test_overlays_are_as_many_as_there_are_trees(rooted: bool, counts: list[int]) -> None:
+def test_overlay_counts_match_known_tree_counts(rooted: bool, counts: list[int]) -> None:
     """OEIS A000081 and A000055."""
     assert [sum(1 for _ in overlays(n, 1, rooted)) for n in range(1, 9)] == counts
 
 
 @pytest.mark.parametrize("components", [1, 2, 3])
-def test_forests_are_told_apart(components: int) -> None:
+def test_forest_count_matches_brute_force(components: int) -> None:
     graphs = []
     for parents in brute_force.forests(4, components):
         graph = brute_force.as_graph(
             Candidate(Size(4, components, 0, 0, 0, 0, 0), parents, (), (), (), (), ())
         )
-        if not any(nx.is_isomorphic(graph, other, **brute_force.ALIKE) for other in graphs):
+        if not any(
+            nx.is_isomorphic(graph, other, **brute_force.LABEL_MATCHERS) for other in graphs
+        ):
             graphs.append(graph)
     assert sum(1 for _ in overlays(4, components)) == len(graphs)
 
 
-ALL = (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
+ALL_KINDS = (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
 BOUNDS = [
-    Bounds((Size(1),), ALL),
-    Bounds((Size(2), Size(2, 2)), ALL),
-    Bounds((Size(3),), ALL),
+    Bounds((Size(1),), ALL_KINDS),
+    Bounds((Size(2), Size(2, 2)), ALL_KINDS),
+    Bounds((Size(3),), ALL_KINDS),
     Bounds((Size(2, subscribers=2),), (CLIENT_MOVE, LINK_DOWN)),
     Bounds((Size(2, filters=2),), (CLIENT_MOVE, DURABLE)),
     Bounds((Size(2, publishers=2, events=2, moves=1),), (CLIENT_MOVE,)),
@@ -81,56 +81,58 @@ BOUNDS = [
     Bounds((Size(2, publishers=2, events=2, moves=1),), (PUBLISHER_MOVE,)),
     Bounds((Size(3, events=0, publishers=0, moves=2),), (LINK_DOWN, MERGE)),
 ]
-MORE = [
+LARGE_BOUNDS = [
     Bounds((Size(3, moves=2),), (PUBLISHER_MOVE, MIGRATE), ordered=False),
     Bounds((Size(2, moves=2),), (CLIENT_MOVE, MIGRATE, MERGE, VOLATILE)),
     Bounds((Size(3, moves=2),), (MIGRATE,)),
-    Bounds((Size(2, moves=2),), ALL),
+    Bounds((Size(2, moves=2),), ALL_KINDS),
     Bounds((Size(3, moves=2),), (MIGRATE, LINK_DOWN), ordered=False),
-    Bounds((Size(4),), ALL),
+    Bounds((Size(4),), ALL_KINDS),
     Bounds((Size(3, moves=2),), (MIGRATE, MERGE, LINK_DOWN)),
-    Bounds((Size(3, subscribers=2),), ALL),
+    Bounds((Size(3, subscribers=2),), ALL_KINDS),
     Bounds((Size(4, moves=2, events=0, publishers=0),), (MIGRATE, LINK_DOWN, MERGE), ordered=False),
-    Bounds((Size(5, events=0, publishers=0, moves=1),), ALL),
+    Bounds((Size(5, events=0, publishers=0, moves=1),), ALL_KINDS),
 ]
 
 
 @pytest.mark.parametrize("bounds", BOUNDS, ids=str)
-def test_all_of_them_and_each_once(bounds: Bounds) -> None:
-    """As many as there are classes, counted in two ways, and no two alike."""
-    found: dict[int, list[nx.DiGraph]] = {}
+def test_each_isomorphism_class_is_enumerated_once(bounds: Bounds) -> None:
+    """No two scenarios are isomorphic, and their number matches two independent counts."""
+    buckets: dict[int, list[nx.DiGraph]] = {}
     for c in enumerate_scenarios(bounds):
         graph = brute_force.as_graph(c)
-        some = found.setdefault(brute_force.rough(graph), [])
-        assert not any(nx.is_isomorphic(graph, other, **brute_force.ALIKE) for other in some), c
-        some.append(graph)
+        bucket = buckets.setdefault(brute_force.graph_hash(graph), [])
+        assert not any(
+            nx.is_isomorphic(graph, other, **brute_force.LABEL_MATCHERS) for other in bucket
+        ), c
+        bucket.append(graph)
     assert (
-        sum(map(len, found.values())) == len(brute_force.classes(bounds)) > 0
+        sum(map(len, buckets.values())) == len(brute_force.isomorphism_classes(bounds)) > 0
     )  # by isomorphism tests
-    # by the renamings that leave one as it is
-    assert sum(map(len, found.values())) == sum(
-        brute_force.count(size, bounds) for size in bounds.sizes
+    # by Burnside's lemma
+    assert sum(map(len, buckets.values())) == sum(
+        brute_force.burnside_count(size, bounds) for size in bounds.sizes
     )
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("bounds", MORE, ids=str)
-def test_all_of_them_and_each_once_with_more(bounds: Bounds) -> None:
-    test_all_of_them_and_each_once(bounds)
+@pytest.mark.parametrize("bounds", LARGE_BOUNDS, ids=str)
+def test_each_isomorphism_class_is_enumerated_once_for_large_bounds(bounds: Bounds) -> None:
+    test_each_isomorphism_class_is_enumerated_once(bounds)
 
 
 def test_every_move_fires_in_some_run() -> None:
-    bounds = Bounds((Size(4, 2, moves=2),), ALL)
+    bounds = Bounds((Size(4, 2, moves=2),), ALL_KINDS)
     for c in islice(enumerate_scenarios(bounds), 0, 2000, 100):
-        given = check(load(to_scenario(c), world="ideal"))
-        assert not [warning for warning in given.warnings if "fired in no run" in warning], c
+        result = check(load(to_scenario(c), world="ideal"))
+        assert not [warning for warning in result.warnings if "fired in no run" in warning], c
 
 
 @pytest.mark.parametrize(
     "bounds",
     [
-        Bounds((Size(2, moves=2),), ALL, ordered=False),
-        Bounds((Size(3, 2),), ALL),
+        Bounds((Size(2, moves=2),), ALL_KINDS, ordered=False),
+        Bounds((Size(3, 2),), ALL_KINDS),
         Bounds((Size(2, moves=2),), (PUBLISHER_MOVE, VOLATILE, MIGRATE)),
         Bounds((Size(3, moves=2),), (LINK_DOWN, MIGRATE, MERGE), ordered=False),
         Bounds(
@@ -141,11 +143,9 @@ def test_every_move_fires_in_some_run() -> None:
     ],
     ids=str,
 )
-def test_what_is_said_to_fire_fires_and_nothing_else(bounds: Bounds) -> None:
-    """Of every choice, possible or not, the explorer says the same: some state
-    is reached in which all moves have fired.
-    """
-    said = []
+def test_feasibility_check_matches_full_exploration(bounds: Bounds) -> None:
+    """A candidate is feasible exactly if the model reaches a state where all moves have fired."""
+    outcomes = []
     for c in islice(brute_force.labelled(bounds.sizes[0], bounds), 0, 60_000, 199):
         model = ideal_config(to_scenario(c), properties=("well-formed",)).model()
         fired = Predicate(
@@ -154,16 +154,16 @@ def test_what_is_said_to_fire_fires_and_nothing_else(bounds: Bounds) -> None:
                 Violation("all have fired", ()) if spent(values) else None
             ),
         )  # type: ignore[misc]
-        found = auto.explore(
+        exploration = auto.explore(
             replace(model, properties=(Property("fired", PropertyKind.EVERY_STATE, (fired,)),))
         )
-        assert found.complete
-        assert isinstance(found.verdicts["fired"], Violated) == fires(c), c
-        said.append(fires(c))
-    assert {*said} == {True, False}
+        assert exploration.complete
+        assert isinstance(exploration.verdicts["fired"], Violated) == is_feasible(c), c
+        outcomes.append(is_feasible(c))
+    assert {*outcomes} == {True, False}
 
 
-def test_a_scenario_survives_its_file() -> None:
+def test_enumerated_scenarios_round_trip_through_toml() -> None:
     for c in islice(enumerate_scenarios(Bounds((Size(3, moves=2, filters=2),))), 0, 1000, 50):
         scenario = to_scenario(c)
         assert parse_scenario(to_toml(scenario), where="here") == scenario
@@ -173,11 +173,11 @@ def test_a_scenario_survives_its_file() -> None:
 
 
 def branch(c: Candidate, b: int) -> set[int]:
-    found = {b}
+    subtree = {b}
     for child, parent in enumerate(c.parents):
-        if parent in found:
-            found.add(child)
-    return found
+        if parent in subtree:
+            subtree.add(child)
+    return subtree
 
 
 def movers(c: Candidate) -> list[int]:
@@ -188,7 +188,7 @@ def of_kind(c: Candidate, *kinds: int) -> list[int]:
     return [k for k, action in enumerate(c.moves) if action[0] in kinds]
 
 
-SAYS: dict[str, Any] = {
+PHRASE_ORACLES: dict[str, Any] = {
     "a migration": lambda c: bool(of_kind(c, MIGRATE)),
     "no crash": lambda c: not of_kind(c, DURABLE, VOLATILE),
     "one client move": lambda c: len(of_kind(c, CLIENT_MOVE)) == 1,
@@ -235,89 +235,97 @@ SAYS: dict[str, Any] = {
 }
 
 
-THREE = Bounds((Size(3, moves=2),), (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE))
+THREE_BROKERS = Bounds((Size(3, moves=2),), (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE))
 
 
 @pytest.fixture(scope="module")
 def migrations() -> list[Candidate]:
-    return [*enumerate_scenarios(Bounds(THREE.sizes, (MIGRATE,)))]
+    return [*enumerate_scenarios(Bounds(THREE_BROKERS.sizes, (MIGRATE,)))]
 
 
 @pytest.fixture(scope="module")
-def some(migrations: list[Candidate]) -> list[Candidate]:
-    """Of each kind of move a few, and of merges after a partition, which are rare."""
+def samples(migrations: list[Candidate]) -> list[Candidate]:
+    """Return a few candidates per kind of move, including the rare merges after a partition."""
     merges = enumerate_scenarios(
-        Bounds(THREE.sizes, (LINK_DOWN, MERGE)), (constraint("a merge after a partition"),)
+        Bounds(THREE_BROKERS.sizes, (LINK_DOWN, MERGE)),
+        (parse_constraint("a merge after a partition"),),
     )
     others = islice(
-        enumerate_scenarios(Bounds(THREE.sizes, (CLIENT_MOVE, LINK_DOWN, DURABLE))), 0, 2000, 10
+        enumerate_scenarios(Bounds(THREE_BROKERS.sizes, (CLIENT_MOVE, LINK_DOWN, DURABLE))),
+        0,
+        2000,
+        10,
     )
     return [*migrations[::9], *islice(merges, 0, 90, 9), *others]
 
 
-@pytest.mark.parametrize("words", SAYS)
-def test_where(words: str, some: list[Candidate]) -> None:
-    """A scenario meets a constraint if, and only if, it is as the words say."""
+@pytest.mark.parametrize("phrase", PHRASE_ORACLES)
+def test_where_phrase_matches_python_oracle(phrase: str, samples: list[Candidate]) -> None:
     problems = {
-        parents: Problem(THREE, THREE.sizes[0], parents, (constraint(words),))
-        for parents in {c.parents for c in some}
+        parents: ScenarioEncoding(
+            THREE_BROKERS, THREE_BROKERS.sizes[0], parents, (parse_constraint(phrase),)
+        )
+        for parents in {c.parents for c in samples}
     }
     for problem in problems.values():
-        problem.state()
-    meet = [is_possible(problems[c.parents].solver, literals(problems[c.parents], c)) for c in some]
-    assert meet == [SAYS[words](c) for c in some]
-    assert any(meet) or words == "at most one move"
+        problem.add_constraints()
+    satisfied = [
+        is_satisfiable(problems[c.parents].solver, literals(problems[c.parents], c))
+        for c in samples
+    ]
+    assert satisfied == [PHRASE_ORACLES[phrase](c) for c in samples]
+    assert any(satisfied) or phrase == "at most one move"
 
 
-def literals(problem: Problem, c: Candidate) -> list[Any]:
-    """What is true of the candidate."""
+def literals(problem: ScenarioEncoding, c: Candidate) -> list[Any]:
+    """Return the Z3 literals that encode the candidate."""
     order = {
         (i, j): 1 if (i, j) in c.before else -1 if (j, i) in c.before else 0
         for i, j in problem.order
     }
     chosen = zip(
-        (*problem.at, *problem.home, *problem.event, *problem.move),
+        (*problem.subscribers, *problem.publishers, *problem.events, *problem.moves),
         (*c.subscribers, *c.publishers, *c.events, *c.moves),
         strict=True,
     )
     return [
         *(choice[value] for choice, value in chosen),
-        *(problem.order[pair][way] for pair, way in order.items()),
+        *(problem.order[pair][direction] for pair, direction in order.items()),
     ]
 
 
-def test_where_leaves_the_others(migrations: list[Candidate]) -> None:
-    words = "two migrations concurrent"
-    wanted = [c for c in migrations if SAYS[words](c)]
+def test_where_keeps_exactly_the_matching_scenarios(migrations: list[Candidate]) -> None:
+    phrase = "two migrations concurrent"
+    expected = [c for c in migrations if PHRASE_ORACLES[phrase](c)]
     assert (
-        [*enumerate_scenarios(Bounds(THREE.sizes, (MIGRATE,)), (constraint(words),))]
-        == wanted
+        [*enumerate_scenarios(Bounds(THREE_BROKERS.sizes, (MIGRATE,)), (parse_constraint(phrase),))]
+        == expected
         != []
     )
 
 
 @pytest.mark.parametrize(
-    "words", ["a comet", "a migration and", "(a merge", "a migration nearby", ""]
+    "phrase", ["a comet", "a migration and", "(a merge", "a migration nearby", ""]
 )
-def test_words_that_are_not_understood(words: str) -> None:
+def test_malformed_where_expression_is_rejected(phrase: str) -> None:
     with pytest.raises(PhraseError, match="--where"):
-        constraint(words)
+        parse_constraint(phrase)
 
 
-def test_a_contradiction_leaves_nothing() -> None:
-    both = (constraint("no move"), constraint("a migration"))
+def test_contradictory_constraints_yield_no_scenarios() -> None:
+    both = (parse_constraint("no move"), parse_constraint("a migration"))
     assert not [*enumerate_scenarios(Bounds((Size(3),)), both)]
     assert estimate(Bounds((Size(3),)), both) == 0
 
 
-def test_an_estimate_ends_where_there_are_enough() -> None:
-    """However many overlays there are: it stands before a refusal."""
+def test_estimate_stops_at_limit() -> None:
+    """Oversized bounds must be rejected quickly, however many overlays they allow."""
     bounds = Bounds((Size(4),))
-    assert 0 < estimate(bounds, enough=1) < estimate(bounds)
+    assert 0 < estimate(bounds, limit=1) < estimate(bounds)
 
 
 @pytest.mark.parametrize(
-    ("make", "says"),
+    ("make", "message"),
     [
         (lambda: Bounds((Size(2, components=3),)), "cannot make 3 components"),
         (lambda: Bounds((Size(2, publishers=2),)), "each publisher publishes one"),
@@ -325,6 +333,6 @@ def test_an_estimate_ends_where_there_are_enough() -> None:
         (lambda: Bounds((Size(2),), rooted=False), "depend on who leads"),
     ],
 )
-def test_bounds_that_make_no_sense(make: Any, says: str) -> None:
-    with pytest.raises(BoundsError, match=says):
+def test_inconsistent_bounds_are_rejected(make: Any, message: str) -> None:
+    with pytest.raises(BoundsError, match=message):
         make()

@@ -1,6 +1,4 @@
-"""Search by runs: the graph that is looked up, the strategies,
-shrinking, replay, and the command.
-"""
+"""Randomized search: the lazy graph, strategies, shrinking, replay and the `search` command."""
 
 from __future__ import annotations
 
@@ -23,8 +21,8 @@ from roamcheck.checker.files import load_scenario
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, ask
 from roamcheck.checker.sampling import hypothesis_guide, random_walks
-from roamcheck.checker.sampling.lazy_graph import Graph
-from roamcheck.checker.sampling.sampler import Enough, Run, Sampler
+from roamcheck.checker.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.sampling.sampler import Run, Sampler, StopSampling
 from roamcheck.checker.sampling.shrinking import shrink
 from roamcheck.checker.traces.replay import build_trace
 from roamcheck.checker.traces.violations import ReferenceSpace
@@ -64,7 +62,7 @@ from support.toys import (
     ping_pong,
 )
 
-ENDLESS = Property("no endless run", PropertyKind.RUN, ())
+TERMINATES = Property("no endless run", PropertyKind.RUN, ())
 Strategy = Callable[[Sampler, int], None]
 STRATEGIES: dict[str, Strategy] = {
     "hypothesis": hypothesis_guide.guided,
@@ -75,24 +73,22 @@ STRATEGIES: dict[str, Strategy] = {
 every_strategy = pytest.mark.parametrize("strategy", STRATEGIES)
 
 
-def searched(model: Model, strategy: str, seed: int = 1, **budget: object) -> Sampler:
-    """After the search."""
-    sampler = Sampler(model, **{"examples": 100, "longest": 20, **budget})  # type: ignore[arg-type]
-    with suppress(Enough):
+def sample(model: Model, strategy: str, seed: int = 1, **budget: object) -> Sampler:
+    """Run a strategy to the end of its budget and return the sampler."""
+    sampler = Sampler(model, **{"examples": 100, "max_steps": 20, **budget})  # type: ignore[arg-type]
+    with suppress(StopSampling):
         STRATEGIES[strategy](sampler, seed)
     return sampler
 
 
-def confirm(model: Model, prop: Property, path: Counterexample) -> None:
+def assert_replays(model: Model, prop: Property, path: Counterexample) -> None:
     """Replay the counterexample with the reference semantics. Raises ReplayMismatch."""
     trace = build_trace(system_of(model), model, path, prop.name, engine="test")
     assert trace.violation == path.violation
 
 
 def two_phase() -> Model:
-    """With a false invariant: the transaction manager never commits;
-    it does, when all are prepared.
-    """
+    """Return two-phase commit with the false invariant that the manager never commits."""
     return TwoPhase(2).model(never("never committed", 2, lambda tm: tm is Tm.COMMITTED))
 
 
@@ -111,156 +107,160 @@ def two_phase() -> Model:
     ],
     ids=lambda model: model.name,
 )
-def test_what_is_looked_up_is_the_graph_of_the_reference_explorer(model: Model) -> None:
-    counts, graph = reference.explore(model).counts, Graph(model)
-    found = [graph.initial(which) for which in range(len(model.initial_states))]
-    for node in found:
-        found += [target for _, target in graph.out(node) if target not in found]
-    assert (len(found), sum(len(graph.out(node)) for node in found)) == (
+def test_lazy_graph_matches_reference_explorer(model: Model) -> None:
+    counts, graph = reference.explore(model).counts, LazyGraph(model)
+    nodes = [graph.initial(index) for index in range(len(model.initial_states))]
+    for node in nodes:
+        nodes += [target for _, target in graph.successors(node) if target not in nodes]
+    assert (len(nodes), sum(len(graph.successors(node)) for node in nodes)) == (
         counts.states,
         counts.transitions,
     )
-    assert sum(node.quiescent for node in found) == counts.quiescent
+    assert sum(node.quiescent for node in nodes) == counts.quiescent
 
 
-def test_properties_are_asked_of_what_has_changed_as_of_all() -> None:
+def test_incremental_property_evaluation_matches_full_evaluation() -> None:
     world = ideal_config(load_scenario("hunt-overlap-queue")).world()
     model = build(world)
-    sampler = searched(model, "random", examples=40)
+    sampler = sample(model, "random", examples=40)
     for node in list(sampler.graph.nodes.values()):
-        afresh = Graph(model)
-        again = afresh.of(sampler.graph.state(node))
-        assert node.breaches is None or node.breaches == afresh.breaches(again)
+        fresh_graph = LazyGraph(model)
+        fresh_node = fresh_graph.node_of(sampler.graph.state(node))
+        assert node.violations is None or node.violations == fresh_graph.violations(fresh_node)
 
 
-def test_what_is_asked_by_look_up_is_what_the_predicates_say() -> None:
-    """Several of them are one function, of different brokers."""
+def test_memoized_predicates_match_direct_evaluation() -> None:
+    """Several predicates share one function but read different brokers."""
     model = ideal_config(load_scenario("moves-to-a-joining-broker")).model()
-    graph, wrong = Graph(model), set()
-    found = [graph.initial()]
-    for node in found:
-        found += [after for _, after in graph.out(node) if after not in found]
-        said = {
-            number
-            for number, of in enumerate(model.properties)
-            if graph.is_checked(of, node) and ReferenceSpace(model).failing(of, graph.state(node))
+    graph, violated = LazyGraph(model), set()
+    nodes = [graph.initial()]
+    for node in nodes:
+        nodes += [after for _, after in graph.successors(node) if after not in nodes]
+        expected = {
+            index
+            for index, prop in enumerate(model.properties)
+            if graph.is_checked(prop, node)
+            and ReferenceSpace(model).failing(prop, graph.state(node))
         }
-        assert set(graph.breaches(node)) == said
-        wrong |= said
-    assert len(wrong) > 1
+        assert set(graph.violations(node)) == expected
+        violated |= expected
+    assert len(violated) > 1
 
 
-def test_a_step_that_writes_what_it_does_not_declare_is_refused() -> None:
-    sly = Step("sly", (), StepKind.PROTOCOL, lambda at: at.send(1, "word"))
-    sampler = searched(
-        replace(lossy_channel(1, 0, arrived(1, PropertyKind.RUN)), steps=(sly,)), "random"
+def test_write_outside_footprint_is_rejected() -> None:
+    step = Step("sly", (), StepKind.PROTOCOL, lambda at: at.send(1, "word"))
+    sampler = sample(
+        replace(lossy_channel(1, 0, arrived(1, PropertyKind.RUN)), steps=(step,)), "random"
     )
-    assert sampler.found == {}
+    assert sampler.counterexamples == {}
     assert isinstance(sampler.error, FootprintError)
 
 
-# ---- what is found ----
+# ---- violations ----------------------------------------------------------------------------------
 
 
 @every_strategy
-def test_a_false_invariant_is_found_shrunk_and_replayed(strategy: str) -> None:
+def test_invariant_violation_is_found_shrunk_and_replayed(strategy: str) -> None:
     model = two_phase()
-    sampler = searched(model, strategy, examples=400)
-    found = sampler.found["never committed"].counterexample
-    shrunk = shrink(sampler.graph, 1, found)
+    sampler = sample(model, strategy, examples=400)
+    original = sampler.counterexamples["never committed"].counterexample
+    shrunk = shrink(sampler.graph, 1, original)
     shortest = reference.explore(model).verdicts["never committed"]
     assert isinstance(shortest, Violated)
-    assert shrunk.length == shortest.counterexample.length == 5 <= found.length
-    confirm(model, model.properties[1], shrunk)
+    assert shrunk.length == shortest.counterexample.length == 5 <= original.length
+    assert_replays(model, model.properties[1], shrunk)
     verdict = sampler.verdict(0, "somehow")
     assert isinstance(verdict, HoldsWithin)
     assert verdict.bound.startswith("400 runs of at most ")
 
 
 @every_strategy
-def test_a_run_that_goes_on_for_ever_is_found_where_it_is_fair(strategy: str) -> None:
-    model = ping_pong(ENDLESS)
-    sampler = searched(model, strategy)
-    shrunk = shrink(sampler.graph, 0, sampler.found[ENDLESS.name].counterexample)
+def test_fair_lasso_violates_termination(strategy: str) -> None:
+    model = ping_pong(TERMINATES)
+    sampler = sample(model, strategy)
+    shrunk = shrink(sampler.graph, 0, sampler.counterexamples[TERMINATES.name].counterexample)
     assert (shrunk.length, shrunk.loop) == (2, 0)
-    confirm(model, ENDLESS, shrunk)
+    assert_replays(model, TERMINATES, shrunk)
 
 
 @every_strategy
-def test_a_run_that_starves_a_channel_or_waits_violates_nothing(strategy: str) -> None:
-    for model in (ping_pong(ENDLESS, whistle=True), ping_pong(ENDLESS, closing=True)):
-        sampler = searched(model, strategy, examples=50)
-        assert sampler.found == {}
+def test_unfair_cycle_or_pending_move_is_not_a_liveness_violation(strategy: str) -> None:
+    for model in (ping_pong(TERMINATES, whistle=True), ping_pong(TERMINATES, closing=True)):
+        sampler = sample(model, strategy, examples=50)
+        assert sampler.counterexamples == {}
         verdict = sampler.verdict(0, "somehow")
         assert isinstance(verdict, Unknown)
         assert "liveness is never claimed" in verdict.why
 
 
 @every_strategy
-def test_properties_are_asked_where_their_scope_says(strategy: str) -> None:
+def test_property_kind_determines_which_states_are_checked(strategy: str) -> None:
     for scope in (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN):
         model = lossy_channel(2, 1, arrived(2, scope))
-        sampler = searched(model, strategy)
-        shrunk = shrink(sampler.graph, 0, sampler.found["arrived"].counterexample)
+        sampler = sample(model, strategy)
+        shrunk = shrink(sampler.graph, 0, sampler.counterexamples["arrived"].counterexample)
         assert (
             shrunk.length
             == {PropertyKind.EVERY_STATE: 1, PropertyKind.QUIESCENT: 2, PropertyKind.RUN: 4}[scope]
         )
-        confirm(model, model.properties[0], shrunk)
-    assert searched(lossy_channel(2, 0, arrived(2, PropertyKind.QUIESCENT)), strategy).found == {}
+        assert_replays(model, model.properties[0], shrunk)
+    assert (
+        sample(lossy_channel(2, 0, arrived(2, PropertyKind.QUIESCENT)), strategy).counterexamples
+        == {}
+    )
 
 
 @every_strategy
-def test_a_step_that_raises_violates_no_exception(strategy: str) -> None:
+def test_raising_step_is_reported_under_the_no_exception_property(strategy: str) -> None:
     model = counter(9, never("seven", 0, lambda n: n == 99), fails_at=4)
-    sampler = searched(model, strategy)
-    path = sampler.found["no_exception"].counterexample
+    sampler = sample(model, strategy)
+    path = sampler.counterexamples["no_exception"].counterexample
     trace = build_trace(system_of(model), model, path, "no_exception", engine=strategy)
     assert str(trace.steps[-1]) == "add(1) raises ZeroDivisionError"
     assert isinstance(sampler.verdict(0, "somehow"), HoldsWithin)
 
 
 @every_strategy
-def test_every_initial_state_is_begun_with(strategy: str) -> None:
+def test_sampling_covers_all_initial_states(strategy: str) -> None:
     model = digraph([(5, 6)], never("six", 0, lambda n: n == 6), initial=(1, 2, 5))
-    found = searched(model, strategy).found["six"].counterexample
-    assert (found.initial, found.length) == (2, 1)
+    path = sample(model, strategy).counterexamples["six"].counterexample
+    assert (path.initial, path.length) == (2, 1)
 
 
-# ---- the same in every run, and budgets ----
+# ---- determinism and budgets ---------------------------------------------------------------------
 
 
 @every_strategy
 @pytest.mark.integration
-def test_the_same_seed_gives_the_same_answer(strategy: str) -> None:
-    def ask(seed: int) -> list[object]:
-        sampler = searched(two_phase(), strategy, seed)
-        return [sampler.found, sampler.done, sampler.steps, len(sampler.graph.nodes)]
+def test_sampling_is_deterministic_for_a_seed(strategy: str) -> None:
+    def summarize(seed: int) -> list[object]:
+        sampler = sample(two_phase(), strategy, seed)
+        return [sampler.counterexamples, sampler.run_count, sampler.steps, len(sampler.graph.nodes)]
 
-    answers = [ask(seed) for seed in range(3)]
-    assert answers == [ask(seed) for seed in range(3)]
-    assert any(answer != answers[0] for answer in answers)
+    results = [summarize(seed) for seed in range(3)]
+    assert results == [summarize(seed) for seed in range(3)]
+    assert any(result != results[0] for result in results)
 
 
 @every_strategy
-def test_budgets_are_kept_to(strategy: str) -> None:
+def test_run_step_and_time_limits_are_respected(strategy: str) -> None:
     model = TwoPhase(3).model()
-    sampler = searched(model, strategy, examples=7, longest=5)
-    assert (sampler.done, sampler.reached) == (7, 5)
-    assert searched(model, strategy, seconds=0.0).done == 0
+    sampler = sample(model, strategy, examples=7, max_steps=5)
+    assert (sampler.run_count, sampler.max_depth) == (7, 5)
+    assert sample(model, strategy, seconds=0.0).run_count == 0
 
 
-def test_a_graph_that_grows_too_large_is_begun_anew(monkeypatch: pytest.MonkeyPatch) -> None:
-    plain = searched(two_phase(), "random")
-    monkeypatch.setattr("roamcheck.checker.sampling.lazy_graph.MOST", 5)
-    small = searched(two_phase(), "random")
-    assert len(small.graph.nodes) < len(plain.graph.nodes)
-    assert (small.found, small.steps) == (plain.found, plain.steps)
+def test_clearing_the_state_cache_does_not_change_results(monkeypatch: pytest.MonkeyPatch) -> None:
+    unlimited = sample(two_phase(), "random")
+    monkeypatch.setattr("roamcheck.checker.sampling.lazy_graph.MAX_CACHED_STATES", 5)
+    small = sample(two_phase(), "random")
+    assert len(small.graph.nodes) < len(unlimited.graph.nodes)
+    assert (small.counterexamples, small.steps) == (unlimited.counterexamples, unlimited.steps)
 
 
 def needle(depth: int) -> tuple[Model, Measure]:
-    """Of two steps one leads on and one back to the same state; the end is far,
-    and the measure says how far one has come.
+    """Return a counter whose steps increment or stutter, and a measure of its progress to
+    `depth`.
     """
 
     def go(right: bool) -> Callable[[StepContext], None]:
@@ -282,33 +282,37 @@ def needle(depth: int) -> tuple[Model, Measure]:
 
 
 @pytest.mark.integration
-def test_targets_lead_to_what_chance_does_not_find() -> None:
+def test_targeting_finds_a_violation_that_untargeted_search_misses() -> None:
     model, depth = needle(27)
-    assert searched(model, "hypothesis", measures=(depth,), examples=1_000, longest=28).found
-    assert not searched(model, "no targets", measures=(depth,), examples=1_000, longest=28).found
+    assert sample(
+        model, "hypothesis", measures=(depth,), examples=1_000, max_steps=28
+    ).counterexamples
+    assert not sample(
+        model, "no targets", measures=(depth,), examples=1_000, max_steps=28
+    ).counterexamples
 
 
 @pytest.mark.integration
-def test_the_database_is_tried_first(tmp_path: Path) -> None:
+def test_stored_examples_are_tried_first(tmp_path: Path) -> None:
     model = two_phase()
 
-    def ask(seed: int) -> int:
-        sampler = Sampler(model, examples=400, longest=20)
-        with suppress(Enough):
+    def first_failing_run(seed: int) -> int:
+        sampler = Sampler(model, examples=400, max_steps=20)
+        with suppress(StopSampling):
             hypothesis_guide.guided(sampler, seed, database=tmp_path / "kept")
-        return sampler.found["never committed"].example
+        return sampler.counterexamples["never committed"].example
 
-    first = ask(seed=1)
+    first = first_failing_run(seed=1)
     assert first > 1
-    assert [ask(seed=2), ask(seed=3)] == [1, 1]
+    assert [first_failing_run(seed=2), first_failing_run(seed=3)] == [1, 1]
 
 
 # ---- shrinking and replay ----
 
 
-def test_shrinking_leaves_out_what_is_not_needed_even_without_ways_round() -> None:
+def test_shrinking_deletes_irrelevant_steps_without_bfs() -> None:
     model = TwoPhase(3).model(never("an abort", 0, lambda rm: rm is Rm.ABORTED))
-    run = Run(Graph(model), (1,))
+    run = Run(LazyGraph(model), (1,))
     for name in (
         "prepare(rm1)",
         "tm-receives(rm1)",
@@ -319,7 +323,7 @@ def test_shrinking_leaves_out_what_is_not_needed_even_without_ways_round() -> No
         "hear-abort(rm0)",
     ):
         assert run.follow(next(k for k, step in enumerate(model.steps) if str(step) == name)), name
-    shrunk = shrink(run.graph, 1, run.counterexample(1), around=0)
+    shrunk = shrink(run.graph, 1, run.counterexample(1), bfs_budget=0)
     assert [str(model.steps[k]) for k in shrunk.steps] in (
         ["tm-abort()", "hear-abort(rm0)"],
         ["choose-to-abort(rm0)"],
@@ -327,33 +331,35 @@ def test_shrinking_leaves_out_what_is_not_needed_even_without_ways_round() -> No
     assert shrink(run.graph, 1, run.counterexample(1)).length == 1
 
 
-def test_a_counterexample_that_is_none_is_refused() -> None:
-    model = ping_pong(ENDLESS)
-    loop = searched(model, "random").found[ENDLESS.name].counterexample
+def test_replay_rejects_invalid_counterexamples() -> None:
+    model = ping_pong(TERMINATES)
+    loop = sample(model, "random").counterexamples[TERMINATES.name].counterexample
     with pytest.raises(ReplayMismatch, match="cannot fire"):
-        confirm(model, ENDLESS, replace(loop, steps=loop.steps[::-1]))
+        assert_replays(model, TERMINATES, replace(loop, steps=loop.steps[::-1]))
     with pytest.raises(ReplayMismatch, match="does not lead back"):
-        confirm(model, ENDLESS, replace(loop, steps=loop.steps[:1]))
-    unfair = ping_pong(ENDLESS, whistle=True)
+        assert_replays(model, TERMINATES, replace(loop, steps=loop.steps[:1]))
+    unfair = ping_pong(TERMINATES, whistle=True)
     with pytest.raises(ReplayMismatch, match="is not fair: hear"):
-        confirm(unfair, ENDLESS, loop)
+        assert_replays(unfair, TERMINATES, loop)
     committed = two_phase()
-    found = searched(committed, "random").found["never committed"].counterexample
+    path = sample(committed, "random").counterexamples["never committed"].counterexample
     with pytest.raises(ReplayMismatch, match="holds at its end"):
-        confirm(committed, committed.properties[1], replace(found, steps=found.steps[:-1]))
+        assert_replays(committed, committed.properties[1], replace(path, steps=path.steps[:-1]))
     lossy = lossy_channel(2, 1, arrived(2, PropertyKind.QUIESCENT))
     with pytest.raises(ReplayMismatch, match="not quiescent"):
-        confirm(lossy, lossy.properties[0], Counterexample(0, (1,), None, found.violation))
-    owed = lossy_channel(2, 1, arrived(2, PropertyKind.RUN))
+        assert_replays(lossy, lossy.properties[0], Counterexample(0, (1,), None, path.violation))
+    unfinished = lossy_channel(2, 1, arrived(2, PropertyKind.RUN))
     with pytest.raises(ReplayMismatch, match="a move or a fair step remains"):
-        confirm(owed, owed.properties[0], Counterexample(0, (), None, found.violation))
+        assert_replays(
+            unfinished, unfinished.properties[0], Counterexample(0, (), None, path.violation)
+        )
 
 
 # ---- publish/subscribe ----
 
 
-def per_algorithm() -> dict[str, str]:
-    """The first mutant of each module that a property kills."""
+def mutant_per_algorithm() -> dict[str, str]:
+    """Return the first mutant of each module that a property kills."""
     killed = [
         mutant
         for mutant in MUTANTS.values()
@@ -362,46 +368,46 @@ def per_algorithm() -> dict[str, str]:
     return {mutant.module: mutant.name for mutant in reversed(killed)}
 
 
-@pytest.mark.parametrize("name", per_algorithm().values(), ids=per_algorithm().keys())
+@pytest.mark.parametrize("name", mutant_per_algorithm().values(), ids=mutant_per_algorithm().keys())
 @pytest.mark.integration
 def test_hypothesis_finds_a_mutant_of_each_algorithm(name: str) -> None:
     kill = MUTANTS[name].killed_by
     assert kill is not None
-    asked = ask(kill.scenario, kill.protocol, kill.readings, "ideal", (kill.property,))
-    result = search(scenario_system(asked, mutant=name))
+    config = ask(kill.scenario, kill.protocol, kill.readings, "ideal", (kill.property,))
+    result = search(scenario_system(config, mutant=name))
     assert result[kill.property].status == "violated"
     assert result.exit_code is ExitCode.VIOLATED
     with pytest.raises(UsageError, match="a mutant's trace cannot be saved"):
         result.traces[kill.property].dumps()
-    assert not search(scenario_system(asked), examples=100)[kill.property].failed
+    assert not search(scenario_system(config), examples=100)[kill.property].failed
 
 
-def test_measures_are_of_the_protocol_and_zero_where_all_has_settled() -> None:
-    named = {
+def test_measures_depend_on_protocol_and_are_zero_when_converged() -> None:
+    names = {
         protocol: [
-            of.name
-            for of in measures(
+            measure.name
+            for measure in measures(
                 ideal_config(load_scenario("subscribe-then-unsubscribe"), protocol=protocol).world()
             )
         ]
         for protocol in ("simple-routing", "modular", "mft-pubsub")
     }
-    assert named["simple-routing"] == []
-    assert named["modular"] == ["staleness", "disagreement", "queued"]
-    assert named["mft-pubsub"] == ["staleness", "disagreement", "hop-count-error", "queued"]
+    assert names["simple-routing"] == []
+    assert names["modular"] == ["staleness", "disagreement", "queued"]
+    assert names["mft-pubsub"] == ["staleness", "disagreement", "hop-count-error", "queued"]
     world = ideal_config(load_scenario("hunt-far-move")).world()
-    graph = Graph(build(world), measures(world))
+    graph = LazyGraph(build(world), measures(world))
     start = graph.initial()
-    assert graph.measured(start) == [0, 0, 0, 0]
+    assert graph.measure_values(start) == [0, 0, 0, 0]
     moved = next(
         target
-        for step, target in graph.out(start)
+        for step, target in graph.successors(start)
         if str(graph.model.steps[step]) == "migrate(b3, b5)"
     )
-    assert graph.measured(moved)[0] > 0
+    assert graph.measure_values(moved)[0] > 0
 
 
-def test_what_is_found_is_held_against_the_shortest_and_recorded() -> None:
+def test_shrunk_trace_is_compared_with_shortest_bfs_trace() -> None:
     system = load("hunt-child-above-parent", world="ideal")
     result = search(system, strategy="swarm", seed=3, compare=20_000)
     assert result["no-routing-loop"].discovery.shortest == 4
@@ -410,7 +416,7 @@ def test_what_is_found_is_held_against_the_shortest_and_recorded() -> None:
     assert result.to_json()["properties"]["no-routing-loop"]["shortest"] is True
 
 
-def test_without_hypothesis_it_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_hypothesis_gives_install_hint(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in [
         name
         for name in sys.modules
@@ -433,8 +439,8 @@ def test_without_hypothesis_it_says_what_to_install(monkeypatch: pytest.MonkeyPa
 # ---- the command ----
 
 
-def test_the_command_tells_writes_and_replays(tmp_path: Path) -> None:
-    ran = roamcheck(
+def test_search_prints_and_saves_a_replayable_trace(tmp_path: Path) -> None:
+    process = roamcheck(
         "search",
         "hunt-far-move",
         "--world",
@@ -445,11 +451,11 @@ def test_the_command_tells_writes_and_replays(tmp_path: Path) -> None:
         "4",
         cwd=tmp_path,
     )
-    assert ran.returncode == 1, ran.stderr
-    assert "300 runs by hypothesis, with targets, seed 4" in ran.stdout
+    assert process.returncode == 1, process.stderr
+    assert "300 runs by hypothesis, with targets, seed 4" in process.stdout
     assert (
-        "no-routing-loop: a shortest counterexample, 8 steps" in ran.stdout
-        or "routing-converged: a shortest counterexample, 8 steps" in ran.stdout
+        "no-routing-loop: a shortest counterexample, 8 steps" in process.stdout
+        or "routing-converged: a shortest counterexample, 8 steps" in process.stdout
     )
     assert [path.name for path in tmp_path.iterdir()] == ["roamcheck-traces"]
     replayed = roamcheck(
@@ -458,14 +464,14 @@ def test_the_command_tells_writes_and_replays(tmp_path: Path) -> None:
     assert replayed.returncode == 0, replayed.stderr
 
 
-def test_one_world_is_searched_at_a_time(tmp_path: Path) -> None:
-    ran = roamcheck("search", "hunt-far-move", "--world", "both", cwd=tmp_path)
-    assert ran.returncode == 2
-    assert "'both' is not one of 'real', 'ideal'" in ran.stderr
+def test_search_rejects_world_both(tmp_path: Path) -> None:
+    process = roamcheck("search", "hunt-far-move", "--world", "both", cwd=tmp_path)
+    assert process.returncode == 2
+    assert "'both' is not one of 'real', 'ideal'" in process.stderr
 
 
-def test_z3_is_asked_whether_a_condition_can_come_about(tmp_path: Path) -> None:
-    ran = roamcheck(
+def test_search_with_z3_guide_reaches_condition(tmp_path: Path) -> None:
+    process = roamcheck(
         "search",
         "child-above-parent",
         "--guide",
@@ -476,16 +482,14 @@ def test_z3_is_asked_whether_a_condition_can_come_about(tmp_path: Path) -> None:
         "-",
         cwd=tmp_path,
     )
-    assert ran.returncode == 0, ran.stderr
-    assert json.loads(ran.stdout)["scenario"] == "child-above-parent"
+    assert process.returncode == 0, process.stderr
+    assert json.loads(process.stdout)["scenario"] == "child-above-parent"
 
 
 @pytest.mark.parametrize("strategy", ["hypothesis", "swarm"])
 @pytest.mark.integration
-def test_as_json_everything_but_seconds_is_the_same_in_every_process(
-    strategy: str, tmp_path: Path
-) -> None:
-    words = (
+def test_search_json_is_deterministic_except_for_seconds(strategy: str, tmp_path: Path) -> None:
+    args = (
         "search",
         "hunt-there-and-back",
         "client-migration",
@@ -498,13 +502,13 @@ def test_as_json_everything_but_seconds_is_the_same_in_every_process(
         "--json",
         "-",
     )
-    answers = []
+    outputs = []
     for _ in range(2):
-        ran = roamcheck(*words, cwd=tmp_path)
-        assert ran.returncode == 1, ran.stderr
-        answers.append([{**json.loads(line), "seconds": 0} for line in ran.stdout.splitlines()])
-    assert answers[0] == answers[1]
-    hunt, quiet = answers[0]
+        process = roamcheck(*args, cwd=tmp_path)
+        assert process.returncode == 1, process.stderr
+        outputs.append([{**json.loads(line), "seconds": 0} for line in process.stdout.splitlines()])
+    assert outputs[0] == outputs[1]
+    hunt, quiet = outputs[0]
     assert hunt["properties"]["routing-converged"]["verdict"] == "violated"
     assert hunt["properties"]["routing-converged"]["shortest_length"] == 6
     assert (quiet["complete"], quiet["examples"], quiet["properties"]["delivered"]["verdict"]) == (
@@ -516,7 +520,7 @@ def test_as_json_everything_but_seconds_is_the_same_in_every_process(
 
 
 @pytest.mark.parametrize(
-    ("words", "code"),
+    ("args", "code"),
     [
         (["client-migration", "--examples", "50"], 3),
         (["hunt-far-move", "--property", "hop-count-exact", "--examples", "50"], 1),
@@ -524,15 +528,14 @@ def test_as_json_everything_but_seconds_is_the_same_in_every_process(
         (["hunt-far-move", "nosuch", "--examples", "5"], 2),
     ],
 )
-def test_exit_codes(words: list[str], code: int, tmp_path: Path) -> None:
+def test_search_exit_codes(args: list[str], code: int, tmp_path: Path) -> None:
     assert (
-        roamcheck("search", *words, "--compare", "0", "--json", "-", cwd=tmp_path).returncode
-        == code
+        roamcheck("search", *args, "--compare", "0", "--json", "-", cwd=tmp_path).returncode == code
     )
 
 
 @pytest.mark.parametrize(
-    ("words", "says"),
+    ("args", "message"),
     [
         (["nosuch"], "no such file and no bundled scenario"),
         (["hunt-far-move", "--property", "nosuch"], "no property is called 'nosuch'"),
@@ -561,17 +564,19 @@ def test_exit_codes(words: list[str], code: int, tmp_path: Path) -> None:
         (["hunt-far-move", "--traces", "afile"], "name a folder"),
     ],
 )
-def test_bad_input_is_answered_in_one_line(words: list[str], says: str, tmp_path: Path) -> None:
+def test_search_rejects_bad_input_in_one_line(
+    args: list[str], message: str, tmp_path: Path
+) -> None:
     (tmp_path / "afile").write_text("")
-    ran = roamcheck("search", *words, cwd=tmp_path)
-    assert (ran.returncode, ran.stdout) == (2, "")
-    (line,) = ran.stderr.splitlines()
+    process = roamcheck("search", *args, cwd=tmp_path)
+    assert (process.returncode, process.stdout) == (2, "")
+    (line,) = process.stderr.splitlines()
     assert line.startswith("roamcheck: error: ")
-    assert says in line
+    assert message in line
 
 
-def test_an_interrupt_leaves_what_was_found(tmp_path: Path) -> None:
-    called = [
+def test_interrupted_search_reports_partial_results(tmp_path: Path) -> None:
+    command = [
         sys.executable,
         "-m",
         "roamcheck",
@@ -584,18 +589,18 @@ def test_an_interrupt_leaves_what_was_found(tmp_path: Path) -> None:
         "--json",
         "-",
     ]
-    ran = subprocess.Popen(
-        called, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=tmp_path
+    process = subprocess.Popen(
+        command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=tmp_path
     )
-    # where the first thing that is found is kept
-    while ran.poll() is None and not any(tmp_path.glob("kept/*/round-*")):
+    # Wait until the first failing example is stored.
+    while process.poll() is None and not any(tmp_path.glob("kept/*/round-*")):
         time.sleep(0.1)
-    ran.send_signal(signal.SIGINT)
+    process.send_signal(signal.SIGINT)
     try:
-        out, err = ran.communicate(timeout=300)
+        out, err = process.communicate(timeout=300)
     finally:
-        ran.kill()
-    assert ran.returncode == 130, err
+        process.kill()
+    assert process.returncode == 130, err
     record = json.loads(out)
     assert record["properties"]["hop-count-exact"]["verdict"] == "violated"
     assert 0 < record["examples"] < 1_000_000

@@ -15,7 +15,7 @@ from roamcheck import Result, check, load
 from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.enumeration.generator import enumerate_scenarios
-from roamcheck.checker.pubsub.enumeration.space import BY_MESSAGES, Bounds, Size, to_scenario
+from roamcheck.checker.pubsub.enumeration.space import HEARTBEAT_KINDS, Bounds, Size, to_scenario
 from roamcheck.checker.pubsub.proofs.induction import Induction
 from roamcheck.checker.pubsub.proofs.next_hops import CASES, HEARS, NO_HOP_CYCLE, ORDER, induct
 from roamcheck.checker.pubsub.proofs.symbolic import Oracle
@@ -283,7 +283,7 @@ def test_all_networks_of_brokers_that_hear_each_other_are_enumerated() -> None:
     """Cayley's trees, each in all graphs that have its links."""
     for brokers in (2, 3, 4):
         others = brokers * (brokers - 1) // 2 - (brokers - 1)
-        bounds = Bounds((Size(brokers, 1, 0, 0, 0, 0, 0),), BY_MESSAGES, by_messages=True)
+        bounds = Bounds((Size(brokers, 1, 0, 0, 0, 0, 0),), HEARTBEAT_KINDS, heartbeats=True)
         found = {*enumerate_scenarios(bounds)}
         assert len(found) == brokers ** (brokers - 2) * 2**others
         for one in found:

@@ -39,9 +39,10 @@ from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled.warmup import load
 from roamcheck.checker.engines.dispatch import executor_model
-from roamcheck.checker.files import FileError, load_scenario
+from roamcheck.checker.files import FileError
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.config import make_config
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration
 
 ROOT = Path(__file__).parent.parent

@@ -32,8 +32,8 @@ from typing import Any
 
 from roamcheck import load
 from roamcheck.checker.engines import reference
-from roamcheck.checker.files import load_scenario
 from roamcheck.checker.pubsub.config import make_config
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.sampling import hypothesis_guide, random_walks
 from roamcheck.checker.sampling.sampler import Sampler, StopSampling
 from roamcheck.checker.sampling.shrinking import shrink

@@ -48,7 +48,7 @@ from repaired_tables import PARTS
 
 from roamcheck.app.cli import commands as program
 from roamcheck.app.commands.radio_simulation import published_metrics
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import OVERLAY, PROTOCOLS
 from roamcheck.spec.readings import READINGS

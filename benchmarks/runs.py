@@ -18,9 +18,10 @@ from time import perf_counter
 
 from roamcheck import load
 from roamcheck.app.commands.run import execute_runs
-from roamcheck.checker.files import FileError, load_scenario
+from roamcheck.checker.files import FileError
 from roamcheck.checker.logs.validation import Conformance, validate_logs
 from roamcheck.checker.pubsub.coverage.mutants import MUTANTS
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.server.driver import RunTiming
 from roamcheck.spec.errors import ModelError
 

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck import check, load
-from roamcheck.checker.files import bundled_scenarios, load_scenario
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.scenario import WORLDS
 from roamcheck.spec.protocols import OVERLAY, PROTOCOLS

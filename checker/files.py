@@ -3,61 +3,19 @@
 from __future__ import annotations
 
 import codecs
-import difflib
 import os
 import stat
 import tempfile
-from importlib import resources
 from pathlib import Path
 
-from roamcheck.model.scenario import Scenario, parse_scenario
 from roamcheck.spec.errors import (
     UsageError,
 )
 from roamcheck.spec.filters import printable
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS
-
-from .pubsub.config import KNOWN_READINGS
 
 
 class FileError(UsageError):
     """A file cannot be read or written. The message gives the path and the reason."""
-
-
-def bundled_scenarios() -> dict[str, str]:
-    """Return the TOML text of each bundled scenario, sorted by name."""
-    folder = resources.files("roamcheck.model") / "scenarios"
-    entries = {
-        entry.name.removesuffix(".toml"): entry
-        for entry in folder.iterdir()
-        if entry.name.endswith(".toml")
-    }
-    return {name: entries[name].read_text(encoding="utf-8") for name in sorted(entries)}
-
-
-def load_scenario(name: str) -> Scenario:
-    """Parse the scenario file `name`, or else the bundled scenario of that name.
-
-    Raises FileError or ScenarioError.
-    """
-    if exists(name) or name.endswith(".toml") or "/" in name:
-        return parse_scenario(
-            read_text(name),
-            where=printable(name),
-            known_protocols=KNOWN_PROTOCOLS,
-            known_readings=KNOWN_READINGS,
-        )
-    library = bundled_scenarios()
-    if name not in library:
-        files = [name + suffix for suffix in (".py", ".toml") if exists(name + suffix)]
-        near = files or difflib.get_close_matches(name, library, n=1)
-        hint = f"did you mean {near[0]}?" if near else f"bundled are {', '.join(library)}"
-        raise FileError(
-            f"{printable(name)}: no such file and no bundled scenario of that name; {hint}"
-        )
-    return parse_scenario(
-        library[name], where=name, known_protocols=KNOWN_PROTOCOLS, known_readings=KNOWN_READINGS
-    )
 
 
 def exists(name: str) -> bool:

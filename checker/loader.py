@@ -20,7 +20,7 @@ from roamcheck.spec.readings import NAMED_SETS
 from . import networks
 from .factories import as_params, build_network, find_factory, param_texts
 from .failures import format_error
-from .files import FileError, exists, load_scenario, read_text
+from .files import FileError, exists, read_text
 from .manifests import read_manifest
 from .networks import UNNAMED, NetworkSystem
 from .options import require_integer, require_known
@@ -28,6 +28,7 @@ from .projects import Project, top_level
 from .pubsub import system as scenarios
 from .pubsub import trace_format
 from .pubsub.config import ScenarioConfig, make_config
+from .pubsub.scenario_files import load_scenario
 from .pubsub.system import ScenarioSystem
 from .system import System
 from .traces import network_format

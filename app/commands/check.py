@@ -30,9 +30,9 @@ from roamcheck.app.options import (
 from roamcheck.checker import loader
 from roamcheck.checker.check import check_system
 from roamcheck.checker.engines.dispatch import checkpoint_file
-from roamcheck.checker.files import load_scenario
 from roamcheck.checker.options import ENGINES, EngineOptions
 from roamcheck.checker.pubsub.costs import require_countable_messages
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.result import Result
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.checker.verdict import ExitCode

@@ -17,7 +17,7 @@ from roamcheck.app.options import (
     set_option,
 )
 from roamcheck.checker import loader
-from roamcheck.checker.files import bundled_scenarios
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.spec.errors import (
     UsageError,
 )

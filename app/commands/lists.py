@@ -10,7 +10,7 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.options import common_options, refuse
-from roamcheck.checker.files import bundled_scenarios, load_scenario
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
 from roamcheck.spec.errors import (
     RoamcheckError,

@@ -243,8 +243,8 @@ def remark(proof: Any) -> str:
 def compare_filters(name: str, lines: Any) -> ExitCode:
     """How the filters of a scenario lie to each other.  Raises what load_scenario raises."""
     from roamcheck.app import report
-    from roamcheck.checker.files import load_scenario
     from roamcheck.checker.pubsub.proofs.filter_logic import relations
+    from roamcheck.checker.pubsub.scenario_files import load_scenario
     from roamcheck.spec.filters import describe
 
     scenario = load_scenario(name)

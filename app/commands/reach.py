@@ -10,8 +10,9 @@ from typing import Any
 
 from roamcheck.app.options import SearchOptions, refuse, require_z3, to_config, warn_unused
 from roamcheck.checker.exit_code import worst
-from roamcheck.checker.files import FileError, load_scenario, require_writable_folder
+from roamcheck.checker.files import FileError, require_writable_folder
 from roamcheck.checker.interrupts import defer_interrupts
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.spec.errors import (

@@ -14,8 +14,8 @@ from roamcheck.app.options import (
     refuse,
     warn_unused,
 )
-from roamcheck.checker.files import load_scenario
 from roamcheck.checker.loader import require_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.scenario import to_toml
 from roamcheck.model.scenario import warnings as scenario_warnings

@@ -9,7 +9,6 @@ from dataclasses import asdict, fields, is_dataclass, replace
 from typing import Any, cast
 
 from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.outlook import Lookahead
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.instrumentation import source
@@ -17,6 +16,7 @@ from roamcheck.checker.pubsub.coverage.line_tags import claimed, executed
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
 from roamcheck.checker.pubsub.presenter import explanations
 from roamcheck.checker.pubsub.presenter.trace import config_of, executed_lines
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.traces import fates
 from roamcheck.checker.traces.changes import Change
 from roamcheck.checker.traces.trace import Trace, TraceStep

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from roamcheck.app import api
-from roamcheck.checker.files import load_scenario
 from roamcheck.checker.pubsub.config import make_config
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.system import System
 from roamcheck.model.scenario import Expectation, Expected, Scenario
 from roamcheck.spec.errors import RoamcheckError, UsageError

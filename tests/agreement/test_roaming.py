@@ -12,7 +12,7 @@ import pytest
 from roaming import RESULTS, asked, roams, row_of
 
 from roamcheck.checker.engines.memoized import MemoizedSearch
-from roamcheck.checker.files import bundled_scenarios, load_scenario
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.model.pubsub.build import build
 
 ROWS = json.loads(RESULTS.read_text(encoding="utf-8"))

@@ -18,7 +18,7 @@ from roamcheck import check, load
 from roamcheck.checker.engines import auto
 from roamcheck.checker.engines.compiled import memory, workers
 from roamcheck.checker.engines.compiled.reduction import heuristic
-from roamcheck.checker.files import bundled_scenarios
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.model.scenario import WORLDS
 from roamcheck.spec.properties import PROPERTIES

@@ -12,7 +12,7 @@ import pytest
 
 from roamcheck.app.cli import main
 from roamcheck.app.commands import lists
-from roamcheck.checker.files import bundled_scenarios
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import ABLATIONS
 from support.commands import roamcheck

@@ -18,7 +18,7 @@ import pytest
 from roamcheck.checker.engines import auto, reference, system_memory
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled import memory, store
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Violated
 from support.ideal_world import ideal_config
 from support.spark_cluster import processes

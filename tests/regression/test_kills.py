@@ -14,7 +14,7 @@ import pytest
 
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled.checkpoint import Checkpoint
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration
 from support import local_cluster
 from support.ideal_world import ideal_config

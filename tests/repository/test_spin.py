@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 
 TOP = Path(__file__).parents[2]
 TABLE = json.loads((TOP / "tests" / "agreement" / "ideal.json").read_text())

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import replay
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.pubsub.trace_format import dumps, loads
 from support.figures import FIGURES, OVERLAYS
 

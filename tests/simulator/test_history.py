@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.simulator.history import Attachment, DeliveryFailure, failure_scenario
 
 BROKERS = ["b1", "b2", "b3"]

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import Result, check, load, replay
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.spec.errors import UsageError
 from roamcheck.spec.messages import LOST, Ack, Done, Frame, Pub, PubFor

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Holds
 from roamcheck.model.scenario import Move, Publisher, Scenario
 from roamcheck.spec.errors import UsageError

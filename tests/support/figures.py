@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.model.interface import Disabled, Model, State, fire, step_input
 from roamcheck.spec.messages import (
     Bmig,

@@ -20,8 +20,8 @@ from importlib.resources import files
 from types import ModuleType
 from typing import Any
 
-from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.verdict import Holds, Violated
 from roamcheck.spec.errors import (
     UsageError,

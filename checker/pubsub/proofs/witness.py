@@ -11,11 +11,11 @@ from functools import cache
 from types import ModuleType
 
 from roamcheck.checker.check import check_system
-from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.pubsub.coverage.mutants import apply
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.solver import Undecided
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.model.scenario import Scenario

@@ -8,8 +8,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from roamcheck.checker.files import FileError, bundled_scenarios, load_scenario
+from roamcheck.checker.files import FileError
 from roamcheck.checker.pubsub.random_scenarios import Bounds, draw_scenario
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.sampling.search import import_hypothesis_guide
 from roamcheck.model.scenario import Scenario, ScenarioError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS

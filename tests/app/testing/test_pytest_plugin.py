@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, load, replay
-from roamcheck.checker.files import bundled_scenarios
 from roamcheck.checker.options import SamplingOptions
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.checker.result import PropertyResult, Result
 from roamcheck.checker.stats import Stats
 from roamcheck.checker.verdict import HoldsWithin, Unknown

@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.files import load_scenario
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.costs import Chain, Cost, worst_case_cost
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.model.interface import Disabled, Model, Step, StepKind, fire
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.scenario import Scenario, from_data

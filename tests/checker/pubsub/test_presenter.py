@@ -11,9 +11,9 @@ import pytest
 
 from roamcheck import check, load, replay
 from roamcheck.app.commands.interactive_replay import Session
-from roamcheck.checker.files import bundled_scenarios
 from roamcheck.checker.pubsub.config import KNOWN_READINGS
 from roamcheck.checker.pubsub.presenter.trace import executed_lines
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.checker.traces import export
 from roamcheck.model.scenario import parse_scenario
 from roamcheck.spec.messages import UNKNOWN

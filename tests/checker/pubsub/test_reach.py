@@ -8,7 +8,6 @@ from collections import deque
 
 import pytest
 
-from roamcheck.checker.files import load_scenario
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.reach.conditions import (
     REACHED,
@@ -19,6 +18,7 @@ from roamcheck.checker.pubsub.reach.conditions import (
 )
 from roamcheck.checker.pubsub.reach.interleavings import Interleavings
 from roamcheck.checker.pubsub.reach.search import ARISES, CANNOT, NOT_FOUND, reach
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.pubsub.trace_format import loads
 from roamcheck.model.interface import Disabled, fire
 from support.ideal_world import ideal_config

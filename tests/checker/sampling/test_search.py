@@ -17,9 +17,9 @@ import pytest
 from roamcheck import load, search
 from roamcheck.app.deprecated.models import system_of
 from roamcheck.checker.engines import reference
-from roamcheck.checker.files import load_scenario
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, ask
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.sampling import hypothesis_guide, random_walks
 from roamcheck.checker.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.sampling.sampler import Run, Sampler, StopSampling

@@ -10,7 +10,7 @@ import pytest
 from roamcheck import check, load, replay
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.pubsub.trace_format import loads
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.scenario import as_data, from_data

@@ -12,8 +12,8 @@ import networkx as nx
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.files import load_scenario
 from roamcheck.checker.pubsub.config import unsupported_moves
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.interface import Model, State, StepKind, fire
 from roamcheck.model.pubsub.build import spent

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.model.compiler.hints import NO_HINTS, ReductionHints
 from roamcheck.model.interface import (
     Disabled,

@@ -12,13 +12,13 @@ from typing import Any
 import pytest
 
 from roamcheck import Result, check, load
-from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.enumeration.generator import enumerate_scenarios
 from roamcheck.checker.pubsub.enumeration.space import HEARTBEAT_KINDS, Bounds, Size, to_scenario
 from roamcheck.checker.pubsub.proofs.induction import Induction
 from roamcheck.checker.pubsub.proofs.next_hops import CASES, HEARS, NO_HOP_CYCLE, ORDER, induct
 from roamcheck.checker.pubsub.proofs.symbolic import Oracle
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.interface import Disabled, State, StepKind, fire
 from roamcheck.model.scenario import (

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.config import ScenarioConfig
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.model.interface import Model, StepKind, fire
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.world import World

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from roamcheck.checker.files import load_scenario
 from roamcheck.checker.pubsub.config import make_config
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.model.network import Change
 from roamcheck.model.pubsub.initial import initial_state
 from roamcheck.model.runtime.moves import Environment, RuntimeMove, local_change, runtime_moves

@@ -16,7 +16,7 @@ from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled.reduction.proviso import run
 from roamcheck.checker.engines.compiled.search import CompiledSearch, Enough
 from roamcheck.checker.engines.compiled.termination import number_distinct
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration
 from roamcheck.model.interface import (
     Footprint,

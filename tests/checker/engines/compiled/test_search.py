@@ -21,7 +21,7 @@ from roamcheck.checker.engines.compiled.commit import settle
 from roamcheck.checker.engines.compiled.kernels import visited
 from roamcheck.checker.engines.compiled.reduction.proviso import run
 from roamcheck.checker.engines.compiled.search import CompiledSearch
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration, Violated
 from roamcheck.model.interface import (
     Disabled,

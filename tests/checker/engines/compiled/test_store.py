@@ -26,7 +26,7 @@ from roamcheck.checker.engines.compiled.checkpoint import Checkpoint
 from roamcheck.checker.engines.compiled.estimate import expected
 from roamcheck.checker.engines.compiled.manifest import CheckpointError
 from roamcheck.checker.engines.compiled.memory import Memory, TooLittleMemory
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration, Unknown, Violated
 from roamcheck.model.interface import (
     Disabled,

@@ -16,7 +16,7 @@ import json, sys
 sys.path[:] = [sys.argv[1], *(place for place in sys.path if "editable" not in place)]
 import roamcheck
 from roamcheck.checker.engines import compiled
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.engines.compiled.kernels.jit import folder
 from roamcheck.checker.pubsub.config import question
 from roamcheck.checker.pubsub.coverage.instrumentation import source

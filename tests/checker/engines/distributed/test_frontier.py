@@ -35,7 +35,7 @@ from roamcheck.checker.engines.distributed.blocks import (
 from roamcheck.checker.engines.distributed.cycles import may_return
 from roamcheck.checker.engines.distributed.expander import Expander, name_of
 from roamcheck.checker.engines.distributed.values import Damaged, from_data, to_data
-from roamcheck.checker.files import load_scenario
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration, HoldsWithin, Unknown, Violated
 from roamcheck.model.interface import Layout, Model, Predicate, Property, PropertyKind, SlotSpec
 from roamcheck.spec.violation import Violation

@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from roamcheck.checker.engines.reference import explore
-from roamcheck.checker.files import load_scenario
 from roamcheck.checker.pubsub.coverage.line_tags import (
     Lines,
     claimed,
@@ -20,6 +19,7 @@ from roamcheck.checker.pubsub.coverage.line_tags import (
     printed_lines,
     ranges,
 )
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.interface import (
     Disabled,

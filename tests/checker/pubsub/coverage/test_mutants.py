@@ -13,7 +13,6 @@ import pytest
 
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.files import bundled_scenarios
 from roamcheck.checker.pubsub.coverage.guards import guards
 from roamcheck.checker.pubsub.coverage.instrumentation import Printed, source, tags
 from roamcheck.checker.pubsub.coverage.mutants import (
@@ -31,6 +30,7 @@ from roamcheck.checker.pubsub.coverage.mutants import (
     planted,
     protocols_of,
 )
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import ALGORITHMS, OVERLAY
 

@@ -11,7 +11,6 @@ from itertools import product
 
 import pytest
 
-from roamcheck.checker.files import load_scenario
 from roamcheck.checker.pubsub.coverage.mutants import apply
 from roamcheck.checker.pubsub.proofs import arrow_links
 from roamcheck.checker.pubsub.proofs.arrow_links import (
@@ -26,6 +25,7 @@ from roamcheck.checker.pubsub.proofs.arrow_links import (
 )
 from roamcheck.checker.pubsub.proofs.induction import Induction
 from roamcheck.checker.pubsub.proofs.symbolic import Oracle
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.spec.messages import LOST, BrokerId, SubscriberId, Timestamp
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS

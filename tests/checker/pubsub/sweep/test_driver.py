@@ -20,9 +20,10 @@ import pytest
 from roamcheck import check
 from roamcheck.app.cli import main
 from roamcheck.app.commands.sweep_report import tell_verdicts
-from roamcheck.checker.files import FileError, load_scenario
+from roamcheck.checker.files import FileError
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.random_scenarios import Bounds
+from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.pubsub.sweep import jobs as planning
 from roamcheck.checker.pubsub.sweep.driver import outcomes
 from roamcheck.checker.pubsub.sweep.folder import Folder
@@ -481,7 +482,7 @@ def enumerated_with(bounds: tuple[str, ...]) -> list[str]:
 
 
 def _text(name: str) -> str:
-    from roamcheck.checker.files import bundled_scenarios
+    from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 
     return bundled_scenarios()[name]
 

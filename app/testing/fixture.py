@@ -18,7 +18,7 @@ from roamcheck.checker.system import System
 from roamcheck.model.interface import Model
 from roamcheck.spec.errors import UsageError
 
-from .claims import ModelAssertions, fail
+from .assertions import ModelAssertions, fail
 from .engines import EngineChoice
 from .logs import LogAssertions
 

@@ -14,7 +14,7 @@ from roamcheck.checker.loader import Target
 from roamcheck.checker.logs.validation import Conformance, ValidationResult
 from roamcheck.checker.result import PropertyName, property_name
 
-from .claims import call_or_fail, fail
+from .assertions import call_or_fail, fail
 
 
 class LogAssertions:

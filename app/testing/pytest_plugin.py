@@ -27,7 +27,7 @@ import pytest
 from .names import SAMPLED, TRACE
 
 if TYPE_CHECKING:
-    from .claims import ModelAssertions
+    from .assertions import ModelAssertions
     from .fixture import Checker
     from .scenario_files import ScenarioFile
 

@@ -18,7 +18,7 @@ from roamcheck.model.scenario import Expectation, Expected, Scenario
 from roamcheck.spec.errors import RoamcheckError, UsageError
 from roamcheck.spec.properties import PROPERTIES
 
-from .claims import ModelAssertions, fail
+from .assertions import ModelAssertions, fail
 from .engines import EngineChoice
 
 

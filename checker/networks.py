@@ -18,8 +18,8 @@ from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.properties import (
     compile_constraint,
     compile_properties,
+    function_label,
     partially_applied_properties,
-    title,
 )
 from roamcheck.model.compiler.steps import BranchLimitExceeded, NetworkCompiler
 from roamcheck.model.interface import Layout, Model, Step, StepContext, StepKind
@@ -269,7 +269,7 @@ def compile_model(compiler: NetworkCompiler, name: str) -> Model:
             compiler.model(name),
             properties=properties,
             constraints=constraint,
-            constraint_name=title(compiler.net.within) if constraint else "",
+            constraint_name=function_label(compiler.net.within) if constraint else "",
         )
     except HandlerError as error:
         failure = error

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Self, TypeAlias
 
-from roamcheck.model.compiler.properties import title
+from roamcheck.model.compiler.properties import function_label
 from roamcheck.model.interface import Model
 from roamcheck.spec.errors import UsageError
 
@@ -45,7 +45,7 @@ COLUMNS = ("property", "verdict", "length", "details")
 
 
 def property_name(name: PropertyName) -> str:
-    return name if isinstance(name, str) else title(name)
+    return name if isinstance(name, str) else function_label(name)
 
 
 @dataclass(frozen=True, slots=True)

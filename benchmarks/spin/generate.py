@@ -81,7 +81,9 @@ def overlays(start: Overlay, moving: list[Mover]) -> None:
                 raise InexpressibleError(
                     f"{b} may find {new} in its own branch, or have joined another before"
                 )
-            overlay = overlay.without_link(b, old) if at[n] == 0 else overlay.moved(b, new)
+            overlay = (
+                overlay.without_link(b, old) if at[n] == 0 else overlay.after_migration(b, new)
+            )
             after = (*at[:n], at[n] + 1, *at[n + 1 :])
             if seen.setdefault(after, overlay) != overlay:
                 raise InexpressibleError("who follows whom depends on the order of the moves")

@@ -14,7 +14,7 @@ from warnings import warn
 from roamcheck.model.interface import Model
 from roamcheck.model.pubsub.bounds import has_ring
 from roamcheck.model.pubsub.build import build
-from roamcheck.model.pubsub.world import World, in_force
+from roamcheck.model.pubsub.world import World, effective_assumptions
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Assumptions, Move, Scenario
 from roamcheck.spec.errors import (
     UsageError,
@@ -141,7 +141,7 @@ def make_config(
         key.replace("-", "_"): value for key, value in (assumptions or {}).items()
     }
     assume = replace(scenario.assume, **changes, world=world or scenario.assume.world)
-    assume = in_force(assume, definition)
+    assume = effective_assumptions(assume, definition)
     has_heartbeats = scenario.overlay is not None
     base = PRINTED if readings is None else named_set(readings, has_heartbeats)
     values = base.with_values(overrides)

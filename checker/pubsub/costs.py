@@ -96,9 +96,11 @@ class CausalGraph:
         self.clients = {*world.subscriber, *world.publisher}
         # Returned messages have separate slots.
         self.slots = sorted(
-            self.brokers | self.channels | {world.slot[name] for name in world.pending}
+            self.brokers | self.channels | {world.slot[name] for name in world.return_slots}
         )
-        self.in_doubt_slots = {world.slot["in doubt", *channel] for channel in world.doubted}
+        self.in_doubt_slots = {
+            world.slot["in doubt", *channel] for channel in world.doubtful_channels
+        }
 
     def build_edges(self, observe: Observe | None) -> None:
         """Number the nodes and add the edges of every explored transition."""

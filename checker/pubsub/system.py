@@ -17,7 +17,7 @@ from roamcheck.model.interface import Measure, Model, StepKind
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.initial import initial_state
 from roamcheck.model.pubsub.measures import measures
-from roamcheck.model.pubsub.world import World, in_force
+from roamcheck.model.pubsub.world import World, effective_assumptions
 from roamcheck.model.runtime.log import NodeConfig, log_codec
 from roamcheck.model.scenario import as_data, to_toml
 from roamcheck.model.scenario import warnings as scenario_warnings
@@ -180,7 +180,7 @@ class ScenarioSystem(System):
 
     def assuming(self, **assumptions: Any) -> Self:
         assume = replace(self.config.assume, **assumptions)
-        assume = in_force(assume, KNOWN_PROTOCOLS[self.config.protocol])
+        assume = effective_assumptions(assume, KNOWN_PROTOCOLS[self.config.protocol])
         return replace(self, config=replace(self.config, assume=assume))
 
     def on_sockets(self) -> Self:

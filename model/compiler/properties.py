@@ -53,9 +53,9 @@ def declared_properties(compiler: NetworkCompiler) -> Iterator[Property]:
     net = compiler.net
     for keyword, property_kind in KINDS.items():
         for func in getattr(net, keyword):
-            yield make_property(compiler, title(func), property_kind, func)
+            yield make_property(compiler, function_label(func), property_kind, func)
     for trigger, response in net.leads_to:
-        name = f"{title(trigger)} leads to {title(response)}"
+        name = f"{function_label(trigger)} leads to {function_label(response)}"
         yield make_property(compiler, name, PropertyKind.LEADS_TO, trigger, response)
     if net.rests:
         yield Property("rests", PropertyKind.TERMINATION, ())
@@ -77,7 +77,7 @@ def compile_constraint(compiler: NetworkCompiler) -> tuple[Predicate, ...]:
     return tuple(instantiate(compiler, None, func))
 
 
-def title(func: Any) -> str:
+def function_label(func: Any) -> str:
     """Return the function's name, with the keywords that `functools.partial` has bound."""
     keywords = ", ".join(f"{name}={value}" for name, value in getattr(func, "keywords", {}).items())
     function = getattr(func, "func", func)
@@ -90,7 +90,7 @@ def title(func: Any) -> str:
 
 def required_parameters(func: PropertyFunction) -> dict[str, type | None]:
     """Return the parameters without a default, each with its annotated class or None."""
-    name = title(func)
+    name = function_label(func)
     try:
         params = signature(func, eval_str=True).parameters.values()
     except NameError as error:
@@ -122,16 +122,16 @@ def class_parameters(compiler: NetworkCompiler, *funcs: PropertyFunction) -> lis
             node = compiler.nodes.get(name)
             if node is not None and kind is not None and name not in nodes_of_class(compiler, kind):
                 problem = f"{name} is a node, a {type(node).__name__} and no {kind.__name__}"
-                raise ModelError(f"{title(func)}: {problem}: call the parameter otherwise")
+                raise ModelError(f"{function_label(func)}: {problem}: call the parameter otherwise")
             if name == "net" or node is not None:
                 continue
             if kind is None:
                 choices = ", ".join(compiler.nodes)
                 raise ModelError(
-                    f"{title(func)}: there is no node {name!r}, only {choices} and `net`"
+                    f"{function_label(func)}: there is no node {name!r}, only {choices} and `net`"
                 )
             if not nodes_of_class(compiler, kind):
-                raise ModelError(f"{title(func)}: no node is a {kind.__name__}")
+                raise ModelError(f"{function_label(func)}: no node is a {kind.__name__}")
             params.append((name, kind))
     return params
 
@@ -190,7 +190,10 @@ def partially_applied_properties(compiler: NetworkCompiler) -> Iterator[tuple[st
             instances = set(nodes_of_class(compiler, kind))
             if instances - named.keys():
                 checked = " and ".join(name for name in named if name in instances)
-                yield title(func), f"asked of {checked} alone, and not of each {kind.__name__}"
+                yield (
+                    function_label(func),
+                    f"asked of {checked} alone, and not of each {kind.__name__}",
+                )
 
 
 def make_predicate(
@@ -258,7 +261,7 @@ def evaluate(
         code = getattr(unwrap(getattr(func, "func", func)), "__code__", None)
         if result is not None or property_kind is None or code is None or not has_assert(code):
             raise ModelError(
-                f"{title(func)} returned {result!r}; a property must return True, False or a text"
+                f"{function_label(func)} returned {result!r}; a property must return True, False or a text"
                 " that describes the violation, or use assert"
             )
         result = True

@@ -633,7 +633,7 @@ class NetworkCompiler(NodeLayout):
         """Return whether `slot` is the budget and the two steps spend independent parts of it."""
         costs = [step.cost[1] for step in (first, second) if step.cost is not None]
         both_spend = self.names[slot] == BUDGET and len(costs) == 2
-        return both_spend and costs[0].apart_from(costs[1])  # type: ignore[attr-defined]
+        return both_spend and costs[0].is_independent_of(costs[1])  # type: ignore[attr-defined]
 
     def initial_states(self) -> Iterator[tuple[Value, ...]]:
         """Yield the initial states.

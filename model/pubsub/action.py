@@ -1,4 +1,4 @@
-"""Something that may happen in a scenario, as a change of its network."""
+"""An action of a scenario's environment, described as a `Change` of its network."""
 
 from __future__ import annotations
 
@@ -16,20 +16,18 @@ Arguments = tuple[tuple[str, str], ...]
 
 
 @dataclass(frozen=True, slots=True)
-class Happening:
-    """Something that may happen.  `happens` makes a change of the slot that it asks, or says why
-    not.
-    """
+class ScenarioAction:
+    """An action whose `effect` maps the value of one slot to a Change, or to why it is disabled."""
 
     action: str
     arguments: Arguments
-    asks: SlotName
-    happens: Callable[[Any], Change | str]
-    ever: Change | None  # all that it may ever change; None: it can never happen
-    waits: tuple[Channel, ...] = ()  # ends of links that have noticed before that these have fallen
-    later: str = ""  # why not, where a node does not take what it is told
+    input_slot: SlotName
+    effect: Callable[[Any], Change | str]
+    max_change: Change | None  # covers every possible effect; None: it is never enabled
+    awaited_ends: tuple[Channel, ...] = ()  # link ends that must have detected any disconnect
+    deferred_reason: str = ""  # the unmet condition if a receiver returns LATER
 
 
-def settled(w: World, b: BrokerId, *to: BrokerId) -> tuple[Channel, ...]:
-    """What b, and whoever it joins, has noticed before b moves or crashes."""
-    return (*((b, v) for v in w.linkable[b]), *((v, b) for v in to))
+def ends_to_await(world: World, b: BrokerId, *to: BrokerId) -> tuple[Channel, ...]:
+    """Return the link ends that must have detected any disconnect before b moves or crashes."""
+    return (*((b, v) for v in world.linkable[b]), *((v, b) for v in to))

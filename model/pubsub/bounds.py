@@ -1,6 +1,4 @@
-"""How far a scenario can ever get: where clients may be, whom brokers may follow, which links may
-come and go.
-"""
+"""Static over-approximations of a scenario: possible links, parents and client positions."""
 
 from __future__ import annotations
 
@@ -15,7 +13,7 @@ Client = SubscriberId | PublisherId
 
 
 def has_ring(scenario: Scenario) -> bool:
-    """Brokers may come to hear each other in a ring."""
+    """Return whether the radio links, initial or added by moves, can form a cycle."""
     assert scenario.overlay is not None
     ups = [move.link for move in scenario.moves if move.do == "link-up" and move.link]
     reached = {b: {b} for b in scenario.brokers}
@@ -28,7 +26,7 @@ def has_ring(scenario: Scenario) -> bool:
 
 
 def possible_links(scenario: Scenario) -> dict[BrokerId, tuple[BrokerId, ...]]:
-    """Whom each broker may ever be linked with, in the scenario's order."""
+    """Return the brokers to which each broker may ever be linked, in the scenario's order."""
     pairs = {(u, v) for u, v in scenario.links}
     if scenario.overlay is not None:
         pairs |= {*scenario.overlay.radio}
@@ -49,51 +47,53 @@ def possible_links(scenario: Scenario) -> dict[BrokerId, tuple[BrokerId, ...]]:
 
 
 def possible_visitors(scenario: Scenario) -> dict[BrokerId, tuple[Client, ...]]:
-    """Which clients may ever be attached to each broker, in the scenario's order."""
-    at = {(s.name, s.at) for s in scenario.subscribers}
-    at |= {(p.name, p.at) for p in scenario.publishers}
-    at |= {
+    """Return the clients that may ever attach to each broker, in the scenario's order."""
+    attachments = {(s.name, s.at) for s in scenario.subscribers}
+    attachments |= {(p.name, p.at) for p in scenario.publishers}
+    attachments |= {
         (move.subscriber or move.publisher or "", move.to)
         for move in scenario.moves
         if move.do == "attach"
     }
     if scenario.free.client_moves:
-        at |= {(s.name, b) for s in scenario.subscribers for b in scenario.brokers}
+        attachments |= {(s.name, b) for s in scenario.subscribers for b in scenario.brokers}
     clients: list[Client] = [SubscriberId(s.name) for s in scenario.subscribers]
     clients += [PublisherId(p.name) for p in scenario.publishers]
-    return {BrokerId(b): tuple(c for c in clients if (c, b) in at) for b in scenario.brokers}
+    return {
+        BrokerId(b): tuple(c for c in clients if (c, b) in attachments) for b in scenario.brokers
+    }
 
 
 def possible_parents(
     scenario: Scenario, b: BrokerId, linkable: tuple[BrokerId, ...]
 ) -> tuple[BrokerId, ...]:
-    """Whom b may ever follow, of those with whom it may be linked.
+    """Return the brokers in `linkable` that may ever be b's parent.
 
-    A merge turns next hops to any neighbour; without one b's own moves alone change them.
+    A merge can redirect a next hop to any neighbour. Otherwise only b's own moves change it.
     """
     if may_merge(scenario) or scenario.free.broker_moves:
         return linkable
-    found = {initial_overlay(scenario).parent(b)} | {
+    parents = {initial_overlay(scenario).parent(b)} | {
         move.to for move in scenario.moves if move.do == "migrate" and move.broker == b
     }
-    return tuple(other for other in linkable if other in found)
+    return tuple(other for other in linkable if other in parents)
 
 
 def may_merge(scenario: Scenario) -> bool:
-    """Components may merge; nothing else makes next hops turn."""
+    """Return whether components may merge, which is the only cause of re-rooting."""
     return scenario.free.merges > 0 or any(move.do == "merge" for move in scenario.moves)
 
 
 def may_come_up(scenario: Scenario, u: BrokerId, v: BrokerId) -> bool:
-    """The link between u and v may come up, be it for the first time or again."""
+    """Return whether the link between u and v may come up after the start."""
     return scenario.free.broker_moves + scenario.free.merges > 0 or any(
         move.do in ("migrate", "merge") and {move.broker, move.to} == {u, v}
         for move in scenario.moves
     )
 
 
-def may_fall(scenario: Scenario) -> bool:
-    """Some link between brokers may fall."""
+def may_lose_link(scenario: Scenario) -> bool:
+    """Return whether any link between brokers may go down."""
     free = scenario.free
     return free.broker_moves + free.link_failures + free.crashes + free.volatile_crashes > 0 or any(
         move.do in ("migrate", "link-down", "crash") for move in scenario.moves
@@ -101,14 +101,13 @@ def may_fall(scenario: Scenario) -> bool:
 
 
 def may_crash(scenario: Scenario, b: BrokerId) -> bool:
-    """The broker may crash."""
     return scenario.free.crashes + scenario.free.volatile_crashes > 0 or any(
         move.do == "crash" and move.broker == b for move in scenario.moves
     )
 
 
 def may_attach(scenario: Scenario, client: str) -> bool:
-    """The client may attach somewhere after the start."""
+    """Return whether the client may attach to a broker after the start."""
     roams = scenario.free.client_moves > 0 and any(s.name == client for s in scenario.subscribers)
     return roams or any(
         move.do == "attach" and client in (move.subscriber, move.publisher)

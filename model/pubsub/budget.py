@@ -1,4 +1,4 @@
-"""What the moves of a scenario cost."""
+"""The remaining moves and fault budgets of a scenario, and what each move consumes."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from roamcheck.model.interface import Disabled
 from roamcheck.model.scenario import Scenario
 from roamcheck.spec.messages import SubscriberId
 
-FREE = (
+FREE_BUDGETS = (
     "publish",
     "client-moves",
     "link-failures",
@@ -20,86 +20,97 @@ FREE = (
     "losses",
     "repeats",
 )
-HEARTBEATS = ("heartbeats-lost", "heartbeats-late")
+HEARTBEAT_BUDGETS = ("heartbeats-lost", "heartbeats-late")
 PERIODS = "periods"
 
 
 @dataclass(frozen=True, slots=True)
 class Budget:
-    """What the environment has done and may still do."""
+    """The listed moves that have fired, and the remaining budgets for free moves."""
 
-    fired: tuple[str, ...]  # ids of moves, in order of name
+    fired: tuple[str, ...]  # move ids, sorted
     left: tuple[tuple[str, int], ...]  # free budgets: name → how many remain
-    # detached by a free client move; may attach anywhere for nothing
+    # Subscribers detached by a free client move; they may attach anywhere at no cost.
     roaming: tuple[SubscriberId, ...] = ()
 
     def remaining(self, name: str) -> int:
-        """How many of the free budget `name` remain."""
+        """Return how many units of the free budget `name` remain."""
         return next((n for key, n in self.left if key == name), 0)
 
     def spent(self, losses_left: str) -> bool:
-        """Every free budget of the environment is used.
+        """Return whether the environment has used up every budget that it must use.
 
-        Reading losses-left: a run in which the radio loses less than it may is a run all the same,
-        so that losses need not be used up.  Nor need timers run out too early, nor time go on.
+        Premature timeouts and periods are always optional. So are losses, unless the reading
+        losses-left is "not-spent": an execution with fewer losses than allowed is still complete.
         """
-        lost = () if losses_left == "not-spent" else ("losses", *HEARTBEATS)
-        return not any(n for name, n in self.left if name not in ("repeats", PERIODS, *lost))
+        optional = () if losses_left == "not-spent" else ("losses", *HEARTBEAT_BUDGETS)
+        return not any(n for name, n in self.left if name not in ("repeats", PERIODS, *optional))
 
 
 @dataclass(frozen=True, slots=True)
-class Claim:
-    """What a move takes from the budget: one of the scenario's own is due once, after those that it
-    follows; a free one costs one of its kind.
+class MoveCost:
+    """The cost of a move: a listed one fires once, after its predecessors; a free one uses a unit
+    of its budget.
     """
 
-    move: str = ""  # the id of one of the scenario's own
+    move: str = ""  # the id of a listed move
     after: tuple[str, ...] = ()
-    costs: str = ""  # of a free one: of which kind
-    leaves: str = ""  # the subscriber that goes roaming
-    lands: str = ""  # the subscriber that is back from there, if it roams
+    free_budget: str = ""  # the budget that a free move uses
+    starts_roaming: str = ""  # the subscriber that detaches
+    stops_roaming: str = ""  # the subscriber that attaches
 
     def __call__(self, budget: Budget) -> Budget | Disabled:
-        """What is left then."""
+        """Return the budget after paying this cost, or why it cannot be paid."""
         if self.move:
             if self.move in budget.fired:
                 return Disabled(f"{self.move} has not fired yet", permanent=True)
             if missing := [before for before in self.after if before not in budget.fired]:
                 return Disabled(f"{self.move} comes after {', '.join(missing)}")
             budget = replace(budget, fired=tuple(sorted((*budget.fired, self.move))))
-        elif self.costs:
-            if not budget.remaining(self.costs):
-                return Disabled(f"free {self.costs} remain", permanent=True)
-            left = tuple([(name, n - (name == self.costs)) for name, n in budget.left])
+        elif self.free_budget:
+            if not budget.remaining(self.free_budget):
+                return Disabled(f"free {self.free_budget} remain", permanent=True)
+            left = tuple([(name, n - (name == self.free_budget)) for name, n in budget.left])
             budget = replace(budget, left=left)
-        elif self.lands not in budget.roaming:
-            last = not budget.remaining("client-moves")
-            return Disabled(f"{self.lands} is on a free client move", permanent=last)
-        if self.leaves or self.lands:
-            roaming = {*budget.roaming, SubscriberId(self.leaves)} - {self.lands, ""}
+        elif self.stops_roaming not in budget.roaming:
+            is_exhausted = not budget.remaining("client-moves")
+            return Disabled(
+                f"{self.stops_roaming} is on a free client move", permanent=is_exhausted
+            )
+        if self.starts_roaming or self.stops_roaming:
+            roaming = {*budget.roaming, SubscriberId(self.starts_roaming)} - {
+                self.stops_roaming,
+                "",
+            }
             budget = replace(budget, roaming=tuple(sorted(roaming)))
         return budget
 
     @property
     def writes(self) -> set[tuple[str, str]]:
-        """The parts of the budget that it changes."""
-        parts = {("move", self.move), ("free", self.costs)}
-        return {part for part in parts | {("roams", self.leaves or self.lands)} if part[1]}
+        """The parts of the budget that this cost changes."""
+        parts = {("move", self.move), ("free", self.free_budget)}
+        return {
+            part
+            for part in parts | {("roams", self.starts_roaming or self.stops_roaming)}
+            if part[1]
+        }
 
-    def apart_from(self, other: Claim) -> bool:
-        """Neither changes what the other looks at."""
-        mine, theirs = ({("move", before) for before in claim.after} for claim in (self, other))
-        return not (self.writes & (other.writes | theirs) or other.writes & mine)
+    def is_independent_of(self, other: MoveCost) -> bool:
+        """Return whether neither cost changes a part of the budget that the other reads."""
+        own_reads, other_reads = (
+            {("move", before) for before in cost.after} for cost in (self, other)
+        )
+        return not (self.writes & (other.writes | other_reads) or other.writes & own_reads)
 
 
 def free_budget(scenario: Scenario) -> tuple[tuple[str, int], ...]:
-    """The free budgets that the scenario grants; publications no more than there are events."""
+    """Return the scenario's non-zero free budgets. Publications are capped by unused events."""
     reserved = {move.event for move in scenario.moves}
     events = sum(event.name not in reserved for event in scenario.events)
-    granted = {name: getattr(scenario.free, name.replace("-", "_")) for name in FREE}
+    granted = {name: getattr(scenario.free, name.replace("-", "_")) for name in FREE_BUDGETS}
     granted["publish"] = min(granted["publish"], events)
     if scenario.overlay is not None:
         rules = scenario.overlay
-        granted |= zip(HEARTBEATS, (rules.lost, rules.late), strict=True)
+        granted |= zip(HEARTBEAT_BUDGETS, (rules.lost, rules.late), strict=True)
         granted[PERIODS] = rules.periods or 0
     return tuple((name, n) for name, n in granted.items() if n)

@@ -1,4 +1,4 @@
-"""A scenario as a transition system: steps of nodes and links, moves, and the radio."""
+"""Assemble a scenario's `Model` from its message, link, move and fault steps."""
 
 from __future__ import annotations
 
@@ -29,188 +29,203 @@ from roamcheck.spec.messages import EVENTFUL, Earlier, Frame, kind
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.pubsub import Due
 
-from .action import Happening
-from .budget import Claim
-from .commutativity import narrows, unordered
+from .action import ScenarioAction
+from .budget import MoveCost
+from .commutativity import append_bounds, commute
 from .initial import initial_state
 from .moves import moves, turn
 from .overlay import Overlay
-from .properties import bind
-from .rounds import Round, Rounds
+from .properties import bind_properties
+from .rounds import HeartbeatRounds, OverlayStep
 from .world import World
 
 # ---- steps -----------------------------------------------------------------------------------
 
 
-def steps(w: World) -> Iterator[Step]:
-    """Those of nodes and links, the moves, and what the radio does."""
-    for way in w.channels:
-        yield from w.deliver(way)
-    for way in w.return_channels:
-        yield from w.return_message(way)
-    for way in w.doubted:
-        yield from acknowledge(w, way)
-        yield from doubt(w, way)
-    for way in w.half_open_ends:
-        yield from w.detect_disconnect(way)
-    for step in by_itself(w):
-        yield from moved(w, step.happening, step.claim, step.quiet, step.kind)
-    for way in w.channels if w.framed else ():
-        yield from timeout_of(w, way)
-    for one, claim, quiet in moves(w):
-        yield from moved(w, one, claim, quiet)
-    for way in w.channels if w.assume.radio != "reliable" else ():
-        yield from lose(w, way)
-    for way in w.channels if w.framed and w.scenario.free.repeats else ():
-        yield from timeout_of(w, way, early=True)
+def steps(world: World) -> Iterator[Step]:
+    """Yield all steps of the scenario, in a fixed order."""
+    for channel in world.channels:
+        yield from world.deliver(channel)
+    for channel in world.return_channels:
+        yield from world.return_message(channel)
+    for channel in world.doubtful_channels:
+        yield from acknowledge(world, channel)
+        yield from doubt(world, channel)
+    for channel in world.half_open_ends:
+        yield from world.detect_disconnect(channel)
+    for step in overlay_steps(world):
+        yield from action_steps(world, step.action, step.cost, step.only_when_quiescent, step.kind)
+    for channel in world.channels if world.framed else ():
+        yield from retransmit(world, channel)
+    for move, cost, when_quiescent in moves(world):
+        yield from action_steps(world, move, cost, when_quiescent)
+    for channel in world.channels if world.assume.radio != "reliable" else ():
+        yield from lose(world, channel)
+    for channel in world.channels if world.framed and world.scenario.free.repeats else ():
+        yield from retransmit(world, channel, early=True)
 
 
-def by_itself(w: World) -> Iterator[Round]:
-    """What the overlay does by itself."""
-    if w.scenario.overlay is not None:
-        yield from Rounds(w).steps()
-    elif w.protocol.migrate is not None:
-        yield from (Round(turn(w, b), StepKind.PROTOCOL) for b in w.broker)
+def overlay_steps(world: World) -> Iterator[OverlayStep]:
+    """Yield the overlay's own steps: heartbeat rounds, or re-rooting after a merge."""
+    if world.scenario.overlay is not None:
+        yield from HeartbeatRounds(world).steps()
+    elif world.protocol.migrate is not None:
+        yield from (OverlayStep(turn(world, b), StepKind.PROTOCOL) for b in world.broker)
 
 
-def moved(
-    w: World,
-    one: Happening,
-    claim: Claim | None,
-    quiet: bool = False,
+def action_steps(
+    world: World,
+    move: ScenarioAction,
+    cost: MoveCost | None,
+    when_quiescent: bool = False,
     kind: StepKind = StepKind.ENVIRONMENT,
 ) -> Iterator[Step]:
-    """A move, or what the overlay does by itself."""
-    if one.ever is None:
-        why = Disabled(str(one.happens(w.net.ground)), permanent=True)
-        return iter([Step(one.action, one.arguments, kind, lambda at: why)])
-    if not w.broker:
-        return iter([unnoticed(w, one, claim, quiet, kind)])
-    found = w.change_steps(
-        one.action,
-        one.arguments,
+    """Return the steps of a move or of an overlay action."""
+    if move.max_change is None:
+        disabled = Disabled(str(move.effect(world.net.ground)), permanent=True)
+        return iter([Step(move.action, move.arguments, kind, lambda slots: disabled)])
+    if not world.broker:
+        return iter([overlay_only_step(world, move, cost, when_quiescent, kind)])
+    branches = world.change_steps(
+        move.action,
+        move.arguments,
         kind,
-        one.asks,
-        one.happens,
-        claim,
+        move.input_slot,
+        move.effect,
+        cost,
         serves=GROUND if kind is StepKind.PROTOCOL else None,
-        awaited_ends=one.waits,
-        deferred_reason=one.later,
-        max_accesses=w.change_accesses(
-            one.ever, () if one.asks == GROUND else w.places(str(one.asks))
+        awaited_ends=move.awaited_ends,
+        deferred_reason=move.deferred_reason,
+        max_accesses=world.change_accesses(
+            move.max_change,
+            () if move.input_slot == GROUND else world.possible_brokers(str(move.input_slot)),
         ),
     )
-    return (replace(step, only_when_quiescent=quiet) for step in found)
+    return (replace(step, only_when_quiescent=when_quiescent) for step in branches)
 
 
-def unnoticed(w: World, one: Happening, claim: Claim | None, quiet: bool, kind: StepKind) -> Step:
-    """The same where there is nobody but the overlay."""
-    ground = w.slot[GROUND]
+def overlay_only_step(
+    world: World, move: ScenarioAction, cost: MoveCost | None, when_quiescent: bool, kind: StepKind
+) -> Step:
+    """Return an action's step in a model that has an overlay but no pub/sub nodes."""
+    ground = world.slot[GROUND]
 
-    def act(at: StepContext) -> Disabled | None:
-        change = one.happens(at[ground])
+    def act(slots: StepContext) -> Disabled | None:
+        change = move.effect(slots[ground])
         if isinstance(change, str):
             return Disabled(change)
-        at[ground] = change.ground
+        slots[ground] = change.ground
         return None
 
-    claims = None if claim is None else (w.slot[BUDGET], claim)
+    slot_cost = None if cost is None else (world.slot[BUDGET], cost)
     serves = ground if kind is StepKind.PROTOCOL else None
-    touches = Footprint(reads=(ground,))
-    return Step(one.action, one.arguments, kind, act, touches, claims, serves, quiet)
-
-
-def acknowledge(w: World, way: Channel) -> Iterator[Step]:
-    """in-flight = doubtful: u learns that z has handled what it sent last."""
-    u, z = way
-    slot, ends = ("in doubt", *way), (("from", z), ("to", u))
-    learn = lambda at, _: iter([Outcome({}, {})])  # noqa: E731
-    yield from w.make_steps("acknowledge", ends, StepKind.PROTOCOL, learn, takes=slot, serves=slot)
-
-
-def doubt(w: World, way: Channel) -> Iterator[Step]:
-    """in-flight = doubtful: u has lost its link to z before it learned that, and takes what z
-    has handled for undelivered.
-    """
-    u, z = way
-
-    def act(at: SlotValues, head: Any) -> Iterator[Outcome | Disabled]:
-        if at[u].linked(z):
-            yield Disabled(f"{u} has lost its link to {z}")
-            return
-        scene = StepExecution(w, at)
-        scene.call(u, "returned", z, head)
-        yield from (after.outcome() for after in scene.deliver_synchronous())
-
-    ends, slot = (("from", z), ("to", u)), ("in doubt", *way)
-    yield from w.make_steps(
-        "doubt", ends, StepKind.PROTOCOL, act, w.handler_accesses(u), slot, slot
+    footprint = Footprint(reads=(ground,))
+    return Step(
+        move.action, move.arguments, kind, act, footprint, slot_cost, serves, when_quiescent
     )
 
 
-def timeout_of(w: World, way: Channel, early: bool = False) -> Iterator[Step]:
-    """timeout(u → v): nothing of the link is under way, and u sends again what v has not
-    acknowledged.  repeat(u → v): its timer runs out too early.
-    """
-    (u, v), back = way, way[::-1]
+def acknowledge(world: World, channel: Channel) -> Iterator[Step]:
+    """Yield the step in which u learns that z handled its last message (in-flight = doubtful)."""
+    u, z = channel
+    slot, ends = ("in doubt", *channel), (("from", z), ("to", u))
+    learn = lambda slots, _: iter([Outcome({}, {})])  # noqa: E731
+    yield from world.make_steps(
+        "acknowledge", ends, StepKind.PROTOCOL, learn, takes=slot, serves=slot
+    )
 
-    def act(at: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
-        scene, line = StepExecution(w, at), at[u].line(v)
-        waits = line.unacknowledged if early else line.due
-        if not waits or (u not in w.broker and not at[u].linked(v)):
-            what = f"{u} waits for {v} to acknowledge something"
-            yield Disabled(what if early else f"something on the link from {u} to {v} was lost")
-        elif at.get(("fallen", *way)):
+
+def doubt(world: World, channel: Channel) -> Iterator[Step]:
+    """Yield the step in which u treats a handled message as undelivered (in-flight = doubtful).
+
+    This happens if u loses its link to z before the acknowledgement.
+    """
+    u, z = channel
+
+    def act(slots: SlotValues, head: Any) -> Iterator[Outcome | Disabled]:
+        if slots[u].linked(z):
+            yield Disabled(f"{u} has lost its link to {z}")
+            return
+        execution = StepExecution(world, slots)
+        execution.call(u, "returned", z, head)
+        yield from (after.outcome() for after in execution.deliver_synchronous())
+
+    ends, slot = (("from", z), ("to", u)), ("in doubt", *channel)
+    yield from world.make_steps(
+        "doubt", ends, StepKind.PROTOCOL, act, world.handler_accesses(u), slot, slot
+    )
+
+
+def retransmit(world: World, channel: Channel, early: bool = False) -> Iterator[Step]:
+    """Yield the step in which u resends the frames that v has not acknowledged.
+
+    `timeout` needs a loss and an empty link. The `early` variant, `repeat`, is a premature timeout.
+    """
+    (u, v), reverse = channel, channel[::-1]
+
+    def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
+        execution, line = StepExecution(world, slots), slots[u].line(v)
+        is_pending = line.unacknowledged if early else line.due
+        if not is_pending or (u not in world.broker and not slots[u].linked(v)):
+            reason = f"{u} waits for {v} to acknowledge something"
+            yield Disabled(reason if early else f"something on the link from {u} to {v} was lost")
+        elif slots.get(("fallen", *channel)):
             yield Disabled(f"the link between {u} and {v} is up")
-        elif not early and (at[way] or at[back]):
+        elif not early and (slots[channel] or slots[reverse]):
             yield Disabled(f"nothing of the link between {u} and {v} is under way")
         else:
-            scene.call(u, "timeout", v)
+            execution.call(u, "timeout", v)
             if not early:
-                scene.call(u, "noted", Due(v, False))
-            yield scene.outcome()
+                execution.call(u, "noted", Due(v, False))
+            yield execution.outcome()
 
     action, ends = "repeat" if early else "timeout", (("from", u), ("to", v))
-    kind, claim = (StepKind.LOSS, Claim(costs="repeats")) if early else (StepKind.PROTOCOL, None)
-    reads: list[SlotName] = [u, ("fallen", *way)] if early else [u, way, (v, u)]
+    kind, cost = (
+        (StepKind.LOSS, MoveCost(free_budget="repeats")) if early else (StepKind.PROTOCOL, None)
+    )
+    reads: list[SlotName] = [u, ("fallen", *channel)] if early else [u, channel, (v, u)]
     serves = None if early else u
-    yield from w.make_steps(action, ends, kind, act, (reads, [way]), None, serves, claim)
+    yield from world.make_steps(action, ends, kind, act, (reads, [channel]), None, serves, cost)
 
 
-def lose(w: World, way: Channel) -> Iterator[Step]:
-    """lose(u → v): the head of the channel is lost; under radio = detected a broker u learns of
-    it.  On an acknowledged link, the timer of whoever waits for it will run out.
+def lose(world: World, channel: Channel) -> Iterator[Step]:
+    """Yield the step that loses the head of a channel.
+
+    Under radio = detected, a sending broker learns of the loss. On an acknowledged link, the loss
+    arms the retransmission timer.
     """
-    (u, v), lossy = way, w.assume.lossy
-    learns = w.assume.radio == "detected" and u in w.broker and w.protocol.queues
-    learns = learns and not w.framed
+    (u, v), lossy = channel, world.assume.lossy
+    is_reported = world.assume.radio == "detected" and u in world.broker and world.protocol.queues
+    is_reported = is_reported and not world.framed
 
-    def act(at: SlotValues, head: Any) -> Iterator[Outcome | Disabled]:
-        inner = kind(head.message if isinstance(head, Frame | Earlier) else head)
-        if at.get(("fallen", *way)):
+    def act(slots: SlotValues, head: Any) -> Iterator[Outcome | Disabled]:
+        message_kind = kind(head.message if isinstance(head, Frame | Earlier) else head)
+        if slots.get(("fallen", *channel)):
             yield Disabled(f"the link between {u} and {v} is up")
-        elif lossy and inner not in lossy:
-            yield Disabled(f"{inner} may be lost")
+        elif lossy and message_kind not in lossy:
+            yield Disabled(f"{message_kind} may be lost")
         else:
-            scene = StepExecution(w, at)
-            if w.framed:
-                one, other = way if isinstance(head, Frame) else way[::-1]
-                scene.call(one, "noted", Due(other, True))
-            elif learns:
-                scene.return_to_sender(u, v, head)
-            yield from (after.outcome() for after in scene.deliver_synchronous())
+            execution = StepExecution(world, slots)
+            if world.framed:
+                sender, other = channel if isinstance(head, Frame) else channel[::-1]
+                execution.call(sender, "noted", Due(other, True))
+            elif is_reported:
+                execution.return_to_sender(u, v, head)
+            yield from (after.outcome() for after in execution.deliver_synchronous())
 
-    reads, appends = w.handler_accesses(u) if learns else ([*way] if w.framed else [], [])
-    touched = [("fallen", *way), *reads], [("back", *way), *appends]
-    ends, claim = (("from", u), ("to", v)), Claim(costs="losses")
-    yield from w.make_steps("lose", ends, StepKind.LOSS, act, touched, way, None, claim)
+    reads, appends = (
+        world.handler_accesses(u) if is_reported else ([*channel] if world.framed else [], [])
+    )
+    accesses = [("fallen", *channel), *reads], [("back", *channel), *appends]
+    ends, cost = (("from", u), ("to", v)), MoveCost(free_budget="losses")
+    yield from world.make_steps("lose", ends, StepKind.LOSS, act, accesses, channel, None, cost)
 
 
-# ---- all together ----------------------------------------------------------------------------
+# ---- the model -----------------------------------------------------------------------------------
 
 
-def called(w: World, name: SlotName) -> str:
-    """A slot's name."""
+def slot_label(world: World, name: SlotName) -> str:
+    """Return a slot's name as traces store it."""
     match name:
         case str():
             return name
@@ -218,65 +233,72 @@ def called(w: World, name: SlotName) -> str:
             return f"{u}→{v}"
         case ("fallen", u, v):
             return f"fallen {u}–{v}"
-        case (what, u, v):
-            return f"{'returned' if what == 'back' else what} {u}→{v}"
+        case (tag, u, v):
+            return f"{'returned' if tag == 'back' else tag} {u}→{v}"
     return "(overlay)" if name == GROUND else "(environment)"
 
 
-def adds(w: World, name: SlotName) -> Any:
-    """How words are added to a slot."""
-    if name in w.nodes:
-        return partial(w.append_to_node, name)
-    return latest if name[0] == "in doubt" else extend
+def append_function(world: World, name: SlotName) -> Any:
+    """Return the function that appends to a slot."""
+    if name in world.nodes:
+        return partial(world.append_to_node, name)
+    return keep_latest_event if name[0] == "in doubt" else extend
 
 
-def idle(w: World, slot: Slot, value: Value) -> bool:
-    """Nothing is owed there."""
+def is_idle(world: World, slot: Slot, value: Value) -> bool:
+    """Return whether a slot holds no pending work."""
     if isinstance(value, Overlay):
         return value.idle
     if isinstance(value, tuple | bool):
         return not value
-    return not (w.framed and w.names[slot] in w.nodes and due(value))
+    return not (world.framed and world.names[slot] in world.nodes and has_armed_timer(value))
 
 
-def spent(w: World, values: tuple[Value, ...]) -> bool:
-    """Every move has fired and every free budget of the environment is used."""
+def is_budget_spent(world: World, values: tuple[Value, ...]) -> bool:
+    """Return whether every listed move has fired and every mandatory budget is used up."""
     (budget,) = values
-    fired = len(budget.fired) == len(w.scenario.moves)  # type: ignore[attr-defined]
-    return fired and budget.spent(w.rules.readings.losses_left)  # type: ignore[attr-defined]
+    fired = len(budget.fired) == len(world.scenario.moves)  # type: ignore[attr-defined]
+    return fired and budget.spent(world.rules.readings.losses_left)  # type: ignore[attr-defined]
 
 
-def build(w: World, properties: Collection[str] | None = None) -> Model:
-    """The transition system, asked the named properties (default: all that apply)."""
-    all_steps = tuple(steps(w))
+def build(world: World, properties: Collection[str] | None = None) -> Model:
+    """Return the transition system with the named properties (default: all that apply)."""
+    all_steps = tuple(steps(world))
     return Model(
-        w.scenario.name,
-        Layout(tuple(SlotSpec(called(w, name), adds(w, name)) for name in w.names)),
-        (initial_state(w),),
+        world.scenario.name,
+        Layout(
+            tuple(
+                SlotSpec(slot_label(world, name), append_function(world, name))
+                for name in world.names
+            )
+        ),
+        (initial_state(world),),
         all_steps,
-        tuple(bind(w, tuple(PROPERTIES if properties is None else properties))),
-        partial(idle, w),
-        (w.budget,),
-        partial(spent, w),
-        hints=ReductionHints(w.dynamic_footprints, narrows(w, all_steps), partial(unordered, w)),
-        unfair_slots=frozenset(w.slot["fallen", *way] for way in w.half_open_ends),
-        bound=bound(w.scenario),
+        tuple(bind_properties(world, tuple(PROPERTIES if properties is None else properties))),
+        partial(is_idle, world),
+        (world.budget,),
+        partial(is_budget_spent, world),
+        hints=ReductionHints(
+            world.dynamic_footprints, append_bounds(world, all_steps), partial(commute, world)
+        ),
+        unfair_slots=frozenset(world.slot["fallen", *channel] for channel in world.half_open_ends),
+        bound=period_bound(world.scenario),
     )
 
 
-def bound(scenario: Scenario) -> str | None:
-    """How far the model goes."""
+def period_bound(scenario: Scenario) -> str | None:
+    """Describe the scenario's limit on heartbeat periods, if it has one."""
     periods = 0 if scenario.overlay is None else scenario.overlay.periods
     return f"the first {periods} periods" if periods else None
 
 
-def due(value: Any) -> bool:
-    """A timer is going to run out there."""
+def has_armed_timer(value: Any) -> bool:
+    """Return whether a node's local state has a retransmission pending."""
     if hasattr(value, "lines"):
         return any(line.due for _, line in value.lines)
     return hasattr(value, "line") and value.line.due
 
 
-def latest(value: Value, words: tuple[Any, ...]) -> Value:
-    """What was handled last is in doubt, if it is of the kind that comes back."""
-    return words[-1:] if isinstance(words[-1], EVENTFUL) else ()
+def keep_latest_event(value: Value, messages: tuple[Any, ...]) -> Value:
+    """Append to an "in doubt" slot, which holds the last handled message if that is returnable."""
+    return messages[-1:] if isinstance(messages[-1], EVENTFUL) else ()

@@ -1,5 +1,7 @@
-"""Which steps commute on a slot that both write: claims on the budget that
-have nothing to do with each other, and debts.
+"""Reduction hints for scenarios.
+
+Two steps commute on the budget if their costs are independent. They commute on a subscriber if both
+only append, and one appends only delivery obligations (the auxiliary field `owed`).
 """
 
 from __future__ import annotations
@@ -16,50 +18,63 @@ from .overlay import Overlay
 from .world import World
 
 
-def unordered(w: World, slot: Slot, one: Step, other: Step) -> bool:
-    """Model.unordered for the steps of a world."""
-    if slot == w.budget:
-        claims = [step.cost[1] for step in (one, other) if step.cost is not None]
-        return len(claims) == 2 and claims[0].apart_from(claims[1])  # type: ignore[attr-defined]
-    if slot not in w.subscriber.values():
+def commute(world: World, slot: Slot, first: Step, second: Step) -> bool:
+    """Return whether two steps' updates of `slot` commute; see `ReductionHints.commute`."""
+    if slot == world.budget:
+        costs = [step.cost[1] for step in (first, second) if step.cost is not None]
+        return len(costs) == 2 and costs[0].is_independent_of(costs[1])  # type: ignore[attr-defined]
+    if slot not in world.subscriber.values():
         return False
-    debts = owes_only(w, slot, one) or owes_only(w, slot, other)
-    return debts and only_appends(slot, one) and only_appends(slot, other)
+    has_obligations = appends_only_obligations(world, slot, first) or appends_only_obligations(
+        world, slot, second
+    )
+    return has_obligations and only_appends(slot, first) and only_appends(slot, second)
 
 
 def only_appends(slot: Slot, step: Step) -> bool:
-    """The step touches the slot in no other way than by appending to it."""
-    touches = step.footprint
-    return slot in touches.appends and slot not in (*touches.reads, touches.takes)
+    """Return whether the step appends to the slot without reading it."""
+    footprint = step.footprint
+    return slot in footprint.appends and slot not in (*footprint.reads, footprint.takes)
 
 
-def owes_only(w: World, slot: Slot, step: Step) -> bool:
-    """Where the step appends to a subscriber's slot, it appends debts: it hands over a
-    publisher's event where that subscriber can never be.
+def appends_only_obligations(world: World, slot: Slot, step: Step) -> bool:
+    """Return whether the step can append only delivery obligations to this subscriber's slot.
+
+    That holds if it hands a publisher's event to a broker that cannot deliver it in the same step.
     """
-    given = dict(step.arguments)
+    arguments = dict(step.arguments)
     if step.action == "publish":
-        brokers = w.places(given["publisher"])
-    elif step.action == "deliver" and given["from"] in w.publisher:
-        brokers = (BrokerId(given["to"]),)
+        brokers = world.possible_brokers(arguments["publisher"])
+    elif step.action == "deliver" and arguments["from"] in world.publisher:
+        brokers = (BrokerId(arguments["to"]),)
     else:
         return False
-    return not w.instant or all(
-        w.subscriber.get(SubscriberId(client)) != slot for b in brokers for client in w.visitors[b]
+    return not world.instant or all(
+        world.subscriber.get(SubscriberId(client)) != slot
+        for b in brokers
+        for client in world.visitors[b]
     )
 
 
-def narrows(w: World, steps: tuple[Step, ...]) -> dict[StepKey, tuple[Slot, Callable[[Any], Any]]]:
-    """A broker that knows its neighbours sends to nobody else when it reacts."""
-    found: dict[StepKey, tuple[Slot, Callable[[Any], Any]]] = {}
-    for step in steps if not w.apart else ():
-        if step.action in ("deliver", "return") and (b := dict(step.arguments)["to"]) in w.broker:
-            found[step.action, step.arguments] = w.overlay, partial(reach, w, BrokerId(b))
-    return found
+def append_bounds(
+    world: World, steps: tuple[Step, ...]
+) -> dict[StepKey, tuple[Slot, Callable[[Any], Any]]]:
+    """Return the hint that a broker with an accurate view sends only to its current neighbours."""
+    bounds: dict[StepKey, tuple[Slot, Callable[[Any], Any]]] = {}
+    for step in steps if not world.detects_separately else ():
+        if (
+            step.action in ("deliver", "return")
+            and (b := dict(step.arguments)["to"]) in world.broker
+        ):
+            bounds[step.action, step.arguments] = (
+                world.overlay,
+                partial(reachable_slots, world, BrokerId(b)),
+            )
+    return bounds
 
 
-def reach(w: World, b: BrokerId, overlay: Overlay) -> frozenset[Slot]:
-    """All slots but those that lead from b to a broker that is no neighbour."""
+def reachable_slots(world: World, b: BrokerId, overlay: Overlay) -> frozenset[Slot]:
+    """Return all slots except the channels from b to brokers that are not its neighbours."""
     neighbours = overlay.neighbours(b)
-    cut_off = {w.channel[b, n] for n in w.linkable[b] if n not in neighbours}
-    return frozenset(range(len(w.names))) - cut_off
+    cut_off = {world.channel[b, n] for n in world.linkable[b] if n not in neighbours}
+    return frozenset(range(len(world.names))) - cut_off

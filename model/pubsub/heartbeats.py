@@ -1,7 +1,7 @@
-"""The overlay by messages, as a value: who hears whom, what each broker knows, what is in the air.
+"""The state of a heartbeat overlay: radio links, each broker's view, and heartbeats in flight.
 
-What its brokers do is `spec/heartbeats.py`.  No round is numbered here: the present one is 0, and
-all others fall behind, so that there are finitely many states.
+The brokers' behaviour is in `spec/heartbeats.py`. Round numbers are relative, with the current
+round 0 and earlier ones negative, which keeps the state space finite.
 """
 
 from __future__ import annotations
@@ -14,48 +14,49 @@ from roamcheck.spec.messages import BrokerId
 
 from .overlay import Link, Overlay, initial_overlay, link
 
-Way = tuple[BrokerId, BrokerId]  # sender, to
+RadioChannel = tuple[BrokerId, BrokerId]  # sender, receiver
 
 
 @dataclass(frozen=True, slots=True)
 class Heartbeats(Overlay):
-    """Who follows whom, as the brokers themselves know it.
+    """An overlay that the brokers maintain by heartbeats.
 
-    What an overlay has follows from that: its links are those between brokers and their next hops,
-    as far as they hear each other.
+    The inherited fields are derived: a link joins a broker to its next hop while they are in range.
     """
 
-    radio: tuple[Link, ...] = ()  # who hears whom
+    radio: tuple[Link, ...] = ()  # the pairs that are in radio range
     members: tuple[Member, ...] = ()
-    air: tuple[tuple[Way, tuple[Heartbeat, ...]], ...] = ()  # what is on its way, in order
-    late: tuple[tuple[Way, Heartbeat], ...] = ()  # what will be heard at any later time
+    air: tuple[
+        tuple[RadioChannel, tuple[Heartbeat, ...]], ...
+    ] = ()  # Heartbeats in flight, in FIFO order.
+    late: tuple[tuple[RadioChannel, Heartbeat], ...] = ()  # delayed; may arrive at any later time
     misses: int = 1  # rounds without a heartbeat, before a broker stands as leader
     half: bool = False  # reading next-hop = patient: the second half of the round has begun
-    # reading short-break = migrates: their next hop was out of reach, and they join it anew when it
-    # is heard
+    # Reading short-break = migrates: brokers whose next hop is back in range. They rejoin it on its
+    # next heartbeat.
     healed: tuple[BrokerId, ...] = ()
 
     @property
-    def owes(self) -> bool:
-        """Somebody has yet to begin a round, or to stand as leader."""
+    def has_pending_leader(self) -> bool:
+        """Whether a broker has yet to begin its round, or to stand as leader."""
         return any(i.newest < 0 if i.hop is None else i.missed > self.misses for i in self.members)
 
     @property
     def idle(self) -> bool:
-        """The round is at its end."""
-        return not self.air and not self.owes
+        """Whether the current round is complete."""
+        return not self.air and not self.has_pending_leader
 
     def member(self, b: BrokerId) -> Member:
-        """What b knows."""
+        """Return b's local state."""
         return next(i for i in self.members if i.me == b)
 
     def with_member(self, i: Member) -> Heartbeats:
-        """One of them has changed."""
+        """Return the overlay with one broker's state replaced."""
         members = tuple([i if other.me == i.me else other for other in self.members])
         return self.with_members(members, self.radio)
 
     def with_members(self, members: tuple[Member, ...], radio: tuple[Link, ...]) -> Heartbeats:
-        """Others, and what follows from them."""
+        """Return the overlay with these members and radio links, and its derived fields updated."""
         hops = {i.me: link(i.me, i.hop) for i in members if i.hop is not None}
         healed = tuple([b for b in self.healed if hops.get(b) in radio])
         joined = {pair for b, pair in hops.items() if b not in healed}
@@ -69,40 +70,42 @@ class Heartbeats(Overlay):
             healed=healed,
         )
 
-    def hearers(self, b: BrokerId) -> list[BrokerId]:
-        """Who hears b."""
+    def in_range_of(self, b: BrokerId) -> list[BrokerId]:
+        """Return the brokers in radio range of b."""
         return [v if u == b else u for u, v in self.radio if b in (u, v)]
 
-    def sent(self, b: BrokerId, beat: Heartbeat, but: BrokerId | None = None) -> Heartbeats:
-        """b sends a heartbeat to all who hear it, but for one."""
+    def with_broadcast(
+        self, b: BrokerId, beat: Heartbeat, excluded: BrokerId | None = None
+    ) -> Heartbeats:
+        """Return the overlay after b sends a heartbeat to all in range except `excluded`."""
         air = dict(self.air)
-        for to in self.hearers(b):
-            if to != but:
+        for to in self.in_range_of(b):
+            if to != excluded:
                 air[b, to] = (*air.get((b, to), ()), beat)
         return replace(self, air=tuple(sorted(air.items())))
 
-    def without_head(self, way: Way) -> Heartbeats:
-        """The first heartbeat on a way has been heard, or never will be."""
-        air = ((one, beats[one == way :]) for one, beats in self.air)
-        return replace(self, air=tuple([(one, beats) for one, beats in air if beats]))
+    def without_head(self, channel: RadioChannel) -> Heartbeats:
+        """Return the overlay without the first heartbeat on a channel."""
+        air = ((other, beats[other == channel :]) for other, beats in self.air)
+        return replace(self, air=tuple([(other, beats) for other, beats in air if beats]))
 
     def with_radio(self, pairs: tuple[Link, ...]) -> Heartbeats:
-        """Other links; what was in the air on one that is gone is lost."""
+        """Return the overlay with these radio links. Heartbeats on removed links are lost."""
         radio = tuple(sorted(pairs))
-        there = replace(
+        pruned = replace(
             self,
             air=tuple([item for item in self.air if link(*item[0]) in radio]),
             late=tuple([item for item in self.late if link(*item[0]) in radio]),
         )
-        return there.with_members(self.members, radio)
+        return pruned.with_members(self.members, radio)
 
 
-def initial(scenario: Scenario) -> Overlay:
-    """The overlay at the start; of one by messages, at the end of a round."""
-    found, rules = initial_overlay(scenario), scenario.overlay
+def initial_ground(scenario: Scenario) -> Overlay:
+    """Return the initial overlay of either type. A heartbeat overlay starts between rounds."""
+    tree, rules = initial_overlay(scenario), scenario.overlay
     if rules is None:
-        return found
-    leader = {b: found.path_to_leader(b)[-1] for b, _ in found.parents}
-    members = tuple([Member(b, leader[b], found.parent(b), 0) for b, _ in found.parents])
+        return tree
+    leader = {b: tree.path_to_leader(b)[-1] for b, _ in tree.parents}
+    members = tuple([Member(b, leader[b], tree.parent(b), 0) for b, _ in tree.parents])
     radio = tuple(sorted(link(BrokerId(u), BrokerId(v)) for u, v in rules.radio))
     return Heartbeats((), (), misses=rules.misses).with_members(members, radio)

@@ -1,4 +1,4 @@
-"""Binds the measures of spec/ to the slots of a world, for a search that is guided."""
+"""Bind the heuristics of `spec/measures.py` to a world's slots, for guided search."""
 
 from __future__ import annotations
 
@@ -16,29 +16,29 @@ from .view import OverlayView
 from .world import World
 
 
-def measures(w: World) -> tuple[Measure, ...]:
-    """Those that apply to the protocol, summed over the subscribers."""
-    brokers = tuple(w.broker.values())
-    places = (w.overlay, *brokers, *w.subscriber.values())
-    found = []
-    if w.rules.names_subscribers:
-        found += [
-            Measure("staleness", places, _summed(w, m.staleness)),
-            Measure("disagreement", places, _summed(w, m.disagreement)),
+def measures(world: World) -> tuple[Measure, ...]:
+    """Return the measures that apply to the protocol, each summed over the subscribers."""
+    brokers = tuple(world.broker.values())
+    slots = (world.overlay, *brokers, *world.subscriber.values())
+    applicable = []
+    if world.rules.names_subscribers:
+        applicable += [
+            Measure("staleness", slots, _summed(world, m.staleness)),
+            Measure("disagreement", slots, _summed(world, m.disagreement)),
         ]
-    if w.protocol.hops and w.rules.timestamps:
-        found.append(Measure("hop-count-error", places, _summed(w, m.hop_count_error)))
-    if w.rules.queues:
-        found.append(
+    if world.protocol.hops and world.rules.timestamps:
+        applicable.append(Measure("hop-count-error", slots, _summed(world, m.hop_count_error)))
+    if world.rules.queues:
+        applicable.append(
             Measure("queued", brokers, lambda values: m.queued(cast(tuple[Broker, ...], values)))
         )
-    return tuple(found)
+    return tuple(applicable)
 
 
 def _summed(
-    w: World, measure: Callable[[View, Subscriber], int]
+    world: World, measure: Callable[[View, Subscriber], int]
 ) -> Callable[[tuple[Value, ...]], float]:
-    names: tuple[BrokerId, ...] = tuple(w.broker)
+    names: tuple[BrokerId, ...] = tuple(world.broker)
 
     def value(values: tuple[Value, ...]) -> float:
         brokers = cast(tuple[Broker, ...], values[1 : 1 + len(names)])

@@ -1,6 +1,4 @@
-"""The abstract overlay: which links are up, who follows whom, and which
-brokers have yet to turn round after a merge.
-"""
+"""The abstract overlay: a forest of brokers, and the re-rooting in progress after merges."""
 
 from __future__ import annotations
 
@@ -24,24 +22,23 @@ def link(u: BrokerId, v: BrokerId) -> Link:
 class Overlay:
     """A forest of brokers.
 
-    `parents` keeps a broker's last next hop to its leader even when that link has fallen: the
-    b_o of its next migration.  `tops` are those whose it has: each leads what broke off with it,
-    also when its former parent comes back below it. `turning` holds, for each merge under way, the
-    path (x0, x1, …) of which x0 has turned and x1 is the next to turn towards x0.
+    `parents` keeps a broker's last next hop to its leader even after that link has gone down; it is
+    the b_o of its next migration. `tops` are the brokers that have lost that link. Each leads its
+    detached subtree, even if its former parent reattaches below it. `turning` holds one path (x0,
+    x1, …) per merge in progress: x0 has reversed its next hop, and x1 will point to x0 next.
     """
 
-    links: tuple[Link, ...]  # those that are up
+    links: tuple[Link, ...]  # the links that are up
     parents: tuple[tuple[BrokerId, BrokerId | None], ...]
     turning: tuple[tuple[BrokerId, ...], ...] = ()
     tops: tuple[BrokerId, ...] = ()
 
     @property
     def idle(self) -> bool:
-        """It has nothing left to do."""
+        """Whether no re-rooting is in progress."""
         return not self.turning
 
     def is_up(self, u: BrokerId, v: BrokerId) -> bool:
-        """The link between u and v is up."""
         return link(u, v) in self.links
 
     def parent(self, b: BrokerId) -> BrokerId | None:
@@ -53,25 +50,25 @@ class Overlay:
         return None if b in self.tops else self.parent(b)
 
     def neighbours(self, b: BrokerId) -> tuple[BrokerId, ...]:
-        """N_b, in order."""
+        """Return N_b, the sorted neighbours of b."""
         return _neighbours(self.links, b)
 
     def component(self, b: BrokerId) -> tuple[BrokerId, ...]:
-        """The brokers that b can reach, itself among them, in order."""
+        """Return the sorted brokers of b's connected component."""
         return _component(self.links, b)
 
     def branch(self, b: BrokerId) -> tuple[BrokerId, ...]:
-        """The brokers that go with b when its link to its parent falls, itself among them."""
+        """Return the sorted brokers of the subtree rooted at b."""
         parent = self.follows(b)
         links = (
             self.links
             if parent is None
-            else tuple(one for one in self.links if one != link(b, parent))
+            else tuple(pair for pair in self.links if pair != link(b, parent))
         )
         return tuple(sorted(_distances(links, b)))
 
     def distance(self, b: BrokerId, home: BrokerId) -> int:
-        """Links between b and home; raises KeyError when there is no path."""
+        """Return the number of hops from b to `home`. Raises KeyError if there is no path."""
         return _distances(self.links, home)[b]
 
     def towards(self, b: BrokerId, home: BrokerId) -> BrokerId:
@@ -86,23 +83,20 @@ class Overlay:
         return tuple(path)
 
     def with_parent(self, b: BrokerId, parent: BrokerId | None) -> Overlay:
-        """b follows `parent` from now on."""
+        """Return the overlay in which `parent` is b's next hop."""
         parents = tuple((broker, parent if broker == b else p) for broker, p in self.parents)
         return replace(self, parents=parents, tops=tuple(top for top in self.tops if top != b))
 
     def with_link(self, u: BrokerId, v: BrokerId) -> Overlay:
-        """The link between u and v is up."""
         return replace(self, links=tuple(sorted({*self.links, link(u, v)})))
 
     def without_link(self, u: BrokerId, v: BrokerId) -> Overlay:
-        """The link between u and v is down; a turn that would have
-        crossed it does not go further.
-        """
-        fallen = link(u, v)
-        turning = (tuple(_until(path, fallen)) for path in self.turning)
+        """Return the overlay without this link. Re-rooting paths that cross it are cut there."""
+        removed = link(u, v)
+        turning = (tuple(_prefix_before_link(path, removed)) for path in self.turning)
         return replace(
             self,
-            links=tuple(one for one in self.links if one != fallen),
+            links=tuple(pair for pair in self.links if pair != removed),
             turning=tuple(path for path in turning if len(path) > 1),
             tops=tuple(
                 sorted(
@@ -111,11 +105,11 @@ class Overlay:
             ),
         )
 
-    def moved(self, b: BrokerId, to: BrokerId) -> Overlay:
-        """b, whose old link is down, has a link to `to` and follows it.
+    def after_migration(self, b: BrokerId, to: BrokerId) -> Overlay:
+        """Return the overlay in which b, whose old link is down, is a child of `to`.
 
-        Where b is the last on a path that turns, its way to the old leader goes by `to` now, so
-        that the heartbeat goes on there.
+        If b ends a re-rooting path, the path is extended through `to`, its new route to the old
+        leader.
         """
         ahead = self.path_to_leader(to)
         turning = tuple(
@@ -125,18 +119,20 @@ class Overlay:
         return replace(self.with_link(b, to).with_parent(b, to), turning=turning)
 
     def would_cross(self, b: BrokerId, to: BrokerId) -> bool:
-        """Hops that are to turn beyond b would go on to where others turn another way."""
-        there = self.component(to)
+        """Return whether migrating b would extend its re-rooting path into another merge's area."""
+        component = self.component(to)
         return any(path[-1] == b for path in self.turning) and any(
-            path[-1] != b and path[0] in there for path in self.turning
+            path[-1] != b and path[0] in component for path in self.turning
         )
 
     def next_turns(self) -> dict[BrokerId, BrokerId]:
-        """Who may turn round now, and towards whom."""
+        """Return the brokers that may reverse their next hop now, each with its new parent."""
         return {path[1]: path[0] for path in reversed(self.turning)}
 
-    def turned(self, b: BrokerId) -> Overlay:
-        """b, the next on its path, follows the one before it; its successor is next."""
+    def after_turn(self, b: BrokerId) -> Overlay:
+        """Return the overlay after b has reversed its next hop, which advances its re-rooting
+        path.
+        """
         towards = self.next_turns()[b]
         index = next(k for k, path in enumerate(self.turning) if path[:2] == (towards, b))
         paths = (path[1:] if k == index else path for k, path in enumerate(self.turning))
@@ -146,22 +142,22 @@ class Overlay:
 
 
 def initial_overlay(scenario: Scenario) -> Overlay:
-    """The links as given; each broker's parent is its next hop to the leader of its component."""
+    """Return the scenario's links, with each component rooted at its leader."""
     links: tuple[Link, ...] = tuple(
         sorted(link(BrokerId(u), BrokerId(v)) for u, v in scenario.links)
     )
-    bare = Overlay(links, ())
+    unrooted = Overlay(links, ())
     parents: dict[BrokerId, BrokerId | None] = {}
     for leader in (BrokerId(name) for name in scenario.leaders):
-        for b in bare.component(leader):
-            parents[b] = None if b == leader else bare.towards(b, leader)
+        for b in unrooted.component(leader):
+            parents[b] = None if b == leader else unrooted.towards(b, leader)
     return Overlay(links, tuple((BrokerId(b), parents[BrokerId(b)]) for b in scenario.brokers))
 
 
-def _until(path: Iterable[BrokerId], fallen: Link) -> Iterator[BrokerId]:
+def _prefix_before_link(path: Iterable[BrokerId], removed: Link) -> Iterator[BrokerId]:
     previous: BrokerId | None = None
     for b in path:
-        if previous is not None and link(previous, b) == fallen:
+        if previous is not None and link(previous, b) == removed:
             return
         yield b
         previous = b

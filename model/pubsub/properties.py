@@ -1,4 +1,4 @@
-"""Binds the properties of spec/ to the slots of a world."""
+"""Bind the properties of `spec/properties.py` to a world's slots."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from .view import OverlayView
 from .world import World
 
 Values = tuple[Any, ...]
-SubscriberQuestion = Callable[[p.View, Subscriber], Violation | None]
+SubscriberPredicate = Callable[[p.View, Subscriber], Violation | None]
 
-OF_SUBSCRIBERS: dict[str, SubscriberQuestion] = {
+SUBSCRIBER_PREDICATES: dict[str, SubscriberPredicate] = {
     "routing-converged": p.routing_converged,
     "no-routing-loop": p.no_routing_loop,
     "no-stranded-event": p.no_stranded_event,
@@ -30,14 +30,14 @@ OF_SUBSCRIBERS: dict[str, SubscriberQuestion] = {
     "hop-count-exact": p.hop_count_exact,
     "eventual-delivery": p.delivered,
 }
-SCOPES = {
+PROPERTY_KINDS = {
     p.EVERY: PropertyKind.EVERY_STATE,
     p.QUIESCENT: PropertyKind.QUIESCENT,
     p.RUN: PropertyKind.RUN,
     p.AGAIN: PropertyKind.RECURRENT,
     p.SAME: PropertyKind.STABILIZATION,
 }
-OF_THE_OVERLAY: dict[str, Callable[[Heartbeats], Violation | None]] = {
+OVERLAY_PREDICATES: dict[str, Callable[[Heartbeats], Violation | None]] = {
     "no-hop-cycle": lambda o: h.no_hop_cycle(o.members),
     "settles": lambda o: h.next_hops(o.members),
     "one-leader": lambda o: h.one_leader(o.members, o.radio),
@@ -45,112 +45,118 @@ OF_THE_OVERLAY: dict[str, Callable[[Heartbeats], Violation | None]] = {
 }
 
 
-def bind(w: World, names: tuple[str, ...]) -> Iterator[Property]:
-    """The named properties that apply to the protocol, over the slots of
-    this world, in the registry's order.
-    """
+def bind_properties(world: World, names: tuple[str, ...]) -> Iterator[Property]:
+    """Yield the named properties that apply to the protocol, in the registry's order."""
     for info in p.PROPERTIES.values():
-        if info.name in names and p.not_applicable(info, w.protocol) is None:
+        if info.name in names and p.not_applicable(info, world.protocol) is None:
             premise = (
-                tuple(Predicate((slot,), _owes) for slot in w.subscriber.values())
-                if OF_SUBSCRIBERS.get(info.name) is p.delivered
+                tuple(
+                    Predicate((slot,), _has_delivery_obligation)
+                    for slot in world.subscriber.values()
+                )
+                if SUBSCRIBER_PREDICATES.get(info.name) is p.delivered
                 else ()
             )
-            otherwise = "nothing was owed to anybody attached in the end" if premise else None
+            vacuity_note = "nothing was owed to anybody attached in the end" if premise else None
             yield Property(
                 info.name,
-                SCOPES[info.scope],
-                tuple(predicates(w, info.name)),
+                PROPERTY_KINDS[info.scope],
+                tuple(predicates(world, info.name)),
                 info.decisive,
                 info.lasting,
                 premise,
-                otherwise,
+                vacuity_note,
             )
 
 
-def predicates(w: World, name: str) -> Iterator[Predicate]:
-    """What the property asks, slot by slot."""
-    publishers = tuple(w.publisher.values())
+def predicates(world: World, name: str) -> Iterator[Predicate]:
+    """Yield the predicates of the named property, each over as few slots as possible."""
+    publishers = tuple(world.publisher.values())
     match name:
         case "well-formed":
-            universe = universe_of(w)
-            for slot in w.broker.values():
-                yield Predicate((slot,), partial(_broker_well_formed, w, universe))
-            for slot in (*w.channel.values(), *w.returned.values()):
+            universe = universe_of(world)
+            for slot in world.broker.values():
+                yield Predicate((slot,), partial(_broker_well_formed, world, universe))
+            for slot in (*world.channel.values(), *world.returned.values()):
                 yield Predicate(
-                    (slot,), partial(_channel_well_formed, w, universe), per_message=True
+                    (slot,), partial(_channel_well_formed, world, universe), per_message=True
                 )
         case "one-next-hop":
-            for slot in w.broker.values():
+            for slot in world.broker.values():
                 yield Predicate((slot,), _one_next_hop)
         case "timestamp-bound":
-            for broker in w.broker.values():
-                for subscriber in w.subscriber.values():
-                    # ghosts bear no timestamps
+            for broker in world.broker.values():
+                for subscriber in world.subscriber.values():
+                    # appends to a subscriber do not change its timestamp
                     yield Predicate(
                         (broker, subscriber), _timestamp_bound, ignores_appends=(subscriber,)
                     )
         case "arrow":
-            for u, v in w.channel:
-                if u in w.broker and v in w.broker and u < v:
+            for u, v in world.channel:
+                if u in world.broker and v in world.broker and u < v:
                     b, c = BrokerId(u), BrokerId(v)
                     yield Predicate(
-                        (w.broker[b], w.broker[c], w.channel[u, v], w.channel[v, u]),
-                        partial(_arrow, w.framed),
+                        (
+                            world.broker[b],
+                            world.broker[c],
+                            world.channel[u, v],
+                            world.channel[v, u],
+                        ),
+                        partial(_arrow, world.framed),
                     )
         case "no-duplicate":
-            for slot in w.subscriber.values():
+            for slot in world.subscriber.values():
                 yield Predicate((slot,), _no_duplicate)
         case "no-replay":
-            for slot in w.subscriber.values():
+            for slot in world.subscriber.values():
                 yield Predicate((slot,), _no_replay)
         case "same-matching":
-            for (z, i), slot in w.channel.items():
-                if i in w.broker:
-                    places = (w.broker[BrokerId(i)], slot)
-                    yield Predicate(places, partial(_same_matching, w, z))
+            for (z, i), slot in world.channel.items():
+                if i in world.broker:
+                    slots = (world.broker[BrokerId(i)], slot)
+                    yield Predicate(slots, partial(_same_matching, world, z))
         case "no-phantom":
-            for slot in w.subscriber.values():
-                yield Predicate((slot, *publishers), partial(_no_phantom, w))
+            for slot in world.subscriber.values():
+                yield Predicate((slot, *publishers), partial(_no_phantom, world))
         case "publisher-order":
-            for slot in w.subscriber.values():
+            for slot in world.subscriber.values():
                 yield Predicate((slot, *publishers), _publisher_order)
-        case "routing-converged" if not w.rules.names_subscribers:
-            reads = (w.overlay, *w.broker.values(), *w.subscriber.values())
-            yield Predicate(reads, partial(_static_converged, w))
+        case "routing-converged" if not world.rules.names_subscribers:
+            reads = (world.overlay, *world.broker.values(), *world.subscriber.values())
+            yield Predicate(reads, partial(_static_converged, world))
         case "eventual-quiescence":
             return
-        case _ if name in OF_THE_OVERLAY:
-            yield Predicate((w.overlay,), partial(_of_the_overlay, OF_THE_OVERLAY[name]))
+        case _ if name in OVERLAY_PREDICATES:
+            yield Predicate((world.overlay,), partial(_check_overlay, OVERLAY_PREDICATES[name]))
         case _:
-            for slot in w.subscriber.values():
+            for slot in world.subscriber.values():
                 yield Predicate(
-                    (slot, w.overlay, *w.broker.values()), partial(_ask, w, OF_SUBSCRIBERS[name])
+                    (slot, world.overlay, *world.broker.values()),
+                    partial(_check_subscriber, world, SUBSCRIBER_PREDICATES[name]),
                 )
 
 
-def universe_of(w: World) -> p.Universe:
-    """All that the scenario names."""
+def universe_of(world: World) -> p.Universe:
+    """Return all names that the scenario declares."""
     return p.Universe(
-        frozenset(w.broker),
-        frozenset(w.subscriber),
-        frozenset(w.publisher),
-        frozenset(FilterId(name) for name, _ in w.scenario.filters),
-        frozenset(EventId(event.name) for event in w.scenario.events),
+        frozenset(world.broker),
+        frozenset(world.subscriber),
+        frozenset(world.publisher),
+        frozenset(FilterId(name) for name, _ in world.scenario.filters),
+        frozenset(EventId(event.name) for event in world.scenario.events),
     )
 
 
-# By `predicates` the slots hold what these take them to hold; they are asked so often that to cast
-# each value would be felt.
+# `predicates` guarantees the types of the values. These functions are too hot for `cast` calls.
 
 
-def _of_the_overlay(
-    question: Callable[[Heartbeats], Violation | None], values: Values
+def _check_overlay(
+    predicate: Callable[[Heartbeats], Violation | None], values: Values
 ) -> Violation | None:
-    return question(values[0])
+    return predicate(values[0])
 
 
-def _owes(values: Values) -> Violation | None:
+def _has_delivery_obligation(values: Values) -> Violation | None:
     return Violation("something is owed") if values[0].attached and values[0].owed else None
 
 
@@ -166,13 +172,13 @@ def _no_replay(values: Values) -> Violation | None:
     return p.no_replay(values[0])
 
 
-def _same_matching(w: World, z: Any, values: Values) -> Violation | None:
+def _same_matching(world: World, z: Any, values: Values) -> Violation | None:
     i, messages = values
-    return p.same_matching(i, z, messages[0], w.rules) if messages else None
+    return p.same_matching(i, z, messages[0], world.rules) if messages else None
 
 
-def _no_phantom(w: World, values: Values) -> Violation | None:
-    return p.no_phantom(values[0], values[1:], w.rules)
+def _no_phantom(world: World, values: Values) -> Violation | None:
+    return p.no_phantom(values[0], values[1:], world.rules)
 
 
 def _publisher_order(values: Values) -> Violation | None:
@@ -184,28 +190,30 @@ def _timestamp_bound(values: Values) -> Violation | None:
 
 
 def _arrow(framed: bool, values: Values) -> Violation | None:
-    i, j, there, back = values
-    if framed:  # what is lost is on its way all the same: it will be sent again
-        there, back = i.untaken(j), j.untaken(i)
-    return arrow(i, j, there, back)
+    i, j, forward, backward = values
+    if framed:  # a lost frame counts as in flight, because it will be retransmitted
+        forward, backward = i.untaken(j), j.untaken(i)
+    return arrow(i, j, forward, backward)
 
 
-def _broker_well_formed(w: World, universe: p.Universe, values: Values) -> Violation | None:
-    return p.well_formed_broker(values[0], universe, w.rules)
+def _broker_well_formed(world: World, universe: p.Universe, values: Values) -> Violation | None:
+    return p.well_formed_broker(values[0], universe, world.rules)
 
 
-def _channel_well_formed(w: World, universe: p.Universe, values: Values) -> Violation | None:
-    return p.well_formed_channel(values[0], universe, w.rules)
+def _channel_well_formed(world: World, universe: p.Universe, values: Values) -> Violation | None:
+    return p.well_formed_channel(values[0], universe, world.rules)
 
 
-def _view(w: World, overlay: Overlay, brokers: tuple[Broker, ...]) -> OverlayView:
-    return OverlayView(overlay, dict(zip(w.broker, brokers, strict=True)))
+def _view(world: World, overlay: Overlay, brokers: tuple[Broker, ...]) -> OverlayView:
+    return OverlayView(overlay, dict(zip(world.broker, brokers, strict=True)))
 
 
-def _ask(w: World, question: SubscriberQuestion, values: Values) -> Violation | None:
-    return question(_view(w, values[1], values[2:]), values[0])
+def _check_subscriber(
+    world: World, predicate: SubscriberPredicate, values: Values
+) -> Violation | None:
+    return predicate(_view(world, values[1], values[2:]), values[0])
 
 
-def _static_converged(w: World, values: Values) -> Violation | None:
-    brokers = 1 + len(w.broker)
-    return p.routing_converged_static(_view(w, values[0], values[1:brokers]), values[brokers:])
+def _static_converged(world: World, values: Values) -> Violation | None:
+    brokers = 1 + len(world.broker)
+    return p.routing_converged_static(_view(world, values[0], values[1:brokers]), values[brokers:])

@@ -1,6 +1,7 @@
-"""The overlay by messages, closed into steps: leaders begin rounds, brokers hear them, time passes.
+"""The steps of a heartbeat overlay: leaders begin rounds, brokers relay them, periods elapse.
 
-What is a migration, a partition or a merge on an abstract overlay follows here from who hears whom.
+Migrations, partitions and merges, which are moves on the abstract overlay, result here from changes
+of radio range.
 """
 
 from __future__ import annotations
@@ -17,250 +18,291 @@ from roamcheck.model.network import Change
 from roamcheck.spec.heartbeats import Heartbeat, Member
 from roamcheck.spec.messages import BrokerId
 
-from .action import Happening, settled
-from .budget import PERIODS, Claim
-from .heartbeats import Heartbeats, Way
+from .action import ScenarioAction, ends_to_await
+from .budget import PERIODS, MoveCost
+from .heartbeats import Heartbeats, RadioChannel
 from .overlay import link
 from .world import World
 
 
-class Round(NamedTuple):
-    """A step of the overlay."""
+class OverlayStep(NamedTuple):
+    """An action that the overlay takes by itself."""
 
-    happening: Happening
+    action: ScenarioAction
     kind: StepKind
-    claim: Claim | None = None
-    quiet: bool = False  # it waits for silence, but for that in the air
+    cost: MoveCost | None = None
+    only_when_quiescent: bool = False  # ignoring heartbeats in flight
 
 
-class Rounds:
-    """The steps of an overlay by messages under a world's readings."""
+class HeartbeatRounds:
+    """Builds the actions of a heartbeat overlay under a world's readings."""
 
-    def __init__(self, w: World) -> None:
-        assert w.scenario.overlay is not None
-        self.w, self.readings, self.rules = w, w.rules.readings, w.scenario.overlay
-        self.brokers = [BrokerId(b) for b in w.scenario.brokers]
-        self.ways = [(u, v) for u in self.brokers for v in w.linkable[u]]
+    def __init__(self, world: World) -> None:
+        assert world.scenario.overlay is not None
+        self.world, self.readings, self.rules = world, world.rules.readings, world.scenario.overlay
+        self.brokers = [BrokerId(b) for b in world.scenario.brokers]
+        self.channels = [(u, v) for u in self.brokers for v in world.linkable[u]]
         self.patient = self.readings.next_hop == "patient"
-        # those that part may yet have something under way
-        self.drains = bool(w.broker) and self.readings.old_link != "falls"
+        # Whether messages may still be in flight between former neighbours.
+        self.drains = bool(world.broker) and self.readings.old_link != "falls"
 
-    def steps(self) -> Iterator[Round]:
-        """All of them, but for moves."""
+    def steps(self) -> Iterator[OverlayStep]:
+        """Yield the overlay's own steps, excluding the scenario's moves."""
         for b in self.brokers:
-            yield Round(self.beat(b), StepKind.PROTOCOL)
-            yield Round(self.stand(b), StepKind.PROTOCOL)
-        for way in self.ways:
-            yield Round(self.hear(way), StepKind.PROTOCOL)
+            yield OverlayStep(self.beat(b), StepKind.PROTOCOL)
+            yield OverlayStep(self.stand(b), StepKind.PROTOCOL)
+        for channel in self.channels:
+            yield OverlayStep(self.hear(channel), StepKind.PROTOCOL)
         if self.patient:
-            yield Round(self.alone("half", (), self.halved), StepKind.PROTOCOL, quiet=True)
-        bounded = None if not self.rules.periods else Claim(costs=PERIODS)
-        yield Round(self.alone("period", (), self.aged), StepKind.MAY, bounded, quiet=True)
-        for way in self.ways:
-            ends = (("from", way[0]), ("to", way[1]))
+            yield OverlayStep(
+                self.internal_action("half", (), self.second_half),
+                StepKind.PROTOCOL,
+                only_when_quiescent=True,
+            )
+        period_cost = None if not self.rules.periods else MoveCost(free_budget=PERIODS)
+        yield OverlayStep(
+            self.internal_action("period", (), self.next_period),
+            StepKind.MAY,
+            period_cost,
+            only_when_quiescent=True,
+        )
+        for channel in self.channels:
+            ends = (("from", channel[0]), ("to", channel[1]))
             if self.rules.lost:
-                lost = self.alone("miss", ends, partial(self.taken, way, late=False))
-                yield Round(lost, StepKind.LOSS, Claim(costs="heartbeats-lost"))
+                lost = self.internal_action(
+                    "miss", ends, partial(self.lose_or_delay, channel, late=False)
+                )
+                yield OverlayStep(lost, StepKind.LOSS, MoveCost(free_budget="heartbeats-lost"))
             if self.rules.late:
-                late = self.alone("delay", ends, partial(self.taken, way, late=True))
-                yield Round(late, StepKind.LOSS, Claim(costs="heartbeats-late"))
-            kinds = len(self.brokers) * (self.rules.misses + 3)  # of heartbeats
+                late = self.internal_action(
+                    "delay", ends, partial(self.lose_or_delay, channel, late=True)
+                )
+                yield OverlayStep(late, StepKind.LOSS, MoveCost(free_budget="heartbeats-late"))
+            kinds = len(self.brokers) * (self.rules.misses + 3)  # distinct heartbeats
             for number in range(min(self.rules.late, kinds)):
-                yield Round(self.hear(way, number), StepKind.LOSS)
+                yield OverlayStep(self.hear(channel, number), StepKind.LOSS)
 
-    def held_back(self, o: Heartbeats, way: Way) -> bool:
-        """Reading next-hop = patient: what would lead a broker away from a next hop that may yet
-        be heard waits for the second half of the round.
+    def is_deferred(self, overlay: Heartbeats, channel: RadioChannel) -> bool:
+        """Return whether the channel's first heartbeat waits for the second half of the round.
+
+        Under the reading next-hop = patient, it does if it would lead the receiver away from a next
+        hop that may still be heard.
         """
-        if not self.patient or o.half:
+        if not self.patient or overlay.half:
             return False
-        (u, me), beat = way, dict(o.air)[way][0]
-        i = o.member(me)
+        (u, receiver), beat = channel, dict(overlay.air)[channel][0]
+        i = overlay.member(receiver)
         if i.hop in (None, u) or i.missed > self.rules.misses:
             return False
         assert i.hop is not None
-        return link(me, i.hop) in o.radio and self.takes(i, beat)
+        return link(receiver, i.hop) in overlay.radio and self.accepts(i, beat)
 
-    def takes(self, i: Member, beat: Heartbeat) -> bool:
-        """The broker takes the heartbeat."""
+    def accepts(self, i: Member, beat: Heartbeat) -> bool:
+        """Return whether broker i accepts the heartbeat in the current round."""
         return i.takes(beat, 0, self.rules.misses, self.readings)
 
     # ---- steps -----------------------------------------------------------------------------------
 
-    def alone(
+    def internal_action(
         self,
         action: str,
         arguments: tuple[tuple[str, str], ...],
-        happens: Callable[[Heartbeats], Heartbeats | str],
-    ) -> Happening:
-        """Something that no broker notices."""
+        effect: Callable[[Heartbeats], Heartbeats | str],
+    ) -> ScenarioAction:
+        """Return an action that changes only the overlay, unseen by the pub/sub layer."""
 
-        def change(o: Heartbeats) -> Change | str:
-            after = happens(o)
+        def change(overlay: Heartbeats) -> Change | str:
+            after = effect(overlay)
             return after if isinstance(after, str) else Change(ground=after)
 
-        return Happening(action, arguments, GROUND, change, Change())
+        return ScenarioAction(action, arguments, GROUND, change, Change())
 
-    def aged(self, o: Heartbeats) -> Heartbeats | str:
-        """period: the next round begins."""
-        if not o.idle:
+    def next_period(self, overlay: Heartbeats) -> Heartbeats | str:
+        """period: begin the next round, which ages all relative round numbers."""
+        if not overlay.idle:
             return "the round is at its end"
         oldest = -self.rules.misses - 2
         members = tuple(
             [
                 replace(i, newest=max(i.newest - 1, oldest), missed=i.missed + (i.hop is not None))
-                for i in o.members
+                for i in overlay.members
             ]
         )
-        late = tuple([(way, Heartbeat(who, max(n - 1, oldest))) for way, (who, n) in o.late])
-        return replace(o, members=members, late=late, half=False)
+        late = tuple(
+            [(channel, Heartbeat(who, max(n - 1, oldest))) for channel, (who, n) in overlay.late]
+        )
+        return replace(overlay, members=members, late=late, half=False)
 
-    def halved(self, o: Heartbeats) -> Heartbeats | str:
-        """half: whoever has not heard its next hop by now follows others."""
-        waits = o.air and not o.owes and all(self.held_back(o, way) for way, _ in o.air)
-        if o.half or not waits:
+    def second_half(self, overlay: Heartbeats) -> Heartbeats | str:
+        """half: from now on, a broker that has not heard its next hop accepts other heartbeats."""
+        all_deferred = (
+            overlay.air
+            and not overlay.has_pending_leader
+            and all(self.is_deferred(overlay, channel) for channel, _ in overlay.air)
+        )
+        if overlay.half or not all_deferred:
             return "all that is in the air waits for the second half of the round"
-        return replace(o, half=True)
+        return replace(overlay, half=True)
 
-    def taken(self, way: Way, o: Heartbeats, late: bool) -> Heartbeats | str:
-        """miss, delay: a heartbeat is not heard, or later."""
-        if way not in dict(o.air):
-            return f"a heartbeat of {way[0]} is on its way to {way[1]}"
-        after = o.without_head(way)
-        more = [(way, dict(o.air)[way][0])] if late else []
-        return replace(after, late=tuple(sorted([*o.late, *more])))
+    def lose_or_delay(
+        self, channel: RadioChannel, overlay: Heartbeats, late: bool
+    ) -> Heartbeats | str:
+        """miss, delay: remove the channel's first heartbeat, and keep it for later if `late`."""
+        if channel not in dict(overlay.air):
+            return f"a heartbeat of {channel[0]} is on its way to {channel[1]}"
+        after = overlay.without_head(channel)
+        delayed = [(channel, dict(overlay.air)[channel][0])] if late else []
+        return replace(after, late=tuple(sorted([*overlay.late, *delayed])))
 
-    def beat(self, b: BrokerId) -> Happening:
+    def beat(self, b: BrokerId) -> ScenarioAction:
         """beat(b): a leader begins a round."""
 
-        def happens(o: Heartbeats) -> Heartbeats | str:
-            i = o.member(b)
+        def effect(overlay: Heartbeats) -> Heartbeats | str:
+            i = overlay.member(b)
             if i.hop is not None or i.newest == 0:
                 return f"{b} leads, and has yet to begin this round"
-            return o.with_member(i.begins(0)).sent(b, Heartbeat(b, 0))
+            return overlay.with_member(i.begins(0)).with_broadcast(b, Heartbeat(b, 0))
 
-        return self.alone("beat", (("broker", b),), happens)
+        return self.internal_action("beat", (("broker", b),), effect)
 
-    def stand(self, b: BrokerId) -> Happening:
-        """stand(b): it has heard nothing for too long, and leads."""
+    def stand(self, b: BrokerId) -> ScenarioAction:
+        """stand(b): b has missed too many heartbeats and becomes a leader."""
 
-        def happens(o: Heartbeats) -> Change | str:
-            i = o.member(b)
+        def effect(overlay: Heartbeats) -> Change | str:
+            i = overlay.member(b)
             if i.missed <= self.rules.misses:
                 return f"{b} has missed more than {self.rules.misses} of its leader's rounds"
             after = i.stands(0)
-            after = after if self.w.broker else replace(after, last=None)
-            return self.change(o, o.with_member(after), b)
+            after = after if self.world.broker else replace(after, last=None)
+            return self.next_hop_change(overlay, overlay.with_member(after), b)
 
-        return Happening("stand", (("broker", b),), GROUND, happens, self.ever(b), self.waits(b))
+        return ScenarioAction(
+            "stand", (("broker", b),), GROUND, effect, self.max_change(b), self.awaited_ends(b)
+        )
 
-    def hear(self, way: Way, late: int | None = None) -> Happening:
-        """hear(u, b): b hears a heartbeat of u; with a number, one that comes late."""
-        u, b = way
+    def hear(self, channel: RadioChannel, late: int | None = None) -> ScenarioAction:
+        """hear(u, b): b receives a heartbeat from u. `late` selects a delayed one by index."""
+        u, b = channel
         arguments: tuple[tuple[str, str], ...] = (("from", u), ("to", b))
         if late is not None:
             arguments = (*arguments, ("late", str(late + 1)))
 
-        def happens(o: Heartbeats) -> Change | str:
-            beats = dict(o.air).get(way, ())
+        def effect(overlay: Heartbeats) -> Change | str:
+            beats = dict(overlay.air).get(channel, ())
             if late is not None:
-                beats = tuple(sorted({beat for one, beat in o.late if one == way})[late:])
+                beats = tuple(
+                    sorted({beat for other, beat in overlay.late if other == channel})[late:]
+                )
             if not beats:
                 return f"a heartbeat of {u} is on its way to {b}"
-            if late is None and self.held_back(o, way):
+            if late is None and self.is_deferred(overlay, channel):
                 return f"{b} has waited for its next hop in vain"
-            beat, i = beats[0], o.member(b)
-            after = o.without_head(way)
+            beat, i = beats[0], overlay.member(b)
+            after = overlay.without_head(channel)
             if late is not None:
-                place = o.late.index((way, beat))
-                after = replace(o, late=o.late[:place] + o.late[place + 1 :])
-            if not self.takes(i, beat):
+                index = overlay.late.index((channel, beat))
+                after = replace(overlay, late=overlay.late[:index] + overlay.late[index + 1 :])
+            if not self.accepts(i, beat):
                 return Change(ground=after)
-            but = u if self.readings.broadcast == "all-but-source" else None
-            after = after.with_member(i.follows(beat, u)).sent(b, beat, but)
-            return self.change(o, after, b)
+            excluded = u if self.readings.broadcast == "all-but-source" else None
+            after = after.with_member(i.follows(beat, u)).with_broadcast(b, beat, excluded)
+            return self.next_hop_change(overlay, after, b)
 
-        return Happening("hear", arguments, GROUND, happens, self.ever(b, u), self.waits(b, u))
+        return ScenarioAction(
+            "hear", arguments, GROUND, effect, self.max_change(b, u), self.awaited_ends(b, u)
+        )
 
-    # ---- what brokers notice of it ---------------------------------------------------------------
+    # ---- effects on the pub/sub layer ------------------------------------------------------------
 
-    def change(self, o: Heartbeats, after: Heartbeats, b: BrokerId) -> Change:
-        """Broker b has another next hop, or leads."""
-        if not self.w.broker:
+    def next_hop_change(self, overlay: Heartbeats, after: Heartbeats, b: BrokerId) -> Change:
+        """Return the link changes that result when b takes another next hop or becomes a leader."""
+        if not self.world.broker:
             return Change(ground=after)
-        hop, old = after.member(b).hop, o.member(b).hop
-        after = replace(after, healed=tuple([other for other in o.healed if other != b]))
+        hop, old = after.member(b).hop, overlay.member(b).hop
+        after = replace(after, healed=tuple([other for other in overlay.healed if other != b]))
         after = after.with_members(after.members, after.radio)
-        left = tuple([(b, v if u == b else u) for u, v in o.links if (u, v) not in after.links])
-        falls, parts = (left, ()) if self.readings.old_link == "falls" else ((), left)
-        if hop is None or (hop == old and b not in o.healed):
+        dropped = tuple(
+            [(b, v if u == b else u) for u, v in overlay.links if (u, v) not in after.links]
+        )
+        falls, parts = (dropped, ()) if self.readings.old_link == "falls" else ((), dropped)
+        if hop is None or (hop == old and b not in overlay.healed):
             return Change(falls, parts=parts, ground=after)
-        one = ((b, hop, o.parent(b)),)
-        opens, follows = ((), one) if link(b, hop) in o.links else (one, ())
+        joins = ((b, hop, overlay.parent(b)),)
+        opens, follows = ((), joins) if link(b, hop) in overlay.links else (joins, ())
         return Change(falls, opens, follows=follows, parts=parts, ground=after)
 
-    def ever(self, b: BrokerId, u: BrokerId | None = None) -> Change:
-        """All that a step of b may ever change."""
-        if not self.w.broker:
+    def max_change(self, b: BrokerId, u: BrokerId | None = None) -> Change:
+        """Return a change that covers every possible effect of a step of b."""
+        if not self.world.broker:
             return Change()
-        left = tuple([(b, v) for v in self.w.linkable[b]])
-        falls, parts = (left, ()) if self.readings.old_link == "falls" else ((), left)
+        dropped = tuple([(b, v) for v in self.world.linkable[b]])
+        falls, parts = (dropped, ()) if self.readings.old_link == "falls" else ((), dropped)
         joins = () if u is None else ((b, u, None),)
         return Change(falls, joins, follows=joins, parts=parts)
 
-    def waits(self, b: BrokerId, *to: BrokerId) -> tuple[tuple[str, str], ...]:
-        """What has been noticed before b turns to another."""
-        return settled(self.w, b, *to) if self.w.broker else ()
+    def awaited_ends(self, b: BrokerId, *to: BrokerId) -> tuple[tuple[str, str], ...]:
+        """Return the link ends that must have detected any disconnect before b changes parent."""
+        return ends_to_await(self.world, b, *to) if self.world.broker else ()
 
     # ---- moves -----------------------------------------------------------------------------------
 
-    def link_move(self, do: str, u: BrokerId, v: BrokerId) -> Happening:
-        """link-up(u, v), link-down(u, v): two brokers hear each other, or do so no longer."""
+    def link_move(self, do: str, u: BrokerId, v: BrokerId) -> ScenarioAction:
+        """link-up(u, v), link-down(u, v): two brokers enter or leave each other's radio range."""
         pair, up = link(u, v), do == "link-up"
 
-        def happens(o: Heartbeats) -> Change | str:
-            if (pair in o.radio) == up:
+        def effect(overlay: Heartbeats) -> Change | str:
+            if (pair in overlay.radio) == up:
                 return f"{u} and {v} {'do not hear' if up else 'hear'} each other"
-            radio = (*o.radio, pair) if up else tuple([one for one in o.radio if one != pair])
-            if up and self.w.broker and self.readings.short_break == "migrates":
-                back = [i.me for i in o.members if i.hop is not None and link(i.me, i.hop) == pair]
-                o = replace(o, healed=tuple(sorted({*o.healed, *back})))
-            after = o.with_radio(radio)
-            changes = self.w.broker and (pair in o.links) != (pair in after.links)
+            radio = (
+                (*overlay.radio, pair)
+                if up
+                else tuple([other for other in overlay.radio if other != pair])
+            )
+            if up and self.world.broker and self.readings.short_break == "migrates":
+                rejoining = [
+                    i.me for i in overlay.members if i.hop is not None and link(i.me, i.hop) == pair
+                ]
+                overlay = replace(overlay, healed=tuple(sorted({*overlay.healed, *rejoining})))
+            after = overlay.with_radio(radio)
+            changes = self.world.broker and (pair in overlay.links) != (pair in after.links)
             if up:
                 return Change(meets=(pair,) if changes else (), ground=after)
             return Change(cuts=(pair,) if changes or self.drains else (), ground=after)
 
-        ever = Change()
-        if self.w.broker:
-            ever = Change(meets=(pair,)) if up else Change(cuts=(pair,))
-        waits = ((u, v), (v, u)) if up and self.w.broker else ()
-        return Happening(do, (("link", f"{u}–{v}"),), GROUND, happens, ever, waits)
+        max_change = Change()
+        if self.world.broker:
+            max_change = Change(meets=(pair,)) if up else Change(cuts=(pair,))
+        awaited_ends = ((u, v), (v, u)) if up and self.world.broker else ()
+        return ScenarioAction(do, (("link", f"{u}–{v}"),), GROUND, effect, max_change, awaited_ends)
 
-    def crash(self, b: BrokerId, volatile: bool) -> Happening:
-        """crash(b): nobody hears it, nor it anybody; one that forgets begins as its own leader."""
-        w, clients = self.w, self.w.visitors[b]
+    def crash(self, b: BrokerId, volatile: bool) -> ScenarioAction:
+        """crash(b): b loses all radio links. After a volatile crash it is its own leader."""
+        world, clients = self.world, self.world.visitors[b]
 
-        def happens(o: Heartbeats) -> Change:
-            after = o.with_radio(tuple([one for one in o.radio if b not in one]))
+        def effect(overlay: Heartbeats) -> Change:
+            after = overlay.with_radio(
+                tuple([radio_link for radio_link in overlay.radio if b not in radio_link])
+            )
             if volatile:
                 after = after.with_member(Member(b, b, None, -1))
-            gone = (*clients, *o.neighbours(b)) if w.broker else ()
-            falls = tuple((b, z) for z in gone)
-            others = tuple(pair for pair in o.radio if b in pair and pair not in o.links)
+            peers = (*clients, *overlay.neighbours(b)) if world.broker else ()
+            falls = tuple((b, z) for z in peers)
+            others = tuple(
+                pair for pair in overlay.radio if b in pair and pair not in overlay.links
+            )
             cuts = others if self.drains else ()
             return Change(falls, ground=after, cuts=cuts, forgets=forgets)
 
-        forgets = (b,) if volatile and w.broker else ()
-        cuts = tuple(link(b, z) for z in w.linkable[b]) if self.drains else ()
-        falls = tuple((b, z) for z in (*clients, *w.linkable[b]))
-        ever = Change(falls, cuts=cuts, forgets=forgets)
+        forgets = (b,) if volatile and world.broker else ()
+        cuts = tuple(link(b, z) for z in world.linkable[b]) if self.drains else ()
+        falls = tuple((b, z) for z in (*clients, *world.linkable[b]))
+        max_change = Change(falls, cuts=cuts, forgets=forgets)
         arguments = (("broker", b), ("state", "volatile" if volatile else "durable"))
-        ever = ever if w.broker else Change()
-        return Happening("crash", arguments, GROUND, happens, ever, self.waits(b))
+        max_change = max_change if world.broker else Change()
+        return ScenarioAction("crash", arguments, GROUND, effect, max_change, self.awaited_ends(b))
 
-    def free(self) -> Iterator[tuple[Happening, Claim]]:
-        """Any link may fall, or come up again."""
+    def free_link_moves(self) -> Iterator[tuple[ScenarioAction, MoveCost]]:
+        """Yield a link-down and a link-up move for every possible link."""
         for u, v in combinations(self.brokers, 2):
-            for do in ("link-down", "link-up") if v in self.w.linkable[u] else ():
-                yield self.link_move(do, u, v), Claim(costs="link-changes")
+            for do in ("link-down", "link-up") if v in self.world.linkable[u] else ():
+                yield self.link_move(do, u, v), MoveCost(free_budget="link-changes")

@@ -1,4 +1,4 @@
-"""The read-only view of a state through which quiescent properties see it."""
+"""A read-only view of the overlay and its brokers, for properties of quiescent states."""
 
 from __future__ import annotations
 
@@ -19,13 +19,10 @@ class OverlayView:
     brokers: Mapping[BrokerId, Broker]
 
     def component(self, b: BrokerId) -> tuple[BrokerId, ...]:
-        """The brokers that b can reach, itself among them, in order."""
         return self.overlay.component(b)
 
     def towards(self, b: BrokerId, home: BrokerId) -> BrokerId:
-        """The overlay's next hop from b to home."""
         return self.overlay.towards(b, home)
 
     def distance(self, b: BrokerId, home: BrokerId) -> int:
-        """Links between b and home."""
         return self.overlay.distance(b, home)

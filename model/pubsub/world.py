@@ -1,9 +1,8 @@
-"""A scenario as a network: brokers, subscribers and publishers are its nodes, and the abstract
-overlay is its ground.
+"""A scenario as a network: brokers and clients are the nodes, the overlay is the environment.
 
-The slots hold the local states of the papers, and a step takes them as nodes (`spec/pubsub.py`).
-What a step does follows from the network, as for anybody's nodes (`model/compiler/steps.py`).  Here stands
-what the papers assume of links, and what their steps touch.
+The slots hold the papers' local states, which a step wraps as nodes (`spec/pubsub.py`). Steps
+execute as they do for user-defined networks. This module supplies the slot layout, the papers'
+assumptions about links, and tight footprints.
 """
 
 from __future__ import annotations
@@ -35,12 +34,13 @@ from roamcheck.spec.pubsub import Gone, Party, family, party
 from roamcheck.spec.readings import Readings
 
 from .bounds import may_crash, possible_links, possible_visitors
-from .heartbeats import initial
+from .heartbeats import initial_ground
 
 
-def in_force(assume: Assumptions, protocol: Protocol) -> Assumptions:
-    """The assumptions as they act: without queues nothing that comes back
-    could be kept, so everything in flight is lost.
+def effective_assumptions(assume: Assumptions, protocol: Protocol) -> Assumptions:
+    """Return the assumptions with defaults resolved.
+
+    A protocol without queues cannot keep returned messages, so it loses everything in flight.
     """
     in_flight = (assume.in_flight or "returned") if protocol.queues else "lost"
     return replace(assume.settled(), in_flight=in_flight)
@@ -49,11 +49,11 @@ def in_force(assume: Assumptions, protocol: Protocol) -> Assumptions:
 class World(NetworkCompiler):
     """A scenario under a protocol, readings and assumptions.
 
-    `algorithms` replaces those printed, by a mutant or an instrumented copy.
+    `algorithms` replaces the published ones by a mutant or an instrumented copy.
     """
 
     calls_start = False
-    caches_outcomes = False  # a proof gives steps unknown numbers, and those are not to be compared
+    caches_outcomes = False  # proofs pass symbolic values, which must not be compared
 
     def __init__(
         self,
@@ -64,8 +64,8 @@ class World(NetworkCompiler):
         algorithms: Mapping[str, ModuleType] | None = None,
     ) -> None:
         self.scenario, self.protocol = scenario, protocol
-        self.assume = assume = in_force(assume or scenario.assume, protocol)
-        # the overlay alone has no brokers but its own
+        self.assume = assume = effective_assumptions(assume or scenario.assume, protocol)
+        # A model of only the overlay has no pub/sub brokers.
         brokers = [BrokerId(b) for b in scenario.brokers if protocol.name != OVERLAY]
         subscribers = [SubscriberId(s.name) for s in scenario.subscribers]
         publishers = [PublisherId(p.name) for p in scenario.publishers]
@@ -87,8 +87,11 @@ class World(NetworkCompiler):
             at_once=assume.client_links == "instant",
         )
         self.rules, self.acts = self.family.rules, self.family.acts
-        self.instant, self.apart = assume.client_links == "instant", assume.notice != "together"
-        clients_apart = self.apart and assume.notice != BROKERS_APART
+        self.instant, self.detects_separately = (
+            assume.client_links == "instant",
+            assume.notice != "together",
+        )
+        clients_apart = self.detects_separately and assume.notice != BROKERS_APART
         self.framed, self.in_custody = self.family.framed, self.family.in_custody
         self.layered = self.framed or self.in_custody
         self.returns_in_flight = (
@@ -97,7 +100,7 @@ class World(NetworkCompiler):
         self.linkable, self.visitors = possible_links(scenario), possible_visitors(scenario)
 
         # ---- as a network
-        self.net = Network({}, scenario.links, ground=initial(scenario))
+        self.net = Network({}, scenario.links, ground=initial_ground(scenario))
         self.has_dialling, self.branch_limits, self.monitors, self.dynamic_footprints = (
             False,
             {},
@@ -106,39 +109,43 @@ class World(NetworkCompiler):
         )
         self.nodes = dict.fromkeys((*brokers, *subscribers, *publishers))
         visits = [(c, b) for b in brokers for c in self.visitors[b]]
-        client_links = [way for c, b in visits for way in ((c, b), (b, c))]
+        client_links = [channel for c, b in visits for channel in ((c, b), (b, c))]
         self.synchronous = frozenset(client_links if self.instant else ())
         self.channels = [(u, v) for u in brokers for v in self.linkable[u]]
         if not self.instant:
-            heard = (*brokers, *subscribers, *(publishers if self.framed else ()))
-            self.channels += [way for way in client_links if way[1] in heard]
-        self.ways_from: dict[str, list[Channel]] = {b: [] for b in brokers}
-        for way in self.channels:
-            if way[0] in self.ways_from:
-                self.ways_from[way[0]].append(way)
+            receivers = (*brokers, *subscribers, *(publishers if self.framed else ()))
+            self.channels += [channel for channel in client_links if channel[1] in receivers]
+        self.outgoing_channels: dict[str, list[Channel]] = {b: [] for b in brokers}
+        for channel in self.channels:
+            if channel[0] in self.outgoing_channels:
+                self.outgoing_channels[channel[0]].append(channel)
         to_clients = [
             (b, c) for c, b in visits if c in subscribers and self.instant and clients_apart
         ]
-        later = assume.bounce == "later" and protocol.queues
+        returns_later = assume.bounce == "later" and protocol.queues
         self.return_channels = [
-            way for way in (*self.channels, *to_clients) if later and way[0] in brokers
+            channel
+            for channel in (*self.channels, *to_clients)
+            if returns_later and channel[0] in brokers
         ]
-        # What the end of a way has handled last, until the broker at its beginning knows that it
-        # has.  With a layer, what is known to have arrived is the layer's affair.
+        # These keep the last handled message until its sender learns that it arrived. A link layer
+        # tracks that itself.
         doubtful = assume.in_flight == "doubtful" and not self.layered
-        self.doubted = [way for way in self.channels if doubtful and way[0] in brokers]
+        self.doubtful_channels = [
+            channel for channel in self.channels if doubtful and channel[0] in brokers
+        ]
         self.half_open_ends: list[Channel] = []
         if clients_apart:
             self.half_open_ends = [
                 (u, v) for u in brokers for v in (*self.linkable[u], *self.visitors[u])
             ]
             self.half_open_ends += [(c, b) for c, b in visits if may_crash(scenario, b)]
-        elif self.apart:
+        elif self.detects_separately:
             self.half_open_ends = [(u, v) for u in brokers for v in self.linkable[u]]
-        self.pending = [("back", *way) for way in self.return_channels]
-        self.pending += [("in doubt", *way) for way in self.doubted]
-        fallen = [("fallen", *way) for way in self.half_open_ends]
-        self.names = [GROUND, BUDGET, *self.nodes, *self.channels, *self.pending, *fallen]
+        self.return_slots = [("back", *channel) for channel in self.return_channels]
+        self.return_slots += [("in doubt", *channel) for channel in self.doubtful_channels]
+        fallen = [("fallen", *channel) for channel in self.half_open_ends]
+        self.names = [GROUND, BUDGET, *self.nodes, *self.channels, *self.return_slots, *fallen]
         self.slot = {name: slot for slot, name in enumerate(self.names)}
 
         # ---- where everything lives
@@ -147,115 +154,117 @@ class World(NetworkCompiler):
         self.broker = {b: at[b] for b in brokers}
         self.subscriber = {s: at[s] for s in subscribers}
         self.publisher = {p: at[p] for p in publishers}
-        self.channel = {way: at[way] for way in self.channels}
-        self.returned = {way: at["back", *way] for way in self.return_channels}
+        self.channel = {channel: at[channel] for channel in self.channels}
+        self.returned = {channel: at["back", *channel] for channel in self.return_channels}
 
-    def places(self, client: str) -> tuple[BrokerId, ...]:
-        """The brokers at which a client may ever be."""
+    def possible_brokers(self, client: str) -> tuple[BrokerId, ...]:
+        """Return the brokers to which a client may ever attach."""
         return tuple(b for b, visitors in self.visitors.items() if client in visitors)
 
-    def kind_of(self, client: str) -> str:
-        """What a client is."""
+    def client_role(self, client: str) -> str:
         return "subscriber" if client in self.subscriber else "publisher"
 
     # ---- nodes -----------------------------------------------------------------------------------
 
     def wrap_node(self, name: SlotName, value: Any) -> Any:
-        """A local state as a node."""
         return party(value, self.family) if name in self.nodes else value
 
     def unwrap_node(self, value: Any) -> Any:
-        """A node's local state."""
         return value.own if isinstance(value, Party) else value
 
     def has_handler(self, name: str, method: str) -> bool:
-        """The papers' nodes take whatever is sent to them, but for publishers."""
+        """Every node handles every message, except that publishers receive only on framed links."""
         return name not in self.publisher or self.framed
 
     def react(
-        self, me: str, place: Any, event: str, *arguments: Any
+        self, node_name: str, state: Any, event: str, *arguments: Any
     ) -> tuple[tuple[Any, Any], ...]:
-        """The answer of a node, which is known to be one."""
-        answer = getattr(place, event)(*arguments)
-        if answer is LATER:
+        """Call a handler directly: the bundled nodes are deterministic and need no validation."""
+        result = getattr(state, event)(*arguments)
+        if result is LATER:
             return ()
-        return (answer if type(answer) is tuple else (answer, ()),)
+        return (result if type(result) is tuple else (result, ()),)
 
-    def timers(self, place: Any) -> Mapping[str, float]:
-        return place.timers()  # type: ignore[no-any-return]
+    def timers(self, state: Any) -> Mapping[str, float]:
+        return state.timers()  # type: ignore[no-any-return]
 
-    def restarted_state(self, who: str, place: Any, origin: object = None) -> Any:
-        """What a broker begins with that has lost its memory."""
-        return place.restart()
+    def restarted_state(self, name: str, state: Any, origin: object = None) -> Any:
+        return state.restart()
 
     def is_returnable(self, message: Any) -> bool:
-        """Brokers care for PUB and REP alone."""
+        """Brokers handle only returned PUB and REP messages."""
         return self.protocol.queues and isinstance(message, EVENTFUL)
 
     def after_graceful_close(self, message: Any) -> Any:
-        """Reading old-link = numbered: of earlier times as neighbours, only events are handled."""
+        """Under the reading old-link = numbered, mark all but events as from an earlier link."""
         numbered = self.rules.readings.old_link == "numbered"
         kept = not numbered or isinstance(message, (*EVENTFUL, Earlier))
         return message if kept else Earlier(message)
 
-    def volatile_slots(self, who: str) -> list[SlotName]:
-        """What was to come back to a broker that forgets."""
-        return [(what, u, v) for what, u, v in self.pending if u == who]
+    def volatile_slots(self, name: str) -> list[SlotName]:
+        """Return the slots of the messages that were due to return to a crashed broker."""
+        return [(tag, u, v) for tag, u, v in self.return_slots if u == name]
 
-    def half_open_notes(self, me: str, other: str) -> list[Any]:
-        """A subscriber has gone that is told at once, and its broker does not know."""
-        gone = self.instant and other in self.subscriber
-        return [("noted", Gone(SubscriberId(other)))] if gone else []
+    def half_open_notes(self, node_name: str, other: str) -> list[Any]:
+        """Record that a subscriber on a synchronous link has left, before its broker detects it."""
+        is_unreachable = self.instant and other in self.subscriber
+        return [("noted", Gone(SubscriberId(other)))] if is_unreachable else []
 
-    # ---- what steps touch ------------------------------------------------------------------------
+    # ---- footprints ------------------------------------------------------------------------------
 
-    def around(self, b: str, asks: bool = False) -> Accesses:
-        """What broker b touches when it reacts; `asks`: it may ask its subscribers something.
+    def broker_accesses(self, b: str, may_query: bool = False) -> Accesses:
+        """Return the slots that broker b's handlers access. `may_query`: subscribers may reply.
 
-        Where they are told at once, who never answers need not take part.
+        A subscriber on a synchronous link is read only if it can reply; otherwise it is appended
+        to.
         """
         subscribers = [c for c in self.visitors[BrokerId(b)] if c in self.subscriber]
-        answering = subscribers if self.instant and (asks or self.in_custody) else []
-        told = subscribers if self.instant else []
-        return [b, *answering], [*self.ways_from[b], *told]
+        answering = subscribers if self.instant and (may_query or self.in_custody) else []
+        recipients = subscribers if self.instant else []
+        return [b, *answering], [*self.outgoing_channels[b], *recipients]
 
-    def handler_accesses(self, me: str, by: str | None = None) -> Accesses:
-        """What a node touches when it reacts to a message, a return or a fall."""
-        if me not in self.broker:
-            return [me], [(me, by)] if by is not None else []
-        reads, appends = self.around(me, asks=self.protocol.asks and by in self.broker)
-        return reads, [*appends, *(self.subscriber if by in self.publisher else ())]
+    def handler_accesses(self, node_name: str, sender: str | None = None) -> Accesses:
+        if node_name not in self.broker:
+            return [node_name], [(node_name, sender)] if sender is not None else []
+        reads, appends = self.broker_accesses(
+            node_name, may_query=self.protocol.asks and sender in self.broker
+        )
+        return reads, [*appends, *(self.subscriber if sender in self.publisher else ())]
 
-    def change_accesses(self, change: Change, asked: Any = None) -> Accesses:
-        """What a change touches; `asked` are the links of the client that it follows from."""
+    def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
+        """Return the slots that a change may access. `move_input` holds a moving client's links."""
         now, later = self.split_by_detection(change.falls, change.cuts)
-        reads: list[SlotName] = [("fallen", *way) for way in (*now, *later)]
+        reads: list[SlotName] = [("fallen", *channel) for channel in (*now, *later)]
         reads += [end for pair in change.meets for end in pair]
         now += [end for u, v in change.parts for end in ((u, v), (v, u))]
-        appends: list[SlotName] = [("back", *way) for way in now]
-        appends += [me for me, other in later if self.half_open_notes(me, other)]
-        reads += [name for way in now for name in (way[0], way)]
-        reads += [name for who in change.forgets for name in (who, *self.volatile_slots(who))]
+        appends: list[SlotName] = [("back", *channel) for channel in now]
+        appends += [
+            node_name for node_name, other in later if self.half_open_notes(node_name, other)
+        ]
+        reads += [name for channel in now for name in (channel[0], channel)]
+        reads += [name for actor in change.forgets for name in (actor, *self.volatile_slots(actor))]
         reads += [to for _, to, _ in change.opens]
-        speak: list[tuple[str, Any]] = [(me, ()) for me, _ in now if me in self.broker]
-        speak += [(who, (to,)) for who, to, _ in (*change.opens, *change.follows)]
-        speak += [(to, asked) for to, _ in change.tells]
-        for who, others in speak:
-            if who in self.broker:
-                more = [self.around(who)]
+        senders: list[tuple[str, Any]] = [
+            (node_name, ()) for node_name, _ in now if node_name in self.broker
+        ]
+        senders += [(actor, (to,)) for actor, to, _ in (*change.opens, *change.follows)]
+        senders += [(to, move_input) for to, _ in change.tells]
+        for actor, others in senders:
+            if actor in self.broker:
+                accesses = [self.broker_accesses(actor)]
             elif self.instant:
-                reads += [("fallen", who, b) for b in others]
-                more = [self.handler_accesses(b, who) for b in others]
+                reads += [("fallen", actor, b) for b in others]
+                accesses = [self.handler_accesses(b, actor) for b in others]
             else:
-                more = [([], [(who, b) for b in others])]
-            reads += [who, *(name for one, _ in more for name in one)]
-            appends += [name for _, other in more for name in other]
+                accesses = [([], [(actor, b) for b in others])]
+            reads += [actor, *(name for read_slots, _ in accesses for name in read_slots)]
+            appends += [name for _, other in accesses for name in other]
         return reads, appends
 
-    def detection_arguments(self, way: Channel) -> tuple[tuple[tuple[str, str], ...], StepKind]:
+    def detection_arguments(self, channel: Channel) -> tuple[tuple[tuple[str, str], ...], StepKind]:
         """The arguments and the kind of the step in which the fall of a link is noticed."""
-        u, v = way
+        u, v = channel
         return (
-            ("broker" if u in self.broker else self.kind_of(u), u),
+            ("broker" if u in self.broker else self.client_role(u), u),
             ("to", v),
         ), StepKind.PROTOCOL

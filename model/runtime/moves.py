@@ -16,7 +16,7 @@ from roamcheck.model.compiler.layout import BUDGET, GROUND, Channel, NodeLayout,
 from roamcheck.model.compiler.steps import NetworkCompiler
 from roamcheck.model.interface import Disabled, StepKind
 from roamcheck.model.network import Change, Crash, Move, Restart, Walk, change_of
-from roamcheck.model.pubsub.build import by_itself
+from roamcheck.model.pubsub.build import overlay_steps
 from roamcheck.model.pubsub.moves import moves
 from roamcheck.model.pubsub.world import World
 
@@ -57,24 +57,27 @@ def runtime_moves(layout: NodeLayout) -> list[RuntimeMove]:
 
 def scenario_runtime_moves(world: World) -> Iterator[RuntimeMove]:
     """Yield the scenario's moves and its overlay's own steps."""
-    steps = [(move.happening, move.kind, move.claim, move.quiet) for move in by_itself(world)]
+    steps = [
+        (move.action, move.kind, move.cost, move.only_when_quiescent)
+        for move in overlay_steps(world)
+    ]
     steps += [
         (move, StepKind.ENVIRONMENT, cost, when_quiescent)
         for move, cost, when_quiescent in moves(world)
     ]
     for move, kind, cost, when_quiescent in steps:
-        if move.ever is not None:
+        if move.max_change is not None:
             actor = actor_of(move.action, move.arguments)
             label = f"{move.action}({', '.join(value for _, value in move.arguments)})"
             yield RuntimeMove(
                 move.action,
                 actor,
                 label,
-                move.asks,
-                move.happens,
+                move.input_slot,
+                move.effect,
                 kind,
                 cost,
-                move.waits,
+                move.awaited_ends,
                 when_quiescent,
             )
 

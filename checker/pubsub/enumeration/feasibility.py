@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from roamcheck.model.pubsub.heartbeats import Heartbeats, initial
+from roamcheck.model.pubsub.heartbeats import Heartbeats, initial_ground
 from roamcheck.model.pubsub.overlay import Overlay, link
 from roamcheck.model.scenario import Move, Scenario
 from roamcheck.spec.messages import BrokerId
@@ -42,7 +42,7 @@ def all_moves_fire(scenario: Scenario) -> bool:
     clients = [(client.name, client.at) for client in scenario.subscribers] + [
         (client.name, client.at) for client in scenario.publishers
     ]
-    start = TopologyState(initial(scenario), frozenset(), tuple(clients))
+    start = TopologyState(initial_ground(scenario), frozenset(), tuple(clients))
     seen, stack = {start}, [start]
     while stack:
         state = stack.pop()
@@ -57,7 +57,7 @@ def all_moves_fire(scenario: Scenario) -> bool:
 
 def _successors(scenario: Scenario, state: TopologyState) -> Iterator[TopologyState]:
     for b in state.overlay.next_turns():
-        yield replace(state, overlay=state.overlay.turned(b))
+        yield replace(state, overlay=state.overlay.after_turn(b))
     for move in scenario.moves:
         if move.id not in state.fired and state.fired.issuperset(move.after):
             after = _apply_move(scenario, move, state)
@@ -103,7 +103,9 @@ def _apply_move(scenario: Scenario, move: Move, state: TopologyState) -> Topolog
                 return None
             return replace(
                 state,
-                overlay=(overlay if old is None else overlay.without_link(b, old)).moved(b, to),
+                overlay=(overlay if old is None else overlay.without_link(b, old)).after_migration(
+                    b, to
+                ),
             )
         case "merge":
             if to in overlay.component(b) or any(

@@ -355,7 +355,7 @@ class Universe:
             for (u, v), slot in w.channel.items()
             if slot in footprint.reads and u == local.focus and v not in (S2, B3)
         ]
-        queues = [w.slot[name] for name in (*w.channels, *w.pending)]
+        queues = [w.slot[name] for name in (*w.channels, *w.return_slots)]
         values.update((slot, ()) for slot in queues if slot in footprint.reads)
         if falling:
             values[oracle.pick(falling)] = one_of(oracle, self._under_way)

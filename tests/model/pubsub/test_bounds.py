@@ -51,11 +51,11 @@ def test_after_a_merge_next_hops_turn_to_any_neighbour() -> None:
 
 def test_where_clients_may_be() -> None:
     run = Run(moves=("a: attach s1 b1", "b: attach p1 b3"))
-    assert (run.world.places("s1"), run.world.places("p1")) == (
+    assert (run.world.possible_brokers("s1"), run.world.possible_brokers("p1")) == (
         (B1, B3),
         (B1, B3),
     )
-    assert Run(free={"client-moves": 1}).world.places("s1") == (B1, B2, B3)
+    assert Run(free={"client-moves": 1}).world.possible_brokers("s1") == (B1, B2, B3)
 
 
 def test_a_migration_reaches_the_parents_that_the_broker_may_leave() -> None:

@@ -16,7 +16,7 @@ from roamcheck.checker.pubsub.config import unsupported_moves
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.interface import Model, State, StepKind, fire
-from roamcheck.model.pubsub.build import spent
+from roamcheck.model.pubsub.build import is_budget_spent
 from roamcheck.spec.messages import Filters, Mig, Rep, Sub, Uns
 from roamcheck.spec.protocols import PROTOCOLS
 from support.footprints import enabled, walk
@@ -698,7 +698,7 @@ def test_a_state_is_quiescent_exactly_when_no_protocol_step_can_fire_and_spent_w
     for state in states:
         kinds = {step.kind for step, _ in enabled(model, state)}
         assert model.quiescent(state) == (StepKind.PROTOCOL not in kinds)
-        if spent(world, (state[world.budget],)):
+        if is_budget_spent(world, (state[world.budget],)):
             assert all(
                 step.action == "attach"
                 for step, _ in enabled(model, state)

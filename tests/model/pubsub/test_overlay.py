@@ -116,7 +116,7 @@ def test_a_broker_whose_parent_link_is_down_leads_its_branch_and_keeps_its_paren
     assert cut.parent(child) == parent
     assert cut.path_to_leader(child) == (child,)
     assert cut.branch(child) == cut.component(child) == overlay.branch(child)
-    assert cut.moved(child, parent) == overlay
+    assert cut.after_migration(child, parent) == overlay
 
 
 @FOREST
@@ -128,7 +128,7 @@ def test_a_broker_that_broke_off_leads_still_when_its_former_parent_comes_back_b
     if not below:
         return
     child, parent = data.draw(st.sampled_from(below))
-    back = overlay.without_link(child, parent).moved(parent, child)
+    back = overlay.without_link(child, parent).after_migration(parent, child)
     assert back.follows(child) is None
     assert back.path_to_leader(parent) == (parent, child)
 
@@ -139,7 +139,7 @@ def test_the_way_of_a_broker_that_moves_while_it_is_to_turn_turns_with_it():
     """
     links = tuple(link(*pair) for pair in (("b2", "b7"), ("b4", "b5"), ("b5", "b6")))
     parents = (("b2", None), ("b4", None), ("b5", "b4"), ("b6", "b5"), ("b7", "b5"))
-    overlay = Overlay(links, parents, (("b2", "b7"),)).moved("b7", "b6")
+    overlay = Overlay(links, parents, (("b2", "b7"),)).after_migration("b7", "b6")
     assert overlay.turning == (("b2", "b7", "b6", "b5", "b4"),)
 
 
@@ -162,7 +162,7 @@ def test_turns_go_up_the_path_one_by_one_and_end_with_the_old_leader_below(overl
     turning = Overlay(overlay.links, overlay.parents, (path,) if len(path) > 1 else ())
     for towards, b in pairwise(path):
         assert turning.next_turns() == {b: towards}
-        turning = turning.turned(b)
+        turning = turning.after_turn(b)
         assert turning.parent(b) == towards
     assert turning.turning == ()
     untouched = {b: p for b, p in overlay.parents if b not in path[1:]}

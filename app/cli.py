@@ -70,7 +70,7 @@ def main() -> None:
     except click.exceptions.Exit as done:
         sys.exit(done.exit_code)
     except click.exceptions.NoArgsIsHelpError as error:
-        exit_with(ExitCode.USAGE, f"error: no command is given; see {command_path(error)} --help")
+        exit_with(ExitCode.USAGE, f"error: missing command; see {command_path(error)} --help")
     except click.ClickException as error:
         exit_with(
             ExitCode.USAGE,
@@ -91,8 +91,8 @@ def main() -> None:
         reason = " ".join(f"{type(error).__name__}: {error}".split())
         exit_with(
             ExitCode.FAILED,
-            f"error: roamcheck itself failed, which says nothing of the protocol: {reason}; --debug"
-            " shows where",
+            f"error: internal or system error, not a verdict: {reason}; --debug"
+            " shows the traceback",
         )
 
 
@@ -118,9 +118,9 @@ class LazyGroup(click.Group):
                 where = (
                     f"after {previous}"
                     if previous and not argument
-                    else argument or "the first word"
+                    else argument or "the first one"
                 )
-                raise click.UsageError(f"an empty word ({where}): is a variable not set?")
+                raise click.UsageError(f"empty argument ({where}): check for an unset variable")
         return super().parse_args(context, args)
 
     def list_commands(self, context: click.Context) -> list[str]:

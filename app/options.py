@@ -137,41 +137,43 @@ CONFIG_OPTIONS = (
     click.option(
         "--protocol",
         metavar="NAME",
-        help=f"One of {', '.join(KNOWN_PROTOCOLS)} (default: the file's, mft-pubsub).",
+        help=f"One of {', '.join(KNOWN_PROTOCOLS)} (default: the file's, else mft-pubsub).",
     ),
     click.option(
         "--readings",
         metavar="SET",
-        help=f"A named set of readings: {', '.join(NAMED_SETS)}; stands in for the file's own.",
+        help=f"Replace the file's readings by a named set: {', '.join(NAMED_SETS)}.",
     ),
     click.option(
         "--reading",
         multiple=True,
         metavar="NAME=VALUE",
-        help="One reading (repeatable); see `roamcheck list readings`.",
+        help="Interpret an ambiguous passage (repeatable); see `roamcheck list readings`.",
     ),
     click.option(
         "--in-flight",
         type=click.Choice(ASSUMPTIONS["in-flight"]),
-        help="What a falling link does to PUB and REP in flight.",
+        help="What happens to PUB and REP messages in flight when their link goes down.",
     ),
     click.option(
-        "--bounce", type=click.Choice(ASSUMPTIONS["bounce"]), help="When the sender learns of it."
+        "--bounce",
+        type=click.Choice(ASSUMPTIONS["bounce"]),
+        help="When an undelivered message returns to its sender.",
     ),
     click.option(
         "--client-links",
         type=click.Choice(ASSUMPTIONS["client-links"]),
-        help="Clients talk through channels, or at once.",
+        help="Whether client messages are queued, or delivered in the same step.",
     ),
     click.option(
         "--radio",
         type=click.Choice(ASSUMPTIONS["radio"]),
-        help="Whether messages may be lost, and whether the sender learns of it.",
+        help="Whether messages may be lost, and whether the sender detects a loss.",
     ),
     click.option(
         "--notice",
         type=click.Choice(ASSUMPTIONS["notice"]),
-        help="When the two ends of a falling link notice it.",
+        help="Whether the two ends of a link detect a disconnect together or separately.",
     ),
     click.option(
         "--losses",
@@ -183,21 +185,21 @@ CONFIG_OPTIONS = (
         "--repeats",
         type=click.IntRange(0, 1000),
         metavar="N",
-        help="How often a timer of acknowledged links may run out too early (default: the file's).",
+        help="How many premature retransmissions acknowledged links may make (default: the file's).",
     ),
     click.option(
         "--periods",
         type=click.IntRange(0, 1000),
         metavar="N",
-        help="How many periods of an overlay by messages to look at; 0: all (default: the file's;"
-        " 4 where states may have no end).",
+        help="How many heartbeat periods to explore; 0 means no limit (default: the file's;"
+        " 4 if the state space may be infinite).",
     ),
     click.option(
         "--property",
         "properties",
         multiple=True,
         metavar="NAME",
-        help="Ask only this property (repeatable).",
+        help="Check only this property (repeatable).",
     ),
 )
 
@@ -214,14 +216,12 @@ TRACE_OPTIONS = (
         "--tell",
         type=click.Choice(["shortest", "all", "none"]),
         default="shortest",
-        help="Which counterexamples to tell step by step.",
+        help="Which counterexamples to print step by step.",
     ),
     click.option(
         "--mutant",
         metavar="NAME",
-        help=(
-            "Plant a fault in the algorithms (see `roamcheck list mutants`); no traces come of it."
-        ),
+        help=("Inject a bug into the algorithms (see `roamcheck list mutants`); saves no traces."),
     ),
 )
 
@@ -230,19 +230,19 @@ SPARK_OPTIONS = (
     click.option(
         "--master",
         metavar="URL",
-        help="Spark's master, of --engine spark (default: local[*], or what spark-submit says).",
+        help="Spark master URL (default: that of spark-submit, else local[*]).",
     ),
     click.option(
         "--conf",
         multiple=True,
         metavar="NAME=VALUE",
-        help="A Spark property, of --engine spark (repeatable).",
+        help="Set a Spark property (repeatable).",
     ),
     click.option(
         "--partitions",
         type=click.IntRange(1, 10_000),
         metavar="N",
-        help="Parts of all states, of --engine spark (default: its cores).",
+        help="Number of state space partitions (default: one per Spark core).",
     ),
 )
 
@@ -255,7 +255,7 @@ class Size(click.ParamType[int]):
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
         match = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([KMGT])(?:i?B)?", str(value), re.IGNORECASE)
         if match is None:
-            self.fail(f"{value!r} is no size: write 4G or 800M", param, ctx)
+            self.fail(f"expected a size such as 4G or 800M, got {value!r}", param, ctx)
         return int(float(match[1]) * 1024 ** ("KMGT".index(match[2].upper()) + 1))
 
 
@@ -269,7 +269,9 @@ class Seconds(click.ParamType[Span]):
             return value
         match = re.fullmatch(r"(\d+(?:\.\d+)?)(?:-(\d+(?:\.\d+)?))?(ms|s)", value)
         if match is None or float(match[2] or match[1]) < float(match[1]):
-            self.fail(f"{value!r} is no duration: write 20ms, 5-50ms or 0.5-5s", param, ctx)
+            self.fail(
+                f"expected a duration such as 20ms, 5-50ms or 0.5-5s, got {value!r}", param, ctx
+            )
         unit = 0.001 if match[3] == "ms" else 1.0
         return float(match[1]) * unit, float(match[2] or match[1]) * unit
 
@@ -282,25 +284,25 @@ def format_span(span: Span) -> str:
 
 def set_option(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add `--set`, which passes parameters to a Python model."""
-    text = "A parameter of the function that makes the network of FILE.py (repeatable)."
+    text = "Pass a parameter to the function that builds the network (repeatable)."
     return click.option("--set", "given", multiple=True, metavar="NAME=VALUE", help=text)(command)
 
 
 def model_option(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add `--model`, which names the Python model of a trace."""
-    text = "The network that TRACE is a run of, where that is one of your own."
+    text = "The Python model in which TRACE was recorded; not needed for scenarios."
     return click.option("--model", metavar="FILE.py", help=text)(command)
 
 
 def json_option(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add `--json FILE|-`."""
-    text = "Write JSON to FILE, or with - to standard output and nothing else there."
+    text = "Write JSON to FILE; with -, print JSON instead of text."
     return click.option("--json", "json_to", metavar="FILE|-", help=text)(command)
 
 
 def common_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add `--json` and `--debug`."""
-    text = "Where roamcheck itself fails, show the Python stack."
+    text = "Show the traceback of an internal error."
     return click.option("--debug", is_flag=True, expose_value=False, help=text)(
         json_option(command)
     )
@@ -356,7 +358,7 @@ def parse_assignments(assignments: Sequence[str], option: str) -> dict[str, str]
     for text in assignments:
         name, equals, value = text.partition("=")
         if not equals:
-            raise UsageError(f"{option} {text!r}: give NAME=VALUE")
+            raise UsageError(f"{option} {text!r}: expected NAME=VALUE")
         if values.get(name, value) != value:
             report.warn(f"warning: {option} {name} is given twice; the last value is used")
         values[name] = value
@@ -369,7 +371,7 @@ SEED = click.option(
     default=0,
     show_default=True,
     metavar="N",
-    help="The same seed gives the same answer.",
+    help="Random seed; the same seed gives the same result.",
 )
 
 
@@ -378,7 +380,8 @@ def world_option(*extra_choices: str) -> Callable[..., Any]:
     return click.option(
         "--world",
         type=click.Choice([*WORLDS, *extra_choices]),
-        help="A network as it is, or an ideal one (default: the file's, real).",
+        help="Network assumptions. real: each end of a link detects a disconnect separately; ideal:"
+        " both at once (default: the model's, else real).",
     )
 
 

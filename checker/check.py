@@ -119,7 +119,7 @@ def make_result(
             try:
                 trace = build_trace(system, model, path, name, engine=engine, seed=seed)
             except ReplayMismatch as mismatch:
-                verdict = Unknown(f"a run was found that does not replay: {mismatch}")
+                verdict = Unknown(f"the engine's counterexample does not replay: {mismatch}")
                 disagreements.append(f"{name}: {verdict.why}")
             else:
                 verdict = Reachable(path) if trace.is_witness else verdict

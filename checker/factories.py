@@ -143,7 +143,8 @@ def build_network(name: str, factory: Any, params: Mapping[str, object]) -> Netw
         network = factory(**arguments)
     elif params:
         raise UsageError(
-            f"{name} is a network and takes no {', '.join(params)}: make it a function"
+            f"{name} is a Network object, so {', '.join(params)} cannot be set; write a function"
+            " with these parameters that returns the Network"
         )
     if not isinstance(network, Network):
         raise ModelError(f"{name}: expected a Network, got {network!r}")
@@ -155,7 +156,7 @@ def convert(name: str, factory: Any, key: str, value: object) -> object:
     parameters = signature(factory).parameters
     takes_any = any(p.kind is Parameter.VAR_KEYWORD for p in parameters.values())
     if key not in parameters and not takes_any:
-        choices = f"there are {', '.join(parameters)}" if parameters else "it has none"
+        choices = f"choose from {', '.join(parameters)}" if parameters else "it has none"
         raise UsageError(f"{name} has no parameter {key!r}; {choices}")
     types = expected_types(parameters[key]) if key in parameters else set()
     if isinstance(value, ParamText):

@@ -40,7 +40,7 @@ def read_text(name: str, limit: int = 16 << 20) -> str:
     where, path = printable(name), Path(name)
     try:
         if path.is_dir():
-            raise FileError(f"{where}: is a folder; give a file")
+            raise FileError(f"{where}: is a folder; expected a file")
         if not path.is_file():
             raise FileError(
                 f"{where}: {'is not a regular file' if path.exists() else 'no such file'}"
@@ -69,14 +69,14 @@ def require_writable_folder(folder: Path) -> None:
     except (OSError, ValueError) as error:
         reason = getattr(error, "strerror", None) or error
         raise FileError(
-            f"{printable(str(folder))}: no files can be written there: {reason}; name a folder"
+            f"{printable(str(folder))}: cannot write files here: {reason}; name a writable folder"
         ) from None
 
 
 def require_writable_file(path: Path) -> None:
     """Raise FileError unless `write_text` can write to `path`."""
     if path.is_dir():
-        raise FileError(f"{printable(str(path))}: is a folder; name a file")
+        raise FileError(f"{printable(str(path))}: is a folder; expected a file")
     if path.is_file() or not path.exists():  # pipes and devices need no temporary file
         require_writable_folder(path.resolve().parent)
 

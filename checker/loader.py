@@ -77,7 +77,7 @@ def load(
     """
     require_known("load", scenario, LOAD_OPTIONS)
     if world not in (None, *WORLDS):
-        raise UsageError(f"no world is called {world!r}; choose from {', '.join(WORLDS)}")
+        raise UsageError(f"unknown world {world!r}; choose from {', '.join(WORLDS)}")
     if params is not None and not isinstance(params, Mapping):
         raise UsageError(f"params must be a mapping from names to values, got {params!r}")
     overrides: dict[str, Any] = without_unset({"world": world, "losses": losses})
@@ -200,7 +200,7 @@ def load_network(target: Any, params: Mapping[str, object], recorded: str = "") 
         raise ModelError(f"{error.filename}:{error.lineno}: {error.msg}: {line}") from error
     except SystemExit as error:
         raise ModelError(
-            f"{target} ends the program when loaded: put that under __main__"
+            f'{target} exits when it is imported; move that code under `if __name__ == "__main__":`'
         ) from error
     except Exception as error:
         raise ModelError(format_error(error)) from error
@@ -295,7 +295,7 @@ def load_for_logs(folder: Path, target: Target | None = None, **options: Any) ->
     Reading logs never runs code, so the logs of a network need their `target`.
     """
     if not folder.is_dir():
-        raise FileError(f"{folder}: is no folder; give one with a log of each node, NAME.ndjson")
+        raise FileError(f"{folder}: not a folder; expected a folder with one NAME.ndjson per node")
     if isinstance(target, System) and target.world != "real":
         raise UsageError("logs are validated in the real world; load the model with world='real'")
     path = folder / networks.LOG_MANIFEST

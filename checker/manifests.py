@@ -36,12 +36,12 @@ def read_manifest(path: Path, marker: str, *, unmarked_ok: bool = False) -> dict
     except (ValueError, RecursionError) as error:
         raise FileError(f"{path}: cannot be read: {error}; name another folder") from None
     if not isinstance(manifest, dict):
-        raise FileError(f"{path}: not of the format {marker}: expected a JSON object")
+        raise FileError(f"{path}: expected a JSON object in the format {marker}")
     stored_marker = manifest.get("format", marker if unmarked_ok else None)
     reject_newer(path, stored_marker, manifest.get("version"))
     if stored_marker != marker:
         raise FileError(
-            f"{path}: not of the format {marker}, found {show(stored_marker)}; name another folder"
+            f"{path}: expected the format {marker}, got {show(stored_marker)}; name another folder"
         )
     return manifest
 

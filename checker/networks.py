@@ -133,7 +133,7 @@ class NetworkSystem(System):
         for name in self.selected:
             if name not in (*known, NO_EXCEPTION):
                 choices = ", ".join(known or [NO_EXCEPTION])
-                raise UsageError(f"no property is called {name!r}; choose from {choices}")
+                raise UsageError(f"unknown property {name!r}; choose from {choices}")
         selected = self.selected or known
         return replace(model, properties=tuple(p for p in model.properties if p.name in selected))
 

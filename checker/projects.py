@@ -46,7 +46,7 @@ class Project:
     def from_file(cls, file: str) -> Project:
         """Return the project of a file, which may lie inside a package. Raises FileError."""
         if not os.path.isfile(file):
-            raise FileError(f"{file}: there is no such file")
+            raise FileError(f"{file}: no such file")
         path = Path(file).resolve()
         # A relative import shows that the folder is a package even without an __init__.py.
         depth = max((getattr(node, "level", 0) for node in import_statements(path)), default=0)

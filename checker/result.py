@@ -178,7 +178,7 @@ class Result:
                 Holds() if self.stats.complete else HoldsWithin(self.stats.extent())
             )
         choices = ", ".join(self.properties) or "none: the model has none"
-        raise UsageError(f"no property is called {name!r}; choose from {choices}")
+        raise UsageError(f"unknown property {name!r}; choose from {choices}")
 
     def __iter__(self) -> Iterator[str]:
         return iter(self.properties)
@@ -241,7 +241,7 @@ class Result:
         """Raise AssertionError unless each property is violated, in at most `within` steps."""
         __tracebackhide__ = True
         if not names:
-            raise UsageError("assert_violated: name a property")
+            raise UsageError("assert_violated() needs at least one property")
         reasons = (self.why_not_violated(property_name(name), within) for name in names)
         if problems := [*filter(None, reasons)]:
             raise AssertionError("\n\n".join(problems))

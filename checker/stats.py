@@ -89,7 +89,7 @@ class Stats:
             )
         if self.unfair_cycles:
             lines.append(
-                f"{self.unfair_cycles:,} cycles of protocol steps never serve some channel"
+                f"{self.unfair_cycles:,} unfair cycles were ignored: each starves a channel"
             )
         return lines
 

@@ -16,14 +16,14 @@ from roamcheck.spec.violation import Violation
 from .verdict import Exploration, Holds, HoldsWithin, Unknown, Verdict
 
 MOVES_COMPLETED = Property(
-    "(the moves are over)",
+    "(all moves are completed)",
     PropertyKind.RUN,
-    (Predicate((), lambda _: Violation("so it is")),),
+    (Predicate((), lambda _: Violation("all moves are completed")),),
     required=False,
 )
 UNCHECKED_REASONS = {
-    PropertyKind.QUIESCENT: "it was asked in no state: no run comes to rest",
-    PropertyKind.RUN: "it was asked of no run: in none are all moves over",
+    PropertyKind.QUIESCENT: "not checked: no state is quiescent",
+    PropertyKind.RUN: "not checked: no execution completes all moves",
 }
 
 

@@ -87,9 +87,8 @@ class Unreachable:
 
 
 Verdict = Holds | HoldsWithin | Violated | Unknown | NotApplicable | Reachable | Unreachable
-NOT_QUIESCENT = Violation(
-    "it has not come to rest"
-)  # a simulation was cut off; no trace can show this
+# A simulation was cut off before quiescence. No trace can demonstrate this violation.
+NOT_QUIESCENT = Violation("it has not come to rest")
 
 
 def path_of(verdict: Verdict) -> Counterexample | None:
@@ -167,7 +166,7 @@ def decide_verdicts(
         if complete and prop.kind is PropertyKind.REACHABILITY:
             return Unreachable()
         if complete and prop.kind in RECURRENCE_KINDS and model.bound is not None:
-            return Unknown(f"nothing comes again within {model.bound}")
+            return Unknown(f"recurrence cannot be decided within {model.bound}")
         if complete:
             return Holds() if model.bound is None else HoldsWithin(model.bound)
         if failed is not None:

@@ -56,7 +56,7 @@ SINGLE_MODEL_OPTIONS = ("checkpoint", "max_memory", "debug", "counts", "cost", "
     type=click.Choice(ENGINES),
     default="tabled",
     show_default=True,
-    help="By table look-up, by definition, or on Spark.",
+    help="tabled: memoized and compiled; reference: simple and slow; spark: distributed.",
 )
 @spark_options
 @click.option(
@@ -64,7 +64,7 @@ SINGLE_MODEL_OPTIONS = ("checkpoint", "max_memory", "debug", "counts", "cost", "
     type=click.IntRange(1, 64),
     default=1,
     show_default=True,
-    help="Threads of the tabled engine; the answer is the same.",
+    help="Threads of the tabled engine; the result does not depend on it.",
 )
 @click.option(
     "--no-reduction",
@@ -79,46 +79,51 @@ SINGLE_MODEL_OPTIONS = ("checkpoint", "max_memory", "debug", "counts", "cost", "
     type=click.Choice(["64", "128"]),
     default="64",
     show_default=True,
-    help="How many bits tell states apart.",
+    help="Size of the state fingerprints; more bits make a collision less likely.",
 )
 @click.option(
     "--max-memory",
     type=Size(),
     metavar="SIZE",
-    help="Go on in files beyond SIZE (4G, 800M) of memory.",
+    help="Spill states to disk above SIZE of memory, such as 4G or 800M.",
 )
 @click.option(
     "--checkpoint",
     metavar="DIR",
-    help="Write to DIR, level by level, how far the search has come; one MODEL.",
+    help="Save the search to DIR after each BFS level (one MODEL only).",
 )
-@click.option("--resume", is_flag=True, help="Go on from what is in the --checkpoint folder.")
+@click.option(
+    "--resume", is_flag=True, help="Continue the search saved in the --checkpoint folder."
+)
 @click.option(
     "--max-states",
     type=click.IntRange(min=1),
     metavar="N",
-    help="Stop after N states; verdicts say so.",
+    help="Stop after N states; a partial search proves nothing.",
 )
 @click.option(
-    "--max-depth", type=click.IntRange(min=0), metavar="N", help="Stop at depth N; verdicts say so."
+    "--max-depth",
+    type=click.IntRange(min=0),
+    metavar="N",
+    help="Stop at depth N; a partial search proves nothing.",
 )
 @click.option("--first", is_flag=True, help="Stop at the first violation.")
 @trace_options
 @click.option(
-    "--open", "opens", is_flag=True, help="Show the shortest counterexample in the browser."
+    "--open", "opens", is_flag=True, help="Open the printed counterexample in the browser."
 )
 @click.option(
     "--counts",
     is_flag=True,
-    help="Also print steps by kind, the rate, and what was never seen: guards, or changes.",
+    help="Also print the search rate, transitions per action, and unused guards and moves.",
 )
 @cost_option
 @click.option(
     "--debug",
     is_flag=True,
     help=(
-        "Hold every step to what it declares, which is slow; if roamcheck itself fails, show the"
-        " Python stack."
+        "Validate each step against its declared footprint (slow), and show the traceback of an"
+        " internal error."
     ),
 )
 @set_option
@@ -157,35 +162,35 @@ def check(
 
 
 def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
-    """Refuse options that do not go together, and warn about those without effect."""
+    """Refuse incompatible options, and warn about those without effect."""
     for target in targets:
         for flag in given_options(("enumerating", "cost")):
             loader.require_scenario(target, flag)
     if options["enumerating"]:
         if targets:
-            raise click.UsageError("--enumerate makes the scenarios: name none, or leave it out")
+            raise click.UsageError("--enumerate generates its own scenarios and takes no MODEL")
         reject_options(
-            SINGLE_MODEL_OPTIONS, "is for one model at a time: leave it out with --enumerate"
+            SINGLE_MODEL_OPTIONS, "needs a single MODEL and cannot be combined with --enumerate"
         )
         warn_unused(("tell", "opens"), "with --enumerate")
         if options["protocol"] == OVERLAY:
             warn_unused(CLIENT_SIZES, f"with --protocol {OVERLAY}, which has only brokers")
         if options["engine"] != "tabled":
-            raise click.UsageError("--enumerate explores by --engine tabled")
+            raise click.UsageError("--enumerate supports only --engine tabled")
     elif not targets:
-        raise click.UsageError("name a MODEL, or give --enumerate and bounds")
+        raise click.UsageError("missing MODEL (`roamcheck init` writes one) or --enumerate")
     else:
         reject_enumeration_bounds()
     if options["world"] == BOTH_WORLDS:
         reject_options(
             ("enumerating", "checkpoint", "cost"),
-            "does not go with --world both: check one world at a time",
+            "cannot be combined with --world both; check one world at a time",
         )
     if options["mutant"] is not None:
-        reject_options(["cost"], "does not go with --mutant: leave one of them out")
+        reject_options(["cost"], "cannot be combined with --mutant; remove one of them")
         warn_unused(["traces"], "with --mutant")
     if options["checkpoint"] is not None and len(targets) > 1:
-        raise click.UsageError("--checkpoint is for one model: give one, or leave it out")
+        raise click.UsageError("--checkpoint needs a single MODEL; check them one at a time")
     if options["engine"] == "spark":
         reject_options(["counts"], "is an option of --engine tabled and --engine reference")
 
@@ -259,7 +264,7 @@ def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None
     has_cause = result.failure or (options.first and result.exit_code is ExitCode.VIOLATED)
     if result.stats.stopped is not None and not has_cause:
         why = result.stats.stopped.removeprefix("the search did not come to its end").lstrip(": ")
-        hint = "; --resume goes on from the last level" if checkpoint_file(options) else ""
+        hint = "; --resume continues from the last level" if checkpoint_file(options) else ""
         report.warn(f"warning: {target}: the search ended early{why and f': {why}'}{hint}")
 
 
@@ -276,7 +281,8 @@ def print_counts(result: Result) -> None:
     report.print_search_stats(result.stats)
     unexercised = coverage(result)
     for kind, guards in (unexercised["guards"] or {}).items():
-        report.paragraphs([f"guards {kind.replace('_', ' ')}: {'; '.join(guards) or 'none'}"])
+        label = kind.replace("_asked", " evaluated").replace("_", " ")
+        report.paragraphs([f"guards {label}: {'; '.join(guards) or 'none'}"])
     report.paragraphs(
         [f"moves never taken: {'; '.join(unexercised['moves_never_taken']) or 'none'}"]
     )

@@ -19,6 +19,8 @@ from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import ABLATIONS, ALL_READINGS
 
+HEADINGS = {"asked in": "kind", "says": "description", "in exit code": "required"}  # by JSON key
+
 
 @click.command("list", epilog="Example: roamcheck list readings --json -")
 @click.argument(
@@ -41,7 +43,10 @@ def list_command(what: str, json_to: str | None) -> None:
     if not lines.quiet:
         rows = [row for row in rows if row["name"] not in ABLATIONS]  # deprecated: JSON only
         columns = list(rows[0])
-        report.table(columns, [[cell_text(row[column]) for column in columns] for row in rows])
+        report.table(
+            [HEADINGS.get(column, column) for column in columns],
+            [[cell_text(row[column]) for column in columns] for row in rows],
+        )
 
 
 def cell_text(value: Any) -> str:
@@ -128,19 +133,19 @@ def mutant_rows() -> list[dict[str, Any]]:
 
 ASSUMPTION_DESCRIPTIONS = {
     "in-flight": (
-        "What was under way on a link that falls: returned to its sender, or lost. Returned keeps a"
-        " promise that no network can keep: what comes back has not arrived. Doubtful: what was"
-        " handled last may come back as well."
+        "Messages in flight when a link goes down are returned to their sender, or lost. returned:"
+        " a returned message was never delivered, which no real network can guarantee. doubtful:"
+        " the last message that was handled may be returned too."
     ),
-    "bounce": "When the sender learns of it: as the link falls, or after other messages.",
+    "bounce": "An undelivered message returns as its link goes down, or after other messages.",
     "client-links": (
-        "Clients talk to their broker through channels, as brokers do, or are answered within the"
+        "Messages between a client and its broker are queued in channels, or handled in the same"
         " step."
     ),
-    "radio": "Whether messages get lost, and whether their sender learns of it.",
+    "radio": "Whether messages can be lost, and whether the sender detects a loss.",
     "notice": (
-        "Both ends of a link notice its fall at once, or each by itself: who leaves first, the"
-        " other later."
+        "Both ends of a link detect a disconnect together, or separately: the node that leaves"
+        " detects it first."
     ),
 }
 

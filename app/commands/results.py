@@ -59,7 +59,7 @@ class Reporter:
             except RoamcheckError as error:
                 self.codes.append(refuse_target(target, error, self.lines))
             if ExitCode.INTERRUPTED in self.codes:
-                report.warn("interrupted; this is what was found so far")
+                report.warn("interrupted; the results are partial")
                 break
         self.lines.close()
         return worst(self.codes)
@@ -98,7 +98,7 @@ class Reporter:
         names, rows = [*dict.fromkeys([*real, *ideal])] if real.model else [], []
         for name in names:
             verdicts = [" ".join(result[name].cells()[:2]).rstrip() for result in (real, ideal)]
-            remark = "holds on an ideal network alone; " * (real[name].failed and ideal[name].ok)
+            remark = "holds only in the ideal world; " * (real[name].failed and ideal[name].ok)
             rows.append((real.system.label(name), *verdicts, remark + real[name].cells()[2]))
         columns = ("property", "real", "ideal", "details (real)")
         report.property_table(columns, rows, [paths.get(name) for name in names])

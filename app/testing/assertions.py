@@ -79,7 +79,7 @@ class ModelAssertions:
     def violated(self, *names: PropertyName, within: int | None = None) -> Self:
         """Assert that each property is violated, in at most `within` steps."""
         if not names:
-            fail(self._item, "violated: name a property")
+            fail(self._item, "violated() needs at least one property")
         why_not = partial(self._why_not_violated, within)
         return call_or_fail(self._item, self._assert, map(property_name, names), why_not)
 
@@ -91,7 +91,7 @@ class ModelAssertions:
             self.holds()  # reports the exception
         stats = call_or_fail(self._item, self._unreduced).stats
         if (actual := {name: getattr(stats, name, None) for name in expected}) != expected:
-            fail(self._item, f"expected {expected}, and found {actual}")
+            fail(self._item, f"expected {expected}, got {actual}")
         return self
 
     def runs(self, steps: Sequence[str]) -> Self:
@@ -173,7 +173,7 @@ class ModelAssertions:
             self._item.user_properties.append((TRACE, str(path)))
             fail(
                 self._item,
-                f"{name} is still violated, by the run that was kept\n{trace}\ntrace: {path}",
+                f"{name} is still violated by the saved counterexample\n{trace}\ntrace: {path}",
             )
 
 
@@ -186,9 +186,9 @@ def why_not_executable(steps: Sequence[str], model: Model) -> str | None:
         states = [state for state in results if not isinstance(state, Disabled)]
         if not states:
             exists = label in map(str, model.steps)
-            problem = f"{label} cannot happen" if exists else f"there is no {label}"
+            problem = f"{label} is not enabled" if exists else f"unknown step {label}"
             possible = ", ".join(sorted({str(step) for _, step in choices}))
-            return f"step {number}: {problem}; these can: {possible}"
+            return f"step {number}: {problem}; enabled steps: {possible}"
     return None
 
 

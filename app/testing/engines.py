@@ -45,7 +45,7 @@ class EngineChoice:
 def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -> Result:
     """Return the result, reusing it across the tests of a process if the sources are known."""
     if (why := system.why_not_applicable()) is not None:
-        raise UsageError(f"{system.name} is no scenario for this protocol: {why}")
+        raise UsageError(f"{system.name} does not apply to this protocol: {why}")
     results, digest = config.stash.setdefault(RESULTS, {}), system.digest()
     # Python code can depend on more than its sources, for example on a monkeypatched value.
     is_cacheable = digest is not None and system.required_target is None

@@ -55,7 +55,7 @@ class Checker:
     def _load(self, options: Mapping[str, Any]) -> System:
         target = options.get("scenario")
         if target is None:
-            raise UsageError("which scenario? give a Network, a file or a bundled scenario's name")
+            raise UsageError("missing model: pass a Network, a file or a bundled scenario's name")
         if isinstance(target, str | os.PathLike):  # a file beside the test comes first
             beside = self._item.path.parent / target
             if beside.suffix and beside.with_name(beside.name.partition(":")[0]).is_file():
@@ -103,7 +103,7 @@ def marker_options(item: pytest.Item) -> dict[str, Any]:
     options: dict[str, Any] = {}
     for marker in item.iter_markers("roamcheck"):
         if len(marker.args) > 1 or (marker.args and "scenario" in marker.kwargs):
-            fail(item, "@pytest.mark.roamcheck takes one scenario; everything else has a name")
+            fail(item, "@pytest.mark.roamcheck takes one model; pass other arguments by keyword")
         options = {
             **marker.kwargs,
             **({"scenario": marker.args[0]} if marker.args else {}),
@@ -125,7 +125,7 @@ def check_marker(item: pytest.Item) -> None:
     options, assertions = marker_options(item), marker_assertions(item)
     holds, violated, within = map(options.get, EXPECTATIONS)
     if within is not None and not violated:
-        fail(item, "@pytest.mark.roamcheck(within=…) is about violated=…, which is missing")
+        fail(item, "@pytest.mark.roamcheck(within=…) also needs violated=…")
     if holds:
         assertions.holds(*as_names(holds))
     for name in as_names(violated):
@@ -144,4 +144,4 @@ def require_assertions(item: pytest.Item) -> None:
     """Fail a test that passed a model to the fixture and asserted nothing about it."""
     checker = getattr(item, "funcargs", {}).get("roamcheck")
     if checker is not None and not all(assertions.is_used for assertions in checker.created):
-        fail(item, f"{item.name} calls roamcheck and claims nothing: add .holds(…) or .violated(…)")
+        fail(item, f"{item.name} asserts nothing about its model: add .holds(…) or .violated(…)")

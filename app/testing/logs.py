@@ -42,7 +42,7 @@ class LogAssertions:
         known = [*(prop.name for prop in self.result.model.properties), NO_EXCEPTION]
         for name in [*map(property_name, names)] or filter(self.result.system.is_required, known):
             if name not in known:
-                fail(self._item, f"no property is called {name!r}; there are {', '.join(known)}")
+                fail(self._item, f"unknown property {name!r}; choose from {', '.join(known)}")
             if name in self.result.violations:
                 step, violation = self.result.violations[name]
                 fail(

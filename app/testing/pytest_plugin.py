@@ -41,37 +41,37 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--roamcheck",
         action="store_true",
-        help="Collect every *.toml in roamcheck's scenario format, also where it expects nothing.",
+        help="Collect every *.toml in roamcheck's scenario format, even without an [expect] table.",
     )
     group.addoption(
         "--roamcheck-engine",
         choices=("tabled", "reference", "search"),
-        help="How to look where a test does not say (default: tabled).",
+        help="The engine for tests that do not choose one (default: tabled).",
     )
     group.addoption(
         "--roamcheck-examples",
         type=positive_int,
         metavar="N",
-        help="How many runs the engine search tries.",
+        help="How many executions the search engine samples.",
     )
     group.addoption(
-        "--roamcheck-seed", type=int, metavar="N", help="The seed of the engine search."
+        "--roamcheck-seed", type=int, metavar="N", help="The random seed of the search engine."
     )
     group.addoption(
         "--roamcheck-max-states",
         type=positive_int,
         metavar="N",
-        help="Stop after N states; what is still open then fails as undecided.",
+        help="Stop after N states; an assertion about an undecided property fails.",
     )
     group.addoption(
         "--roamcheck-debug",
         action="store_true",
-        help="Hold every step to what it declares (tabled engine; slow).",
+        help="Validate each step against its declared footprint (tabled engine; slow).",
     )
     group.addoption(
         "--roamcheck-traces",
         metavar="DIR",
-        help="Write each counterexample that a test meets to a file in DIR.",
+        help="Save the tests' counterexamples in DIR.",
     )
     parser.addini(
         "roamcheck_collect",
@@ -90,7 +90,7 @@ def positive_int(text: str) -> int:
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker, and make the trace folder absolute before xdist workers start."""
     text = (
-        "what to ask of a scenario, and what is expected: scenario, protocol, readings, reading,"
+        "check a model and assert its verdicts; keywords: scenario, protocol, readings, reading,"
         " world, assumptions, losses, repeats, properties,"
     )
     config.addinivalue_line(
@@ -168,10 +168,9 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:
         sum(name == SAMPLED for name, _ in user_properties),
     )
     if sampled:
-        claims = f"{sampled} claim{'' if sampled == 1 else 's'} that a property holds"
+        assertions = f"{sampled} holds() assertion{'' if sampled == 1 else 's'}"
         terminalreporter.write_line(
-            f"roamcheck: {claims}: no violation was found by the engine search, which proves"
-            " nothing"
+            f"roamcheck: {assertions} passed by sampling only, which is not a proof"
         )
     if folder is not None:
         paths = sorted({value for name, value in user_properties if name == TRACE})
@@ -179,5 +178,5 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:
         terminalreporter.write_line(
             "\n".join(paths)
             if paths
-            else f"no counterexample was met; nothing was written to {folder}"
+            else f"no counterexample was found; nothing was written to {folder}"
         )

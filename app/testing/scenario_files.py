@@ -35,7 +35,7 @@ class ScenarioFile(pytest.File):
         protocol, readings = expectation.protocol, expectation.readings
         config = make_config(scenario, protocol=protocol, readings=readings)
         if (why := config.why_not_applicable()) is not None:
-            raise UsageError(f"{os.path.relpath(self.path)}: nothing can be expected: {why}")
+            raise UsageError(f"{os.path.relpath(self.path)}: cannot be checked: {why}")
         variant = "-".join(filter(None, (protocol, readings)))
         listed = {expected.property: expected for expected in expectation.properties}
         for name, info in PROPERTIES.items():
@@ -76,7 +76,7 @@ class ScenarioItem(pytest.Item):
             return
         fail(
             self,
-            f"{message}\nthis is as expected on an ideal network alone; to check that, write"
+            f"{message}\nthe expectation is met only in the ideal world; to check that, write"
             ' world = "ideal" in [assume]',
         )
 

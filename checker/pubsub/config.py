@@ -52,7 +52,7 @@ class ScenarioConfig:
     def why_not_applicable(self) -> str | None:
         """Return why the protocol cannot run this scenario, or None if it can."""
         unknown = unsupported_moves(self.scenario, KNOWN_PROTOCOLS[self.protocol])
-        return f"{self.protocol} does not know {', '.join(unknown)}" if unknown else None
+        return f"{self.protocol} does not support {', '.join(unknown)}" if unknown else None
 
     def not_applicable(self, name: str) -> str | None:
         """Return why property `name` is not defined for the protocol, or None if it is."""
@@ -128,7 +128,7 @@ def make_config(
         scenario = replace(scenario, free=replace(scenario.free, repeats=repeats))
     if periods is not None and scenario.overlay is None:
         raise UsageError(
-            "only an overlay by messages has periods: leave --periods out, or say [overlay] kind ="
+            "--periods needs a heartbeat overlay; remove the option, or set [overlay] kind ="
             ' "heartbeat"'
         )
     definition = KNOWN_PROTOCOLS[name]
@@ -157,8 +157,8 @@ def make_config(
         )
     if values.priority == "oldest":
         raise UsageError(
-            "priority = oldest needs a count of rounds, which never ends: the checker knows"
-            " priority = name alone, and `simulate C2` to `C32` know both"
+            "priority = oldest needs an unbounded round counter and cannot be model checked; use"
+            " priority = name, or `simulate C2` to `C32`, which support both"
         )
     if scenario.overlay is not None:
         overlay = scenario.overlay
@@ -168,8 +168,8 @@ def make_config(
             period_limit = DEFAULT_PERIODS if is_unbounded and has_ring(scenario) else 0
         scenario = replace(scenario, overlay=replace(overlay, periods=period_limit))
     if repeats and values.acknowledged_links == "off":
-        hint = "add --reading acknowledged-links=on, which mft-pubsub-r has, or leave --repeats off"
-        raise UsageError(f"nothing is repeated unless links are acknowledged: {hint}")
+        hint = "add --reading acknowledged-links=on, which mft-pubsub-r has, or remove --repeats"
+        raise UsageError(f"--repeats needs acknowledged links: {hint}")
     return ScenarioConfig(
         scenario, name, values, assume, select_properties(scenario, name, values, properties)
     )
@@ -186,13 +186,12 @@ def select_properties(
         _require_known("property", requested, PROPERTIES)
         if PROPERTIES[requested].only == OVERLAY != protocol:
             raise UsageError(
-                f"property {requested} is asked of an overlay alone: say --protocol {OVERLAY}, or"
-                " leave it out"
+                f"property {requested} applies only to the bare overlay; add --protocol {OVERLAY}"
             )
         if PROPERTIES[requested].only not in (None, protocol):
             raise UsageError(
-                f"property {requested} is an invariant of {PROPERTIES[requested].only} alone, not of"
-                f" {protocol}: leave it out"
+                f"property {requested} applies only to {PROPERTIES[requested].only}, not to"
+                f" {protocol}; choose another property or protocol"
             )
     available = [
         p
@@ -203,10 +202,7 @@ def select_properties(
         if requested not in available:
             reading = PROPERTIES[requested].reading or ""
             setting = f"{reading}={KNOWN_READINGS[reading][1]}"
-            raise UsageError(
-                f"property {requested} is asked under reading {setting} alone: add --reading {setting}, or"
-                " leave it out"
-            )
+            raise UsageError(f"property {requested} needs another reading; add --reading {setting}")
     if protocol == OVERLAY and not properties:
         available = [
             p for p in available if not_applicable(PROPERTIES[p], KNOWN_PROTOCOLS[protocol]) is None
@@ -218,8 +214,8 @@ def overlay_only(scenario: Scenario) -> Scenario:
     """Return the scenario without clients, events and client moves. Raises UsageError."""
     if scenario.overlay is None:
         raise UsageError(
-            f"protocol {OVERLAY} is an overlay by messages, with nothing on top: give the scenario"
-            ' one by [overlay] kind = "heartbeat", or choose another protocol'
+            f"protocol {OVERLAY} checks only the heartbeat overlay, and this scenario has none;"
+            ' add [overlay] kind = "heartbeat", or choose another protocol'
         )
     kept = {move.id: move for move in scenario.moves if move.link or move.broker}
     predecessors = {move.id: move.after for move in scenario.moves}
@@ -276,4 +272,4 @@ def _move_kind(move: Move) -> str:
 
 def _require_known(kind: str, name: str, choices: Mapping[str, object] | tuple[str, ...]) -> None:
     if name not in choices:
-        raise UsageError(f"no {kind} is called {name!r}; choose from {', '.join(choices)}")
+        raise UsageError(f"unknown {kind} {name!r}; choose from {', '.join(choices)}")

@@ -40,7 +40,7 @@ def load_scenario(name: str) -> Scenario:
     if name not in library:
         files = [name + suffix for suffix in (".py", ".toml") if exists(name + suffix)]
         near = files or difflib.get_close_matches(name, library, n=1)
-        hint = f"did you mean {near[0]}?" if near else f"bundled are {', '.join(library)}"
+        hint = f"did you mean {near[0]}?" if near else "see `roamcheck list scenarios`"
         raise FileError(
             f"{printable(name)}: no such file and no bundled scenario of that name; {hint}"
         )

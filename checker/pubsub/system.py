@@ -128,7 +128,7 @@ class ScenarioSystem(System):
         for step in (model.steps[index] for index in exploration.unfired):
             move = dict(step.arguments).get("move")
             if step.kind is StepKind.ENVIRONMENT and move is not None:
-                yield f"move {move} ({step.action}) fired in no run: its guard never holds"
+                yield f"move {move} ({step.action}) never fires: its guard is always false"
         if exploration.counts.waiting_cycles:
             yield (
                 "the protocol can run forever while the remaining moves wait for quiescence;"
@@ -188,7 +188,7 @@ class ScenarioSystem(System):
             raise UsageError(f"{self.name}: {why}")
         if self.config.protocol == OVERLAY:
             raise UsageError(
-                f"{self.name}: an overlay alone has no nodes that run: add --protocol mft-pubsub"
+                f"{self.name}: a bare overlay cannot run over sockets; add --protocol mft-pubsub"
             )
         return self.assuming(world="real", notice="apart", bounce="later", client_links="queued")
 
@@ -196,7 +196,7 @@ class ScenarioSystem(System):
         plain = self.node_config()
         name, _, only = (mutant or "").partition("@")
         if only and only not in plain.layout.nodes:
-            raise UsageError(f"--mutant {mutant}: the scenario has no {only}")
+            raise UsageError(f"--mutant {mutant}: the scenario has no node {only}")
         mutated = replace(self, mutant=name).node_config() if name else plain
         return {node: mutated if only in ("", node) else plain for node in plain.layout.nodes}
 

@@ -123,7 +123,7 @@ def test_options_override_the_file(tmp_path):
         (["scenarios", "show", "n" * 300 + ".toml"], ["File name too long"]),
         (
             ["check", "free-star", "--protocol", "mqtt"],
-            ["no protocol is called 'mqtt'", "mft-pubsub"],
+            ["unknown protocol 'mqtt'", "mft-pubsub"],
         ),
         (["check", "free-star", "--property", "speed"], ["no property is called 'speed'"]),
         (["check", "free-star", "--reading", "queue"], ["give NAME=VALUE"]),
@@ -350,7 +350,7 @@ def test_unwritable_trace_folder_is_reported_before_the_search(tmp_path):
     (tmp_path / "afile").write_text("")
     result = roamcheck("check", "child-above-parent", "--traces", "afile", cwd=tmp_path)
     assert result.returncode == 2
-    assert_one_line_error(result, "afile", "name a folder")
+    assert_one_line_error(result, "afile", "name a writable folder")
 
 
 def test_scenarios_with_the_same_name_get_separate_trace_files(tmp_path):
@@ -399,7 +399,7 @@ def test_os_error_exits_70_and_prints_a_traceback_only_with_debug(debug, monkeyp
     *stack, line = capsys.readouterr().err.splitlines()
     assert exited.value.code == 70
     assert line.startswith(
-        "roamcheck: error: roamcheck itself failed, which says nothing of the protocol: OSError:"
+        "roamcheck: error: internal or system error, not a verdict: OSError:"
         " [Errno 28] No space left"
     )
     assert any("in broken" in line for line in stack) == debug == bool(stack)

@@ -106,7 +106,7 @@ def test_scenario_with_an_unsupported_move_is_a_collection_error(scenario):
     (scenario.path / "mine.toml").write_text(
         SCENARIO + '\n[expect]\nprotocol = "phoenix"\n', encoding="utf-8"
     )
-    assert "mine.toml: nothing can be expected: phoenix does not know migrate" in stdout_of(
+    assert "mine.toml: cannot be checked: phoenix does not know migrate" in stdout_of(
         scenario.runpytest_inprocess(*QUIET)
     )
 
@@ -177,7 +177,7 @@ def test_unwritable_trace_folder_fails_the_test(pytester):
         ),
         (
             'roamcheck("child-above-parent", protocol="modula").holds()',
-            "no protocol is called 'modula'; choose from simple-routing, ",
+            "unknown protocol 'modula'; choose from simple-routing, ",
         ),
         (
             'roamcheck("child-above-parent", reading={"queue": "x"}).holds()',
@@ -205,10 +205,10 @@ def test_unwritable_trace_folder_fails_the_test(pytester):
         ),
         (
             'roamcheck("child-above-parent", protocol="phoenix").holds()',
-            "is no scenario for this protocol: phoenix does not know migrate",
+            "does not apply to this protocol: phoenix does not know migrate",
         ),
-        ('roamcheck("child-above-parent").violated()', "violated: name a property"),
-        ("roamcheck().holds()", "which scenario?"),
+        ('roamcheck("child-above-parent").violated()', "violated() needs at least one property"),
+        ("roamcheck().holds()", "missing model"),
         (
             'roamcheck("child-above-parent", max_states=9).holds("no-duplicate")',
             "neither proved nor refuted, and was expected to hold: the first 9 states",
@@ -345,9 +345,10 @@ def test_no_such_step(roamcheck):
     )
     result = pytester.runpytest_subprocess(*QUIET)
     result.assert_outcomes(passed=1, failed=2)
-    assert "test_forgotten calls roamcheck and claims nothing" in stdout_of(result)
-    assert "deliver(b1, s) cannot happen; these can: tell(b1, news), walk(s, b1, b2)" in stdout_of(
-        result
+    assert "test_forgotten asserts nothing about its model" in stdout_of(result)
+    assert (
+        "deliver(b1, s) is not enabled; enabled steps: tell(b1, news), walk(s, b1, b2)"
+        in stdout_of(result)
     )
 
 
@@ -359,7 +360,7 @@ def test_saved_counterexample_is_replayed_before_searching(pytester):
     first = pytester.runpytest_subprocess(*QUIET, *traces)
     again = pytester.runpytest_subprocess(*QUIET, *traces)
     assert "once is violated, and was expected to hold" in stdout_of(first)
-    assert "once is still violated, by the run that was kept" in stdout_of(again)
+    assert "once is still violated by the saved counterexample" in stdout_of(again)
     pytester.makepyfile(cafe=CAFE.replace("(*self.got, event)", "(*{*self.got, event},)"))
     pytester.runpytest_subprocess(*QUIET, *traces).assert_outcomes(passed=1)
 
@@ -439,6 +440,6 @@ def test_summary_counts_assertions_that_passed_by_sampling_only(pytester, monkey
     result = pytester.runpytest_inprocess(*QUIET)
     result.assert_outcomes(passed=1)
     assert (
-        "roamcheck: 2 claims that a property holds: no violation was found by the engine search,"
-        " which proves nothing" in stdout_of(result)
+        "roamcheck: 2 holds() assertions passed by sampling only, which is not a proof"
+        in stdout_of(result)
     )

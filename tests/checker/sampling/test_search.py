@@ -560,8 +560,8 @@ def test_search_exit_codes(args: list[str], code: int, tmp_path: Path) -> None:
             ["hunt-far-move", "--guide", "z3", "--reach", "b3 migrates", "--strategy", "swarm"],
             "--strategy is no option of --guide z3",
         ),
-        (["hunt-far-move", "--database", "afile"], "name a folder"),
-        (["hunt-far-move", "--traces", "afile"], "name a folder"),
+        (["hunt-far-move", "--database", "afile"], "name a writable folder"),
+        (["hunt-far-move", "--traces", "afile"], "name a writable folder"),
     ],
 )
 def test_search_rejects_bad_input_in_one_line(

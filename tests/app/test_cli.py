@@ -125,8 +125,8 @@ def test_options_override_the_file(tmp_path):
             ["check", "free-star", "--protocol", "mqtt"],
             ["unknown protocol 'mqtt'", "mft-pubsub"],
         ),
-        (["check", "free-star", "--property", "speed"], ["no property is called 'speed'"]),
-        (["check", "free-star", "--reading", "queue"], ["give NAME=VALUE"]),
+        (["check", "free-star", "--property", "speed"], ["unknown property 'speed'"]),
+        (["check", "free-star", "--reading", "queue"], ["expected NAME=VALUE"]),
         (
             ["check", "free-star", "--reading", "queue=none"],
             ["reading queue has no value 'none'", "per-entry, per-subscriber"],
@@ -227,7 +227,7 @@ def test_check_warns_about_a_move_that_never_fires(tmp_path):
     )
     (tmp_path / "mine.toml").write_text(text)
     result = roamcheck("check", "mine.toml", "--json", "-", cwd=tmp_path)
-    assert "move stuck (attach) fired in no run" in result.stderr
+    assert "move stuck (attach) never fires" in result.stderr
 
 
 @pytest.mark.parametrize("form", ["text", "mermaid", "itf"])

@@ -188,7 +188,7 @@ def test_killed_jvm_gives_one_warning_and_a_resumable_checkpoint(tmp_path):
     _, stderr = search.communicate(timeout=300)
     assert stderr.splitlines() == [
         "roamcheck: warning: free-crash: the search ended early: Spark: the Java side has ended;"
-        " --resume goes on from the last level"
+        " --resume continues from the last level"
     ]
     again = run(*args, "--resume", cwd=tmp_path, stdout=subprocess.PIPE)
     assert (search.returncode, again.returncode) == (3, 1)

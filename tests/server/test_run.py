@@ -110,7 +110,7 @@ def test_the_table_stands_beside_what_check_says(tmp_path: Path) -> None:
         (["broker-migration", "--fault", "rain=1"], "there are half-open=200ms"),
         (["broker-migration", "--mutant", "none@b1"], "no mutant is called 'none'"),
         (["broker-migration", "--mutant", "tr19-1-l34-no-flush@b9"], "the scenario has no node b9"),
-        (["broker-migration", "--protocol", "phoenix"], "phoenix does not know migrate"),
+        (["broker-migration", "--protocol", "phoenix"], "phoenix does not support migrate"),
         (
             [str(EXAMPLES / "cafe.py"), "--protocol", "phoenix"],
             "--protocol applies only to TOML scenarios",

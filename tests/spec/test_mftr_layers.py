@@ -148,9 +148,7 @@ def test_what_is_repeated_is_told_by_its_number_alone(monkeypatch: pytest.Monkey
 def test_repeats_need_acknowledged_links() -> None:
     with pytest.raises(
         UsageError,
-        match=(
-            "nothing is repeated unless links are acknowledged: add --reading acknowledged-links=on"
-        ),
+        match=("--repeats needs acknowledged links: add --reading acknowledged-links=on"),
     ):
         ideal_config(load_scenario("free-star"), protocol=REPAIRED, repeats=1)
 

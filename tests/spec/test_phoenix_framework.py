@@ -80,7 +80,7 @@ def test_the_scenario_says_it_of_one_move() -> None:
         assert getattr(found.stats, count) == getattr(other.stats, count)
     assert isinstance(found.verdicts["no-replay"], Violated)
     why = make_config(one, protocol="modular").why_not_applicable()
-    assert why == "modular does not know attach-without-replay"
+    assert why == "modular does not support attach-without-replay"
 
 
 def test_a_file_says_it_with_replay() -> None:

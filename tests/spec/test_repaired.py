@@ -103,7 +103,7 @@ def test_its_layers_and_its_invariant_asked_of_another_protocol_are_refused_in_o
         ideal_config(scenario, protocol="mft-pubsub", reading={"custody": "on"})
     with pytest.raises(
         UsageError,
-        match="property arrow is an invariant of mft-pubsub-r alone, not of modular: leave it out",
+        match="property arrow applies only to mft-pubsub-r, not to modular",
     ):
         ideal_config(scenario, protocol="modular", properties=("arrow",))
     assert "arrow" not in ideal_config(scenario, protocol="modular").properties

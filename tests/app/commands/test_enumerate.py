@@ -214,7 +214,7 @@ def test_mutant_cases_cover_every_algorithm() -> None:
         (("--protocol", "nosuch"), ("nosuch",)),
         (("--engine", "reference"), ("--engine tabled",)),
         (("--first",), ("--first",)),
-        (("--traces", os.devnull + "/traces"), ("no files can be written there",)),
+        (("--traces", os.devnull + "/traces"), ("cannot write files here",)),
     ],
 )
 def test_enumerate_rejects_bad_input_in_one_line(

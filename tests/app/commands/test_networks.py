@@ -87,7 +87,7 @@ def test_killed_search_resumes_from_its_checkpoint(tmp_path: Path) -> None:
         (None, ("--set", "x=1"), "cafe has no parameter 'x'; choose from losses"),
         (None, ("--set", "losses=two"), "cafe: parameter losses must be a number, got 'two'"),
         (PHONE, ("--set", "x=1"), "call has no parameter 'x'; it has none"),
-        (None, ("--set", "x"), "give NAME=VALUE"),
+        (None, ("--set", "x"), "expected NAME=VALUE"),
         (None, ("--property", "nonsense"), "choose from once, arrives"),
         (None, ("--protocol", "modular"), "--protocol applies only to TOML scenarios"),
     ],

@@ -106,7 +106,7 @@ def test_scenario_with_an_unsupported_move_is_a_collection_error(scenario):
     (scenario.path / "mine.toml").write_text(
         SCENARIO + '\n[expect]\nprotocol = "phoenix"\n', encoding="utf-8"
     )
-    assert "mine.toml: cannot be checked: phoenix does not know migrate" in stdout_of(
+    assert "mine.toml: cannot be checked: phoenix does not support migrate" in stdout_of(
         scenario.runpytest_inprocess(*QUIET)
     )
 
@@ -197,7 +197,7 @@ def test_unwritable_trace_folder_fails_the_test(pytester):
         ),
         (
             'roamcheck("child-above-parent").holds("deliverd")',
-            "no property is called 'deliverd'; choose from well-formed, ",
+            "unknown property 'deliverd'; choose from well-formed, ",
         ),
         (
             'roamcheck("child-above-parent", protocol="modular").holds("timestamp-bound")',
@@ -205,7 +205,7 @@ def test_unwritable_trace_folder_fails_the_test(pytester):
         ),
         (
             'roamcheck("child-above-parent", protocol="phoenix").holds()',
-            "does not apply to this protocol: phoenix does not know migrate",
+            "does not apply to this protocol: phoenix does not support migrate",
         ),
         ('roamcheck("child-above-parent").violated()', "violated() needs at least one property"),
         ("roamcheck().holds()", "missing model"),

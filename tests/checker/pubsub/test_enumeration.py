@@ -125,7 +125,7 @@ def test_every_move_fires_in_some_run() -> None:
     bounds = Bounds((Size(4, 2, moves=2),), ALL_KINDS)
     for c in islice(enumerate_scenarios(bounds), 0, 2000, 100):
         result = check(load(to_scenario(c), world="ideal"))
-        assert not [warning for warning in result.warnings if "fired in no run" in warning], c
+        assert not [warning for warning in result.warnings if "never fires" in warning], c
 
 
 @pytest.mark.parametrize(

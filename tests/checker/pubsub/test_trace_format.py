@@ -267,7 +267,7 @@ def parse_error(text: str, where: str = "t.jsonl") -> str:
         (
             1,
             lambda d: d.update(protocol="phoenix"),
-            'protocol = "phoenix": phoenix does not know migrate',
+            'protocol = "phoenix": phoenix does not support migrate',
         ),
         (1, lambda d: d.update(protocol=["modular"]), 'protocol = ["modular"]: no such choice'),
         (

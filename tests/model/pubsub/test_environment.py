@@ -543,7 +543,7 @@ def test_a_scenario_with_a_move_that_the_protocol_does_not_know_is_not_applicabl
     data = Run(moves=moves, free=free).world.scenario
     assert unsupported_moves(data, PROTOCOLS[protocol]) == unknown
     why = ideal_config(data, protocol=protocol).why_not_applicable()
-    assert why == (f"{protocol} does not know {', '.join(unknown)}" if unknown else None)
+    assert why == (f"{protocol} does not support {', '.join(unknown)}" if unknown else None)
 
 
 # ---- debts ---------------------------------------------------------------------------------------

@@ -291,5 +291,5 @@ def test_what_is_asked_in_no_state_is_not_said_to_hold() -> None:
     """The ball flies for ever, so that nothing is quiescent."""
     quiet = Property("quiet", PropertyKind.QUIESCENT, (Predicate((0,), lambda _: None),))
     assert explore_with_vacuity(reference.explore, ping_pong(quiet)).verdicts["quiet"] == Unknown(
-        "it was asked in no state: no run comes to rest"
+        "not checked: no state is quiescent"
     )

@@ -281,7 +281,7 @@ def test_a_full_disk_ends_the_search_with_what_was_found(tmp_path: Path) -> None
     record = json.loads(ran.stdout)
     assert (ran.returncode, record["complete"]) == (1, False)
     assert record["properties"]["well-formed"]["verdict"] == "holds-within"
-    assert ".bin: File too large; --resume goes on from the last level" in ran.stderr
+    assert ".bin: File too large; --resume continues from the last level" in ran.stderr
     assert json.loads(check(*words, "--resume", cwd=tmp_path).stdout)["states"] == 88_389
 
 
@@ -289,7 +289,7 @@ def test_a_full_disk_ends_the_search_with_what_was_found(tmp_path: Path) -> None
     ("words", "said"),
     [
         (["peers-b", "--resume"], "--resume needs a folder: name it with --checkpoint DIR"),
-        (["peers-b", "peers-c", "--checkpoint", "here"], "--checkpoint is for one model"),
+        (["peers-b", "peers-c", "--checkpoint", "here"], "--checkpoint needs a single MODEL"),
         (
             ["peers-b", "--checkpoint", "here", "--engine", "reference"],
             "--checkpoint is an option of --engine tabled",
@@ -298,7 +298,7 @@ def test_a_full_disk_ends_the_search_with_what_was_found(tmp_path: Path) -> None
             ["peers-b", "--debug", "--engine", "reference"],
             "--debug is an option of --engine tabled",
         ),
-        (["peers-b", "--max-memory", "12"], "'12' is no size: write 4G or 800M"),
+        (["peers-b", "--max-memory", "12"], "expected a size such as 4G or 800M, got '12'"),
         (["peers-b", "--max-memory", "10M"], "10 MiB is less than the search needs to start"),
         (
             ["peers-b", "--checkpoint", "file/here"],

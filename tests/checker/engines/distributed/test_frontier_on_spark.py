@@ -166,7 +166,7 @@ def test_a_process_begun_meanwhile_begins_a_spark_of_its_own(session: Any) -> No
         (["--workers", "2"], "--workers is an option of --engine tabled"),
         (["--counts"], "--counts is an option of --engine tabled and --engine reference"),
         (["--master", "mesos://here"], "--master mesos://here: no Spark master; write local"),
-        (["--conf", "spark.memory"], "--conf 'spark.memory': give NAME=VALUE"),
+        (["--conf", "spark.memory"], "--conf 'spark.memory': expected NAME=VALUE"),
     ],
 )
 def test_options_that_make_no_sense(

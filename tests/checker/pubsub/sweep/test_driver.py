@@ -500,7 +500,7 @@ def _text(name: str) -> str:
         ),
         (
             ("figure-1b", "--out", "out", "--conf", "x", "--master", "local[1]"),
-            "--conf 'x': give NAME=VALUE",
+            "--conf 'x': expected NAME=VALUE",
         ),
         (("figure-1b", "--out", "out", "--master", "sprak"), "--master sprak: no Spark master"),
         (("--out", "out"), "name SCENARIOs, or give --generate N"),

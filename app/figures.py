@@ -1,4 +1,4 @@
-"""Figures of what a sweep found; the same numbers give the same files."""
+"""Plots of sweep results. Equal data produces identical files."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from roamcheck.spec.errors import (
 
 Row = Mapping[str, Any]
 FORMATS = ("svg", "png")
-MOST = 60  # bars of the figure of rates
+MAX_RATE_BARS = 60
 
 
-def draw(folder: Path, verdicts: Sequence[Row], rates: Sequence[Row]) -> list[Path]:
-    """Write the figures of a sweep; the files.  Raises FileError, EngineSetupError."""
-    figures = {"verdicts": lambda: shares(verdicts)}
-    return saved(folder, figures | ({"rates": lambda: intervals(rates)} if rates else {}))
+def draw_sweep_figures(folder: Path, verdicts: Sequence[Row], rates: Sequence[Row]) -> list[Path]:
+    """Write a sweep's figures and return their paths. Raises FileError, EngineSetupError."""
+    figures = {"verdicts": lambda: plot_verdicts(verdicts)}
+    return saved(folder, figures | ({"rates": lambda: plot_rates(rates)} if rates else {}))
 
 
 def saved(folder: Path, figures: Mapping[str, Callable[[], Any]]) -> list[Path]:
-    """Write figures into the folder; the files.  Raises FileError, EngineSetupError."""
+    """Save each figure as SVG and PNG and return the paths. Raises FileError, EngineSetupError."""
     try:
         import matplotlib
     except ModuleNotFoundError:
@@ -40,13 +40,13 @@ def saved(folder: Path, figures: Mapping[str, Callable[[], Any]]) -> list[Path]:
         folder.mkdir(parents=True, exist_ok=True)
         for name, make in figures.items():
             figure = make()
-            for form in FORMATS:
-                path = folder / f"{name}.{form}"
+            for extension in FORMATS:
+                path = folder / f"{name}.{extension}"
                 figure.savefig(
                     path,
                     dpi=150,
                     bbox_inches="tight",
-                    metadata={"Date": None} if form == "svg" else {"Software": None},
+                    metadata={"Date": None} if extension == "svg" else {"Software": None},
                 )
                 written.append(path)
     except OSError as error:
@@ -56,21 +56,22 @@ def saved(folder: Path, figures: Mapping[str, Callable[[], Any]]) -> list[Path]:
     return written
 
 
-def shares(verdicts: Sequence[Row]) -> Any:
-    """A field for each property, protocol, set of readings and radio: in which
-    part of the jobs the property is violated.
-    """
+def plot_verdicts(verdicts: Sequence[Row]) -> Any:
+    """Return a heat map of the fraction of jobs that violate each property, by configuration."""
     from matplotlib.figure import Figure
 
     columns = sorted({(row["protocol"], row["readings"], row["radio"]) for row in verdicts})
     rows = list(dict.fromkeys(row["property"] for row in verdicts))
-    violated, asked = dict[Any, int](), dict[Any, int]()
+    violated, applicable = dict[Any, int](), dict[Any, int]()
     for row in verdicts:
         key = row["property"], (row["protocol"], row["readings"], row["radio"])
         violated[key] = violated.get(key, 0) + row["violated"]
-        asked[key] = asked.get(key, 0) + row["jobs"] - row["not_applicable"]
+        applicable[key] = applicable.get(key, 0) + row["jobs"] - row["not_applicable"]
     table = [
-        [violated[row, c] / asked[row, c] if asked.get((row, c)) else float("nan") for c in columns]
+        [
+            violated[row, c] / applicable[row, c] if applicable.get((row, c)) else float("nan")
+            for c in columns
+        ]
         for row in rows
     ]
     figure = Figure(figsize=(2 + 0.42 * max(len(columns), 4), 1.2 + 0.28 * max(len(rows), 4)))
@@ -83,40 +84,40 @@ def shares(verdicts: Sequence[Row]) -> Any:
         range(len(columns)), [" ".join(column) for column in columns], rotation=60, ha="right"
     )
     axes.set_yticks(range(len(rows)), rows)
-    for y, of_property in enumerate(table):
-        for x, share in enumerate(of_property):
-            if share == share:  # not where nothing was asked
+    for y, fractions in enumerate(table):
+        for x, fraction in enumerate(fractions):
+            if fraction == fraction:  # NaN where no job applies
                 axes.text(
                     x,
                     y,
-                    f"{share:.0%}",
+                    f"{fraction:.0%}",
                     ha="center",
                     va="center",
                     fontsize=5,
-                    color="white" if share > 0.6 else "black",
+                    color="white" if fraction > 0.6 else "black",
                 )
     figure.colorbar(image, ax=axes, label="part of the explored jobs that violate it")
     return figure
 
 
-def intervals(rates: Sequence[Row]) -> Any:
-    """A bar for each kind of search in which something was found: the part of the
-    seeds that found it, with its 95 % interval.
-    """
+def plot_rates(rates: Sequence[Row]) -> Any:
+    """Return a plot of the non-zero violation rates with their 95% confidence intervals."""
     from matplotlib.figure import Figure
 
-    shown = sorted((row for row in rates if row["violated"]), key=lambda row: -row["rate"])[:MOST]
+    shown = sorted((row for row in rates if row["violated"]), key=lambda row: -row["rate"])[
+        :MAX_RATE_BARS
+    ]
     figure = Figure(figsize=(6, 1 + 0.18 * max(len(shown), 4)))
     axes = figure.add_subplot()
-    places = range(len(shown))
-    middle = [row["rate"] for row in shown]
+    positions = range(len(shown))
+    centres = [row["rate"] for row in shown]
     errors = [
         [max(0.0, row["rate"] - row["low"]) for row in shown],
         [max(0.0, row["high"] - row["rate"]) for row in shown],
     ]
-    axes.errorbar(middle, places, xerr=errors, fmt="o", markersize=3, capsize=2, linewidth=1)
+    axes.errorbar(centres, positions, xerr=errors, fmt="o", markersize=3, capsize=2, linewidth=1)
     axes.set_yticks(
-        places,
+        positions,
         [
             f"{row['property']} {row['protocol']} {row['readings']} {row['radio']}"
             f" ({row['searches']})"

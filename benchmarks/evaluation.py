@@ -16,7 +16,7 @@ from pathlib import Path
 
 from roamcheck.app.commands.evaluate import group_by_cell, save_figures
 from roamcheck.app.commands.radio_simulation import medians
-from roamcheck.checker.sweeps.grid import done
+from roamcheck.checker.sweeps.grid import read_results
 from roamcheck.simulator.parameters import CONFIGURATIONS
 
 ROOT = Path(__file__).parent.parent
@@ -25,7 +25,7 @@ SHOWN = ("figure-5-delivery-rate", "figure-9-messages")
 
 
 def main() -> None:
-    found = [record for folder in sys.argv[1:] for record in done(Path(folder))]
+    found = [record for folder in sys.argv[1:] for record in read_results(Path(folder))]
     together = group_by_cell(found)
     rows = [
         {

@@ -41,11 +41,11 @@ from roamcheck.checker.pubsub.enumeration.space import (
     Size,
     to_scenario,
 )
-from roamcheck.checker.pubsub.sweep.driver import Runner, Work, in_this_process, sweep
-from roamcheck.checker.pubsub.sweep.folder import Folder
-from roamcheck.checker.pubsub.sweep.jobs import Axes, Budget, Job, Radio, Source, questions
-from roamcheck.checker.pubsub.sweep.spark_executor import SETTINGS, on_spark
-from roamcheck.checker.pubsub.sweep.worker import known
+from roamcheck.checker.pubsub.sweep.driver import ChunkRunner, ChunkTask, run_in_process, run_sweep
+from roamcheck.checker.pubsub.sweep.folder import SweepFolder
+from roamcheck.checker.pubsub.sweep.jobs import Axes, Job, JobLimits, Radio, Source, make_jobs
+from roamcheck.checker.pubsub.sweep.spark_executor import SETTINGS, spark_runner
+from roamcheck.checker.pubsub.sweep.worker import worker_caches
 from roamcheck.checker.spark.session import spark_session
 
 RESULTS = Path(__file__).parent / "results" / "sweeps.json"
@@ -57,7 +57,7 @@ AXES = Axes(
     ("printed", "amended"),
     radios=(Radio("reliable", 0), Radio("detected", 1), Radio("silent", 1)),
 )
-BUDGET = Budget(max_states=20_000, seeds=(0,), examples=50)
+BUDGET = JobLimits(max_states=20_000, seeds=(0,), examples=50)
 CORES = 2
 STARTS = 3  # of the command, of which the median is told
 # of the command whose first result is waited for
@@ -76,25 +76,25 @@ def sources(every: int) -> Iterator[Source]:
             )
 
 
-def timed(folder: Path, jobs: Sequence[Job], run: Runner) -> tuple[float, Folder]:
+def timed(folder: Path, jobs: Sequence[Job], run: ChunkRunner) -> tuple[float, SweepFolder]:
     """Seconds that the work takes, and its folder."""
-    found = Folder(folder)
-    found.begin({"benchmark": "sweeps"}, jobs, False)
+    found = SweepFolder(folder)
+    found.prepare({"benchmark": "sweeps"}, jobs, False)
     began = time.perf_counter()
-    sweep(Work(found, BUDGET), jobs, run, lambda phase, text: None)
+    run_sweep(ChunkTask(found, BUDGET), jobs, run, lambda phase, text: None)
     return time.perf_counter() - began, found
 
 
-def alone(folder: Path, jobs: Sequence[Job]) -> tuple[float, float, Folder]:
+def alone(folder: Path, jobs: Sequence[Job]) -> tuple[float, float, SweepFolder]:
     """Seconds in one process, on the clock and of the processor, and its folder."""
     used = time.process_time()
-    seconds, found = timed(folder, jobs, in_this_process)
+    seconds, found = timed(folder, jobs, run_in_process)
     used = time.process_time() - used
     print(f"one process: {seconds:.1f} s, {used:.1f} s of the processor", flush=True)
     return seconds, used, found
 
 
-def compared(folder: Folder) -> tuple[list[dict[str, Any]], float]:
+def compared(folder: SweepFolder) -> tuple[list[dict[str, Any]], float]:
     """All rows without their seconds, and the sum of those."""
     rows = [*folder.rows("jobs"), *folder.rows("violations")]
     return rows, sum(row.pop("seconds", 0.0) for row in rows)
@@ -139,7 +139,7 @@ def first_result(master: str) -> tuple[float, float]:
         process = subprocess.Popen(words, cwd=scratch, stdout=subprocess.DEVNULL)
         first = None
         while process.poll() is None:
-            if first is None and Folder(Path(scratch) / "out").done():
+            if first is None and SweepFolder(Path(scratch) / "out").finished_chunks():
                 first = time.perf_counter() - began
             time.sleep(0.02)
         whole = time.perf_counter() - began
@@ -149,19 +149,19 @@ def first_result(master: str) -> tuple[float, float]:
 
 def measure(every: int, master: str) -> dict[str, Any]:
     """All of it."""
-    jobs = list(questions(sources(every), AXES))
+    jobs = list(make_jobs(sources(every), AXES))
     print(f"{len(jobs):,} questions", flush=True)
-    known()
+    worker_caches()
     with tempfile.TemporaryDirectory() as scratch:
         before, used, plain = alone(Path(scratch) / "plain", jobs)
         rows, _ = compared(plain)
         done = sum("outcome" in row for row in rows)
         began = time.perf_counter()
-        with spark_session(master, SETTINGS, quick=True) as session:
+        with spark_session(master, SETTINGS, fast_start=True) as session:
             start = time.perf_counter() - began
-            warm, _ = timed(Path(scratch) / "warm", jobs[: 4 * CORES], on_spark(session))
+            warm, _ = timed(Path(scratch) / "warm", jobs[: 4 * CORES], spark_runner(session))
             used_by_all = processor()
-            together, folder = timed(Path(scratch) / "spark", jobs, on_spark(session))
+            together, folder = timed(Path(scratch) / "spark", jobs, spark_runner(session))
             used_by_all = processor() - used_by_all
         again, seconds = compared(folder)
         assert again == rows, "the rows differ"
@@ -204,7 +204,7 @@ def measure(every: int, master: str) -> dict[str, Any]:
     }
 
 
-def condensed(folder: Folder) -> dict[str, Any]:
+def condensed(folder: SweepFolder) -> dict[str, Any]:
     """By protocol, readings, radio and property: of how many scenarios, how many violate it, and
     how many are undecided.
 
@@ -256,7 +256,7 @@ def main() -> None:
     parser.add_argument("--table", metavar="DIR", type=Path)
     given = parser.parse_args()
     if given.table:
-        table = condensed(Folder(given.table))
+        table = condensed(SweepFolder(given.table))
         rows = ",\n".join(json.dumps(row) for row in table.pop("rows"))
         TABLE.write_text(f'{json.dumps(table)[:-1]}, "rows": [\n{rows}\n]}}\n', encoding="utf-8")
         return

@@ -33,7 +33,7 @@ from .radio_simulation import (
     published_metrics,
     run_record,
 )
-from .sweep import need_parquet
+from .sweep import require_pyarrow
 
 PROTOCOLS = ("mft-pubsub", "mft-pubsub amended", "mft-pubsub-r", "aodv")
 Cell = tuple[str, str, str]  # configuration, speed, protocol
@@ -91,7 +91,7 @@ def evaluate(
 
     Exit code: 0 all was run, 2 bad input, 130 interrupted; what is finished is kept.
     """
-    need_parquet()
+    require_pyarrow()
     lines, folder = report.JsonLines(json_to), Path(out)
     try:
         points = grid_points(
@@ -134,7 +134,7 @@ def grid_points(
         "speed": speeds,
         "protocol": protocols,
     }
-    return grid.grid(axes)
+    return grid.expand_grid(axes)
 
 
 def config_at(
@@ -177,7 +177,7 @@ def run_missing(
     missing = [point for point in points if point not in finished]
     try:
         with report.counting("runs", len(missing)) as count:
-            results = grid.answers(
+            results = grid.evaluate_points(
                 partial(run_point, *overrides), missing, folder, master, master != "none"
             )
             for number, record in enumerate(results if missing else (), 1):

@@ -53,7 +53,7 @@ def sweep_grid(
         "applies only to TOML scenarios",
     )
     warn_unused([*SAMPLING_OPTIONS, "yes"], "on a sweep of a Python model; see `roamcheck search`")
-    combinations, conf = grid.grid(params), parse_assignments(options["conf"], "--conf")
+    combinations, conf = grid.expand_grid(params), parse_assignments(options["conf"], "--conf")
     with report.redirect_model_output():
         system = api.load(target, params=as_params(combinations[0])).select(options["properties"])
         if system.selected:
@@ -80,7 +80,7 @@ def sweep_grid(
     try:
         with report.redirect_model_output(), report.counting("combinations", len(points)) as count:
             for row in (
-                grid.answers(check, remaining, out, options["master"], on_spark, conf)
+                grid.evaluate_points(check, remaining, out, options["master"], on_spark, conf)
                 if remaining
                 else ()
             ):

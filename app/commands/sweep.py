@@ -1,6 +1,4 @@
-"""`roamcheck sweep`: many scenarios × protocols × readings × assumptions × seeds, on
-Spark or in one process, into a folder of Parquet files.
-"""
+"""`roamcheck sweep`: check many configurations, on Spark or in one process."""
 
 from __future__ import annotations
 
@@ -48,10 +46,10 @@ from .enumerate import (
 )
 
 ALL, NONE = "all", "none"
-SEEDS = 3
-ENUMERATION = (*SIZES, "kinds", "leaders", "unordered", "where", "at_most")
+DEFAULT_SEEDS = 3
+ENUMERATION_BOUNDS = (*SIZES, "kinds", "leaders", "unordered", "where", "at_most")
 
-AXES = (
+AXIS_OPTIONS = (
     click.option(
         "--protocol",
         "protocols",
@@ -114,7 +112,7 @@ AXES = (
         help="Ask only this (repeatable).",
     ),
 )
-BUDGET = (
+LIMIT_OPTIONS = (
     click.option(
         "--max-states",
         type=click.IntRange(min=1),
@@ -126,7 +124,7 @@ BUDGET = (
     click.option(
         "--seeds",
         type=click.IntRange(min=0),
-        default=SEEDS,
+        default=DEFAULT_SEEDS,
         show_default=True,
         metavar="N",
         help="Beyond them, N searches by runs.",
@@ -163,7 +161,7 @@ BUDGET = (
         help="The longest run.",
     ),
 )
-SPARK = (
+SPARK_OPTIONS = (
     click.option(
         "--master",
         metavar="URL",
@@ -178,8 +176,8 @@ SPARK = (
 )
 
 
-def options_of(*groups: tuple[Callable[..., Any], ...]) -> Callable[..., Any]:
-    """A decorator that adds all of them, in order."""
+def add_options(*groups: tuple[Callable[..., Any], ...]) -> Callable[..., Any]:
+    """Return a decorator that adds the given groups of click options, in order."""
 
     def add(command: Callable[..., Any]) -> Callable[..., Any]:
         for option in reversed([option for group in groups for option in group]):
@@ -207,7 +205,7 @@ def options_of(*groups: tuple[Callable[..., Any], ...]) -> Callable[..., Any]:
     is_flag=True,
     help="Go on with the sweep that is in DIR; what is done is not done again.",
 )
-@options_of(SPARK, AXES, BUDGET)
+@add_options(SPARK_OPTIONS, AXIS_OPTIONS, LIMIT_OPTIONS)
 @click.option(
     "--generate",
     type=click.IntRange(1, 1_000_000),
@@ -231,25 +229,27 @@ def sweep(
     json_to: str | None,
     **options: Unpack[SweepOptions],
 ) -> None:
-    """Ask every SCENARIO (a file, a folder of them, a bundled name, or `bundled` for all) under all
-    combinations of what is given; or a protocol of one's own, FILE.py, under all that --set says.
+    """Check many scenarios, or one Python model, under every combination of options.
 
-    Each job is explored to its end, or within --max-states and then searched by runs of several
-    seeds.  The results are Parquet files in DIR, which `roamcheck report DIR` reads.
-    For FILE.py there are no seeded runs, and the results go to DIR/grid.jsonl instead.
+    SCENARIO is a TOML file, a folder of them, a bundled name, or `bundled` for all. Each
+    configuration is explored up to --max-states; if it has more states, seeded random searches
+    follow. The results are Parquet files in DIR, which `roamcheck report DIR` summarizes.
 
-    Exit code: 0 all hold, 1 something is violated, 2 bad input, 3 undecided, 130 interrupted;
-    what is finished is kept.
+    A Python model, FILE.py, is checked for every combination of the --set values. It gets no random
+    searches, and the results go to DIR/grid.jsonl.
+
+    Exit code: 0 all hold, 1 violation, 2 bad input, 3 undecided, 130 interrupted (finished jobs are
+    kept).
     """
     from roamcheck.app import report
 
-    need_parquet()
-    from roamcheck.checker.pubsub.sweep.driver import outcomes
-    from roamcheck.checker.pubsub.sweep.folder import Folder
+    require_pyarrow()
+    from roamcheck.checker.pubsub.sweep.driver import count_outcomes
+    from roamcheck.checker.pubsub.sweep.folder import SweepFolder
 
     if not scenarios and options["generate"] is None and not options["enumerating"]:
         raise click.UsageError("name SCENARIOs, or give --generate N, or --enumerate and bounds")
-    lines, began = report.JsonLines(json_to), monotonic()
+    lines, start_time = report.JsonLines(json_to), monotonic()
     if options["master"] == NONE:
         warn_unused(["conf"], "with --master none")
     if any(map(loader.takes_params, scenarios)):
@@ -279,104 +279,106 @@ def sweep(
     if not options["enumerating"]:
         reject_enumeration_bounds(*(("brokers", "subscribers") if options["generate"] else ()))
     code: ExitCode | None = None
-    folder = Folder(Path(out).absolute())
-    jobs, code = gather(scenarios, options)
+    folder = SweepFolder(Path(out).absolute())
+    jobs, code = collect_jobs(scenarios, options)
     if code is None:
-        code = done(folder, jobs, described(scenarios, options), resume, options)
+        code = execute_sweep(folder, jobs, manifest_options(scenarios, options), resume, options)
     try:
-        found = (
-            outcomes(folder)
+        counts = (
+            count_outcomes(folder)
             if code in (None, ExitCode.INTERRUPTED, ExitCode.UNDECIDED) and folder.path.is_dir()
             else None
         )
-        if found is not None:
+        if counts is not None:
             total = {
                 "out": out,
                 "questions": len(jobs),
                 "complete": code is None,
-                **found.as_record(),
-                "seconds": round(monotonic() - began, 3),
+                **counts.to_json(),
+                "seconds": round(monotonic() - start_time, 3),
             }
             lines.add(total)
             lines.close()
     except FileError as error:
         sys.exit(refuse(error))
-    if found is not None and not lines.quiet:
-        show(out, found, len(jobs), monotonic() - began)
+    if counts is not None and not lines.quiet:
+        print_outcomes(out, counts, len(jobs), monotonic() - start_time)
     if code is ExitCode.INTERRUPTED:
         report.warn("interrupted; what is finished is kept, and --resume goes on from there")
-    sys.exit(found.exit_code if found is not None and code is None else code)
+    sys.exit(counts.exit_code if counts is not None and code is None else code)
 
 
-def need_parquet() -> None:
-    """Exits with one line where pyarrow is not installed."""
+def require_pyarrow() -> None:
+    """Exit with an installation hint if pyarrow is missing."""
     if find_spec("pyarrow") is None:
         sys.exit(refuse(EngineSetupError(f"pyarrow is not installed: {install_hint('spark')}")))
 
 
-# ---- what is asked -------------------------------------------------------------------------------
+# ---- planning ------------------------------------------------------------------------------------
 
 
-def gather(scenarios: tuple[str, ...], options: SweepOptions) -> tuple[list[Any], ExitCode | None]:
-    """The jobs, and what ended the gathering too early."""
-    from roamcheck.checker.pubsub.sweep.jobs import Source, questions
+def collect_jobs(
+    scenarios: tuple[str, ...], options: SweepOptions
+) -> tuple[list[Any], ExitCode | None]:
+    """Return the jobs, and an exit code if collecting them failed or was interrupted."""
+    from roamcheck.checker.pubsub.sweep.jobs import Source, make_jobs
 
     sources: list[Source] = []
 
     def enumerate_all() -> int:
-        found = [Source("enumerated", scenario) for scenario in generate_scenarios(options)]
-        sources.extend(found)
-        return len(found)
+        new_sources = [Source("enumerated", scenario) for scenario in generate_scenarios(options)]
+        sources.extend(new_sources)
+        return len(new_sources)
 
     try:
-        sources += list(given(scenarios, options))
+        sources += list(collect_sources(scenarios, options))
         code = run_enumeration(enumerate_all, options) if options["enumerating"] else None
-        return list(questions(sources, to_axes(options))) if code is None else [], code
+        return list(make_jobs(sources, to_axes(options))) if code is None else [], code
     except RoamcheckError as error:
         return [], refuse(error)
     except KeyboardInterrupt:
         return [], ExitCode.INTERRUPTED
 
 
-def given(scenarios: tuple[str, ...], options: SweepOptions) -> Iterator[Any]:
+def collect_sources(scenarios: tuple[str, ...], options: SweepOptions) -> Iterator[Any]:
     """Yield the named scenarios, then the generated ones."""
     from roamcheck.checker.pubsub.random_scenarios import Bounds
-    from roamcheck.checker.pubsub.sweep.sources import generated, named
+    from roamcheck.checker.pubsub.sweep.sources import generate_sources, load_sources
 
-    yield from named(scenarios)
+    yield from load_sources(scenarios)
     if options["generate"] is not None:
         bounds = Bounds(
             options["generate"], max(2, options["brokers"][-1]), max(1, options["subscribers"][-1])
         )
-        yield from generated(
+        yield from generate_sources(
             bounds, options["seed"], [name or "mft-pubsub" for name in to_axes(options).protocols]
         )
 
 
 def to_axes(options: SweepOptions) -> Any:
-    """Raises UsageError."""
-    from roamcheck.checker.pubsub.sweep.jobs import Axes, to_radio
+    """Return the sweep axes that the options select. Raises UsageError."""
+    from roamcheck.checker.pubsub.sweep.jobs import Axes, parse_radio
 
-    def several(given: tuple[str, ...], every: Any = ()) -> tuple[str | None, ...]:
-        chosen = tuple(every) if ALL in given else given
+    def axis(values: tuple[str, ...], all_values: Any = ()) -> tuple[str | None, ...]:
+        chosen = tuple(all_values) if ALL in values else values
         return tuple(dict.fromkeys(chosen)) or (None,)
 
     return Axes(
-        several(options["protocols"], PROTOCOLS),
-        several(options["readings"], NAMED_SETS),
+        axis(options["protocols"], PROTOCOLS),
+        axis(options["readings"], NAMED_SETS),
         tuple(parse_assignments(options["reading"], "--reading").items()),
-        tuple(WORLDS) if BOTH_WORLDS in options["worlds"] else several(options["worlds"]),
-        several(options["in_flight"]),
-        several(options["bounce"]),
-        several(options["client_links"]),
-        tuple(dict.fromkeys(map(to_radio, options["radios"]))) or (None,),
+        tuple(WORLDS) if BOTH_WORLDS in options["worlds"] else axis(options["worlds"]),
+        axis(options["in_flight"]),
+        axis(options["bounce"]),
+        axis(options["client_links"]),
+        tuple(dict.fromkeys(map(parse_radio, options["radios"]))) or (None,),
         options["properties"],
     )
 
 
-def described(scenarios: tuple[str, ...], options: SweepOptions) -> dict[str, Any]:
-    """What the folder keeps, to tell one sweep from another."""
-    all_of: dict[str, Any] = {**options}
+def manifest_options(scenarios: tuple[str, ...], options: SweepOptions) -> dict[str, Any]:
+    """Return the options that identify this sweep in its manifest."""
+    values: dict[str, Any] = {**options}
     axes = (
         "protocols",
         "readings",
@@ -388,29 +390,29 @@ def described(scenarios: tuple[str, ...], options: SweepOptions) -> dict[str, An
         "radios",
         "properties",
     )
-    budget = ("max_states", "seeds", "seed", "strategy", "examples", "steps", "generate")
+    limits = ("max_states", "seeds", "seed", "strategy", "examples", "steps", "generate")
     bounds = (
-        {name: str(all_of[name]) for name in ENUMERATION}
+        {name: str(values[name]) for name in ENUMERATION_BOUNDS}
         if options["enumerating"] or options["generate"] is not None
         else None
     )
-    chosen = {name: list(all_of[name]) for name in axes} | {name: all_of[name] for name in budget}
+    chosen = {name: list(values[name]) for name in axes} | {name: values[name] for name in limits}
     return {"version": version(), "scenarios": list(scenarios), **chosen, "bounds": bounds}
 
 
-# ---- doing it ------------------------------------------------------------------------------------
+# ---- execution -----------------------------------------------------------------------------------
 
 
-def done(
-    folder: Any, jobs: list[Any], asked: dict[str, Any], resume: bool, options: SweepOptions
+def execute_sweep(
+    folder: Any, jobs: list[Any], identity: dict[str, Any], resume: bool, options: SweepOptions
 ) -> ExitCode | None:
-    """Do the jobs; what ended it too early."""
+    """Prepare the folder and run the jobs. Return an exit code only if the sweep ends early."""
     from roamcheck.app import report
-    from roamcheck.checker.pubsub.sweep.driver import Work
-    from roamcheck.checker.pubsub.sweep.jobs import Budget
+    from roamcheck.checker.pubsub.sweep.driver import ChunkTask
+    from roamcheck.checker.pubsub.sweep.jobs import JobLimits
 
     seeds = tuple(range(options["seed"], options["seed"] + options["seeds"]))
-    budget = Budget(
+    limits = JobLimits(
         options["max_states"], options["strategy"], seeds, options["examples"], options["steps"]
     )
     try:
@@ -420,48 +422,50 @@ def done(
             import_hypothesis_guide()
         if resume and folder.manifest() is None:
             report.warn(f"note: {folder.path} holds no sweep yet: it begins anew")
-        if folder.begin(asked, jobs, resume):
-            folder.tidy()
+        if folder.begin(identity, jobs, resume):
+            folder.remove_partial_files()
             folder.see()
     except RoamcheckError as error:
         return refuse(error)
     except KeyboardInterrupt:
         return ExitCode.INTERRUPTED
     try:
-        with report.status() as tell:
-            run_all(
-                Work(folder, budget), jobs, lambda phase, text: tell(f"{phase}: {text}"), options
+        with report.status() as set_status:
+            dispatch_jobs(
+                ChunkTask(folder, limits),
+                jobs,
+                lambda phase, text: set_status(f"{phase}: {text}"),
+                options,
             )
     except KeyboardInterrupt:
         return ExitCode.INTERRUPTED
-    except (FileError, OSError, MemoryError, RuntimeError) as error:  # of this machine, or of Spark
+    except (FileError, OSError, MemoryError, RuntimeError) as error:  # machine or Spark failure
         report.warn(
             f"error: the sweep ended early: {error or type(error).__name__}; what is finished is"
             " kept, and --resume goes on from there"
         )
         return ExitCode.UNDECIDED
     except (UsageError, EngineSetupError) as error:  # after FileError, which is a UsageError
-        folder.forget()
+        folder.discard_if_empty()
         return refuse(error)
     finally:
-        folder.tidy()
+        folder.remove_partial_files()
     return None
 
 
-def run_all(
-    work: Any, jobs: list[Any], observe: Callable[[str, str], None], options: SweepOptions
+def dispatch_jobs(
+    task: Any, jobs: list[Any], observe: Callable[[str, str], None], options: SweepOptions
 ) -> None:
-    """Here, or on Spark.
+    """Run the jobs on Spark, or in this process with `--master none`.
 
-    Raises what doing a job raises, UsageError, EngineSetupError, SparkFailed, KeyboardInterrupt.
+    Raises the jobs' exceptions, UsageError, EngineSetupError, SparkJobError, KeyboardInterrupt.
     """
-    from roamcheck.checker.pubsub.sweep.driver import in_this_process
-    from roamcheck.checker.pubsub.sweep.driver import sweep as do_all
+    from roamcheck.checker.pubsub.sweep.driver import run_in_process, run_sweep
 
     if options["master"] == NONE:
-        do_all(work, jobs, in_this_process, observe)
+        run_sweep(task, jobs, run_in_process, observe)
         return
-    from roamcheck.checker.pubsub.sweep.spark_executor import SETTINGS, on_spark
+    from roamcheck.checker.pubsub.sweep.spark_executor import SETTINGS, spark_runner
     from roamcheck.checker.spark.session import spark_session
 
     observe("start", "Spark")
@@ -469,25 +473,25 @@ def run_all(
         options["master"],
         {**SETTINGS, **parse_assignments(options["conf"], "--conf")},
         "roamcheck sweep",
-        quick=True,
+        fast_start=True,
     ) as session:
-        do_all(work, jobs, on_spark(session), observe)
+        run_sweep(task, jobs, spark_runner(session), observe)
 
 
-def show(out: str, found: Any, questions: int, seconds: float) -> None:
-    """How many jobs came to what."""
+def print_outcomes(out: str, counts: Any, configurations: int, seconds: float) -> None:
+    """Print the number of jobs per outcome, and any errors."""
     from roamcheck.app import report
 
-    words = [*dict.fromkeys([*found.explored, *found.searched])]
-    words.sort(key=["violated", "undecided", "holds", "not-applicable", "error"].index)
+    names = [*dict.fromkeys([*counts.explored, *counts.searched])]
+    names.sort(key=["violated", "undecided", "holds", "not-applicable", "error"].index)
     report.say(
-        f"{questions:,} questions, {found.explored.total():,} explored, {found.searched.total():,}"
+        f"{configurations:,} questions, {counts.explored.total():,} explored, {counts.searched.total():,}"
         f" searches by seed; {seconds:.1f} s"
     )
     report.table(
         ["outcome", "explored", "searched"],
-        [[word, f"{found.explored[word]:,}", f"{found.searched[word]:,}"] for word in words],
+        [[name, f"{counts.explored[name]:,}", f"{counts.searched[name]:,}"] for name in names],
     )
-    for place, why in [*found.refused, *found.failed]:
-        report.warn(f"error: {why if why.startswith(place) else f'{place}: {why}'}")
+    for origin, error in [*counts.refused, *counts.failed]:
+        report.warn(f"error: {error if error.startswith(origin) else f'{origin}: {error}'}")
     report.say(f"the rows are in {out}; roamcheck report {out} tells what they say")

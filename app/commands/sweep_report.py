@@ -1,4 +1,4 @@
-"""`roamcheck report DIR`: what a sweep found, by SQL over its Parquet files."""
+"""`roamcheck report DIR`: summarize the results of a sweep."""
 
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ from roamcheck.spec.errors import (
 )
 from roamcheck.spec.properties import PROPERTIES
 
-from .sweep import NONE, SPARK, need_parquet, options_of
+from .sweep import NONE, SPARK_OPTIONS, add_options, require_pyarrow
 
-SHOWN = 20  # causes that are told; JSON and the traces have all
-SAID = {  # how a table of verdicts says what it is about
+MAX_PRINTED_ROWS = 20  # the JSON output and the trace files are complete
+HEADING_PREFIXES = {  # by column, for the heading of a verdict table
     "protocol": "protocol ",
     "readings": "readings ",
     "radio": "radio=",
@@ -41,7 +41,7 @@ SAID = {  # how a table of verdicts says what it is about
 
 @click.command("report", epilog="Example: roamcheck report sweep.d --figures figures-of-mine")
 @click.argument("folder", metavar="DIR")
-@options_of(SPARK)
+@add_options(SPARK_OPTIONS)
 @click.option(
     "--traces",
     metavar="DIR",
@@ -57,32 +57,36 @@ def sweep_report(
     master: str | None,
     conf: tuple[str, ...],
 ) -> None:
-    """Say what the sweep in DIR found: verdicts, rates of the searches, distinct causes and their
-    smallest traces, slow jobs, lines never passed.
+    """Summarize the sweep in DIR.
 
-    Exit code: 0 it is told, 2 bad input, 3 Spark failed, 130 interrupted.
+    Prints verdicts, violation rates of the random searches, distinct causes with their shortest
+    traces, the slowest jobs and pseudocode coverage.
+
+    Exit code: 0 success, 2 bad input, 3 Spark failed, 130 interrupted.
     """
     from roamcheck.app import report
 
-    need_parquet()
+    require_pyarrow()
     lines = report.JsonLines(json_to)
     try:
-        found, causes, drawn = summarized(Path(folder), traces, figures, lines.quiet, master, conf)
-        lines.add({**found, "causes": causes, "figures": drawn})
+        results, causes, figure_paths = build_report(
+            Path(folder), traces, figures, lines.quiet, master, conf
+        )
+        lines.add({**results, "causes": causes, "figures": figure_paths})
         lines.close()
     except RoamcheckError as error:
         sys.exit(refuse(error))
-    except RuntimeError as error:  # Spark's
+    except RuntimeError as error:  # SparkJobError
         report.warn(f"error: {error}")
         sys.exit(ExitCode.UNDECIDED)
     if not lines.quiet:
-        tell(folder, found, causes, drawn)
-    for row in found["errors"]:
+        print_report(folder, results, causes, figure_paths)
+    for row in results["errors"]:
         report.warn(f"error: {row['place']}: {row['error'].removeprefix(row['place'] + ': ')}")
     sys.exit(ExitCode.HOLDS)
 
 
-def summarized(
+def build_report(
     folder: Path,
     traces: str | None,
     figures: str | None,
@@ -92,12 +96,12 @@ def summarized(
 ) -> tuple[dict[str, Any], list[dict[str, Any]], list[str]]:
     """Return the summary, the causes of violations, and the figures."""
     from roamcheck.app import report
-    from roamcheck.checker.pubsub.sweep.folder import Folder
+    from roamcheck.checker.pubsub.sweep.folder import SweepFolder
     from roamcheck.checker.pubsub.sweep.summary import Summary, trace_path
     from roamcheck.checker.sweeps.grid import RESULTS
 
-    there = Folder(folder.absolute())
-    if there.manifest() is None:
+    sweep_folder = SweepFolder(folder.absolute())
+    if sweep_folder.manifest() is None:
         if (folder / RESULTS).is_file():
             raise FileError(
                 f"{folder}: report applies only to sweeps of TOML scenarios; these results are in"
@@ -107,31 +111,34 @@ def summarized(
             f"{folder}: holds no sweep (it has no sweep.json); name the folder that was given to"
             " sweep as --out"
         )
-    into = Path(traces) if traces is not None else None if quiet else folder / "traces"
-    for place in filter(None, (into, None if figures is None else Path(figures))):
-        require_writable_folder(place)
-    with report.status() as say:
-        say("reading the files" if master == NONE else "starting Spark")
-        with defer_interrupts(), to_session(master, conf) as session:
-            say("asking")
-            summary = Summary(session, there)
-            found, causes = summary.all(), []
+    trace_folder = Path(traces) if traces is not None else None if quiet else folder / "traces"
+    for output in filter(None, (trace_folder, None if figures is None else Path(figures))):
+        require_writable_folder(output)
+    with report.status() as set_status:
+        set_status("reading the files" if master == NONE else "starting Spark")
+        with defer_interrupts(), optional_session(master, conf) as session:
+            set_status("asking")
+            summary = Summary(session, sweep_folder)
+            results, causes = summary.aggregate(), []
             for number, row in enumerate(summary.causes(), 1):
-                say(f"{number:,} causes")
-                path = None if into is None else trace_path(into, row)
+                set_status(f"{number:,} causes")
+                path = None if trace_folder is None else trace_path(trace_folder, row)
                 if path is not None:
                     write_text(path, row["trace"])
                 causes.append({**row, "trace": None if path is None else str(path)})
-        drawn = []
+        figure_paths = []
         if figures is not None:
-            from roamcheck.app.figures import draw
+            from roamcheck.app.figures import draw_sweep_figures
 
-            drawn = [str(path) for path in draw(Path(figures), found["verdicts"], found["rates"])]
-    return found, causes, drawn
+            figure_paths = [
+                str(path)
+                for path in draw_sweep_figures(Path(figures), results["verdicts"], results["rates"])
+            ]
+    return results, causes, figure_paths
 
 
-def to_session(master: str | None, conf: tuple[str, ...]) -> AbstractContextManager[Any]:
-    """A session of Spark's, or None where the files are read without it.
+def optional_session(master: str | None, conf: tuple[str, ...]) -> AbstractContextManager[Any]:
+    """Return a context that yields a Spark session, or None with `--master none`.
 
     Raises UsageError, EngineSetupError.
     """
@@ -141,22 +148,24 @@ def to_session(master: str | None, conf: tuple[str, ...]) -> AbstractContextMana
         return nullcontext()
     from roamcheck.checker.spark.session import spark_session
 
-    return spark_session(master, parse_assignments(conf, "--conf"), "roamcheck report", quick=True)
+    return spark_session(
+        master, parse_assignments(conf, "--conf"), "roamcheck report", fast_start=True
+    )
 
 
-# ---- told to a person ----------------------------------------------------------------------------
+# ---- terminal output -----------------------------------------------------------------------------
 
 
-def tell(
-    folder: str, found: dict[str, Any], causes: list[dict[str, Any]], drawn: list[str]
+def print_report(
+    folder: str, results: dict[str, Any], causes: list[dict[str, Any]], figure_paths: list[str]
 ) -> None:
-    """All of it, in tables."""
+    """Print every section of the report."""
     from roamcheck.app import report
 
-    questions, explored = found["questions"], found["explored"]
-    if explored < questions:
+    total, explored = results["questions"], results["explored"]
+    if explored < total:
         report.say(
-            f"not finished: {explored:,} of {questions:,} questions are explored; sweep --resume"
+            f"not finished: {explored:,} of {total:,} questions are explored; sweep --resume"
             f" --out {folder} goes on\n"
         )
     report.table(
@@ -170,12 +179,12 @@ def tell(
                 f"{row['runs']:,}",
                 f"{row['seconds']:,.1f}",
             ]
-            for row in found["totals"]
+            for row in results["totals"]
         ],
     )
-    tell_verdicts(found["verdicts"])
-    tell_rates(found["rates"])
-    tell_causes(causes)
+    print_verdicts(results["verdicts"])
+    print_rates(results["rates"])
+    print_causes(causes)
     report.say("\nslowest jobs:")
     report.table(
         ["scenario", "protocol", "readings", "radio", "engine", "seed", "states", "seconds"],
@@ -190,7 +199,7 @@ def tell(
                 f"{row['states'] or 0:,}",
                 f"{row['seconds']:.2f}",
             ]
-            for row in found["slowest"]
+            for row in results["slowest"]
         ],
     )
     report.say("\nprinted lines that some job passed:")
@@ -201,32 +210,34 @@ def tell(
                 row["protocol"],
                 f"{row['passed']:,}",
                 f"{row['lines']:,}",
-                in_short(row["never"]) or "none",
+                format_line_ranges(row["never"]) or "none",
             ]
-            for row in found["coverage"]
+            for row in results["coverage"]
         ],
     )
-    for path in drawn:
+    for path in figure_paths:
         report.say(f"figure {path}")
 
 
-def tell_verdicts(verdicts: list[dict[str, Any]]) -> None:
-    """How many jobs violate each property, and the shortest counterexample.
+def print_verdicts(verdicts: list[dict[str, Any]]) -> None:
+    """Print how many jobs violate each property, and the shortest counterexample.
 
     There is a table for each set of assumptions, with the protocols as columns.  The columns of a
     sweep of one protocol are its readings and radios.
     """
     from roamcheck.app import report
 
-    one = len({row["protocol"] for row in verdicts}) == 1
-    across = ("readings", "radio") if one else ("protocol",)
-    shared = [name for name in SAID if name not in across]
+    is_single_protocol = len({row["protocol"] for row in verdicts}) == 1
+    across = ("readings", "radio") if is_single_protocol else ("protocol",)
+    shared = [name for name in HEADING_PREFIXES if name not in across]
     tables: dict[tuple[str, ...], list[dict[str, Any]]] = {}
     for row in verdicts:
         tables.setdefault(tuple(row[name] for name in shared), []).append(row)
     for values, rows in tables.items():
-        about = ", ".join(SAID[name] + value for name, value in zip(shared, values, strict=True))
-        report.say(f"\n{about}:\nviolated of explored jobs (shortest); ? undecided")
+        heading = ", ".join(
+            HEADING_PREFIXES[name] + value for name, value in zip(shared, values, strict=True)
+        )
+        report.say(f"\n{heading}:\nviolated of explored jobs (shortest); ? undecided")
         cells: dict[tuple[str, tuple[str, ...]], list[dict[str, Any]]] = {}
         for row in rows:
             column = tuple(row[name] for name in across)
@@ -236,42 +247,42 @@ def tell_verdicts(verdicts: list[dict[str, Any]]) -> None:
         report.table(
             ["property", *map("\n".join, columns)],
             [
-                [name, *(cell(cells.get((name, column), [])) for column in columns)]
+                [name, *(format_verdict_cell(cells.get((name, column), [])) for column in columns)]
                 for name in names
             ],
         )
 
 
-def cell(rows: list[dict[str, Any]]) -> str:
-    """3 of 57 (4), 2?"""
-    asked, violated = (
+def format_verdict_cell(rows: list[dict[str, Any]]) -> str:
+    """Format as "3 of 57 (4), 2?": violated of applicable jobs (shortest trace), undecided."""
+    applicable, violated = (
         sum(row["jobs"] - row["not_applicable"] for row in rows),
         sum(row["violated"] for row in rows),
     )
-    if not asked:
+    if not applicable:
         return "–"
     undecided, shortest = (
         sum(row["undecided"] for row in rows),
         min((row["shortest"] for row in rows if row["shortest"] is not None), default=None),
     )
-    said = f"{violated:,} of {asked:,}" + (f" ({shortest})" if shortest is not None else "")
-    return f"{said}, {undecided:,}?" if undecided else said
+    text = f"{violated:,} of {applicable:,}" + (f" ({shortest})" if shortest is not None else "")
+    return f"{text}, {undecided:,}?" if undecided else text
 
 
-def tell_rates(rates: list[dict[str, Any]]) -> None:
-    """In which part of the searches by seed a property was violated."""
+def print_rates(rates: list[dict[str, Any]]) -> None:
+    """Print the fraction of random searches that violated each property."""
     from roamcheck.app import report
 
-    found = sorted(
+    violated = sorted(
         (row for row in rates if row["violated"]), key=lambda row: (-row["rate"], -row["low"])
     )
     if rates:
         report.say(
             "\nsearches by seed, the part that violates a property and its 95 % interval (Wilson):"
-            if found
+            if violated
             else "\nno search found anything"
         )
-    if found:
+    if violated:
         report.table(
             ["property", "protocol", "readings", "radio", "violated", "rate", "interval"],
             [
@@ -284,13 +295,13 @@ def tell_rates(rates: list[dict[str, Any]]) -> None:
                     f"{row['rate']:.0%}",
                     f"{row['low']:.0%}–{row['high']:.0%}",
                 ]
-                for row in islice(found, SHOWN)
+                for row in islice(violated, MAX_PRINTED_ROWS)
             ],
         )
 
 
-def tell_causes(causes: list[dict[str, Any]]) -> None:
-    """The distinct causes, each with its smallest trace."""
+def print_causes(causes: list[dict[str, Any]]) -> None:
+    """Print the distinct causes of violations, each with its shortest trace."""
     from roamcheck.app import report
 
     if not causes:
@@ -298,7 +309,7 @@ def tell_causes(causes: list[dict[str, Any]]) -> None:
         return
     report.say(
         f"\n{len(causes):,} distinct causes (protocol, property, conjunct, printed lines passed);"
-        f" the first {min(len(causes), SHOWN)}:"
+        f" the first {min(len(causes), MAX_PRINTED_ROWS)}:"
     )
     report.table(
         ["property", "protocol", "questions", "steps", "smallest trace", "lines"],
@@ -309,20 +320,22 @@ def tell_causes(causes: list[dict[str, Any]]) -> None:
                 f"{row['questions']:,}",
                 str(row["length"]),
                 row["trace"] or row["scenario"],
-                in_short(row["cause_lines"]),
+                format_line_ranges(row["cause_lines"]),
             ]
-            for row in causes[:SHOWN]
+            for row in causes[:MAX_PRINTED_ROWS]
         ],
     )
 
 
-def in_short(lines: Iterable[str]) -> str:
-    """TR19 Alg. 6 l.13–16, 18; Alg. 7 l.59–63"""
+def format_line_ranges(lines: Iterable[str]) -> str:
+    """Merge pseudocode line tags into ranges: "TR19 Alg. 6 l.13–16, 18; Alg. 7 l.59–63"."""
     numbers: dict[tuple[str, str], set[int]] = {}
     for line in lines:
-        source, algorithm, given = re.fullmatch(r"(\S+) (Alg\. \d+) l\.(.*)", line).groups()  # type: ignore[union-attr]
-        for first, last in re.findall(r"(\d+)(?:–(\d+))?", given):
+        source, algorithm, ranges = re.fullmatch(r"(\S+) (Alg\. \d+) l\.(.*)", line).groups()  # type: ignore[union-attr]
+        for first, last in re.findall(r"(\d+)(?:–(\d+))?", ranges):
             numbers.setdefault((source, algorithm), set()).update(
                 range(int(first), int(last or first) + 1)
             )
-    return describe(tuple(Lines(*place, tuple(sorted(some))) for place, some in numbers.items()))
+    return describe(
+        tuple(Lines(*listing, tuple(sorted(values))) for listing, values in numbers.items())
+    )

@@ -26,7 +26,9 @@ from roamcheck.spec.readings import PRINTED
 
 BROKERS, SUBSCRIBERS, EVENTS, BOUND = 7, 31, 7, 16  # what the state of mft.pml has room for
 LOCAL, NO_CHANNEL = 7, 255
-ASSUMED = Assumptions(in_flight="returned", client_links="instant", world="ideal").settled()
+ASSUMED = Assumptions(
+    in_flight="returned", client_links="instant", world="ideal"
+).with_world_defaults()
 # of every channel; but where it was measured what is needed, that: (of most channels, of the roomy
 # ones)
 CAPACITY = 5

@@ -79,11 +79,13 @@ def spark_engine(system: System, model: Model, options: EngineOptions) -> Engine
 
     folder = None if options.checkpoint is None else Path(options.checkpoint)
     inputs = checkpoint_inputs(system, model, False, 64)
-    where = spark.Where(
+    where = spark.SparkOptions(
         options.master, options.conf, options.partitions, folder, options.resume, inputs
     )
     # The copy holds no compiled model, so it can be sent to the executors.
-    return partial(spark.explore, recipe=partial(executor_model, replace(system)), where=where)
+    return partial(
+        spark.explore, model_factory=partial(executor_model, replace(system)), options=where
+    )
 
 
 ENGINES = {"tabled": tabled_engine, "reference": reference_engine, "spark": spark_engine}

@@ -38,7 +38,7 @@ from roamcheck.model.scenario import (
     from_data,
 )
 from roamcheck.model.scenario.data import BROKERS_APART
-from roamcheck.model.scenario.tables import Problem, Table, dotted
+from roamcheck.model.scenario.tables import FieldError, Table, format_path
 from roamcheck.spec.errors import (
     UsageError,
 )
@@ -280,17 +280,17 @@ def loads(text: str, where: str) -> ScenarioRecording:
         number += 1
         if len(steps) < header.length:
             problem = f"the trace is truncated: it ends after {len(steps)} of {header.length} steps"
-            raise Problem((), None, problem, "restore the rest, or record the run again")
+            raise FieldError((), None, problem, "restore the rest, or record the run again")
         if len(lines) > header.length:
             number, _ = lines[header.length]
-            raise Problem(
+            raise FieldError(
                 (),
                 None,
                 f"the trace goes on after its {header.length} steps",
                 "the header's length counts the lines that follow it",
             )
-    except Problem as error:
-        location = " = ".join(filter(None, (dotted(error.path), error.found)))
+    except FieldError as error:
+        location = " = ".join(filter(None, (format_path(error.path), error.actual)))
         hint = error.hint or "compare a trace that check has written"
         raise TraceError(
             where, number, f"{location}: {error.problem}" if location else error.problem, hint
@@ -304,18 +304,18 @@ def _parse_object(line: str) -> dict[str, object]:
     def reject_duplicate_keys(items: list[tuple[str, object]]) -> dict[str, object]:
         for key in {key for key, _ in items} if len(items) > len(dict(items)) else ():
             if sum(key == other for other, _ in items) > 1:
-                raise Problem(
+                raise FieldError(
                     (), None, f"the key {show(key)} is there twice", "keep one of the two"
                 )
         return dict(items)
 
     def reject_constant(name: str) -> NoReturn:
-        raise Problem(
+        raise FieldError(
             (), None, f"{name} is no number", "a number is an integer or a finite decimal"
         )
 
     if not line.strip():
-        raise Problem(
+        raise FieldError(
             (), None, "the line is empty", "each line of a trace is one whole JSON object"
         )
     try:
@@ -323,7 +323,7 @@ def _parse_object(line: str) -> dict[str, object]:
             line, object_pairs_hook=reject_duplicate_keys, parse_constant=reject_constant
         )
     except RecursionError:
-        raise Problem(
+        raise FieldError(
             (), None, "not JSON: nested too deeply", "each line of a trace is one whole JSON object"
         ) from None
     except ValueError as error:
@@ -332,14 +332,14 @@ def _parse_object(line: str) -> dict[str, object]:
             if isinstance(error, json.JSONDecodeError)
             else "a number has too many digits"
         )
-        raise Problem(
+        raise FieldError(
             (),
             None,
             f"not JSON: {printable(reason)}",
             "each line of a trace is one whole JSON object",
         ) from None
     if not isinstance(data, dict):
-        raise Problem(
+        raise FieldError(
             (), show(data), "not an object", 'a line of a trace is an object, {"step": 1, ...}'
         )
     return without_comments(data)
@@ -347,10 +347,10 @@ def _parse_object(line: str) -> dict[str, object]:
 
 def _read_header(data: dict[str, object]) -> Header:
     if problem := formats.newer_version_problem(data.get("format"), data.get("version")):
-        raise Problem((), None, problem, formats.UPGRADE_HINT)
+        raise FieldError((), None, problem, formats.UPGRADE_HINT)
     actual_format = show(data.get("format")) if "format" in data else None
     if data.get("format") != FORMAT:
-        raise Problem(
+        raise FieldError(
             ("format",),
             actual_format,
             "no format that is known here" if actual_format else "missing",
@@ -358,7 +358,7 @@ def _read_header(data: dict[str, object]) -> Header:
         )
     table = Table((), data, _HEADER_KEYS)
     for key in _HEADER_KEYS:
-        table.need(key, f"a header has {', '.join(_HEADER_KEYS)}")
+        table.require(key, f"a header has {', '.join(_HEADER_KEYS)}")
     scenario = _read_scenario(table.get("scenario"))
     protocol = table.choice("protocol", KNOWN_PROTOCOLS)
     assumptions = Table(
@@ -396,7 +396,7 @@ def _check_consistency(header: Header) -> None:
     name, config = header.property, header.config()
     if (name is None) != (header.violation is None):
         problem = "there is one, but no property" if name is None else f"there is none of {name}"
-        raise Problem(
+        raise FieldError(
             ("breach",),
             None,
             problem,
@@ -404,14 +404,14 @@ def _check_consistency(header: Header) -> None:
             " neither",
         )
     if header.loop is not None and not 0 <= header.loop < header.length:
-        raise Problem(
+        raise FieldError(
             ("loop",),
             str(header.loop),
             f"not one of the {header.length} steps",
             "a loop begins before the last step",
         )
     if header.loop is not None and (name not in PROPERTIES or PROPERTIES[name].scope != RUN):
-        raise Problem(
+        raise FieldError(
             ("loop",),
             str(header.loop),
             f"a run for ever breaches no {name or 'property'}",
@@ -421,7 +421,7 @@ def _check_consistency(header: Header) -> None:
         config.not_applicable(name) if name in PROPERTIES else None
     )
     if reason:
-        raise Problem(
+        raise FieldError(
             ("protocol",),
             show(header.protocol),
             reason,
@@ -441,7 +441,7 @@ def _check_size(header: Header) -> None:
             bool(free.broker_moves) + bool(free.merges) + bool(free.link_failures)
         )
     if work > MAX_WORK or brokers * clients > MAX_WORK:
-        raise Problem(
+        raise FieldError(
             ("scenario", "network"),
             None,
             f"{brokers} brokers and {clients} clients",
@@ -453,7 +453,7 @@ def _read_scenario(data: object) -> Scenario:
     try:
         return from_data(data, "", known_protocols=KNOWN_PROTOCOLS, known_readings=KNOWN_READINGS)
     except ScenarioError as error:
-        raise Problem(("scenario",), None, error.problem, error.hint) from None
+        raise FieldError(("scenario",), None, error.problem, error.hint) from None
 
 
 def _read_readings(data: object, protocol: str, by_messages: bool) -> Readings:
@@ -480,11 +480,11 @@ def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
     world = table.choice("world", tuple(WORLDS), "ideal")
     lossy = (
         table.names("lossy")
-        if table.need("lossy", "[] stands for every kind of message") is not None
+        if table.require("lossy", "[] stands for every kind of message") is not None
         else ()
     )
     if lossy != scenario.assume.lossy:
-        raise Problem(
+        raise FieldError(
             ("assumptions", "lossy"),
             show(lossy),
             "not what the scenario says",
@@ -496,11 +496,11 @@ def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
 def _read_violation(table: Table) -> Violation:
     values = Table(
         ("breach", "values"),
-        table.need("values", "the values that made the conjunct fail, by name"),
+        table.require("values", "the values that made the conjunct fail, by name"),
         None,
     )
     if not all(name.isprintable() for name in values.data):
-        raise Problem(
+        raise FieldError(
             ("breach", "values"),
             None,
             "a name has odd characters",
@@ -516,7 +516,7 @@ def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> Recorde
     table = Table((), data, None)
     kind = table.choice("kind", ARGUMENTS)
     required = max(ARGUMENTS[kind], key=lambda names: sum(name in data for name in names))
-    table.only(
+    table.reject_unknown_keys(
         (
             "step",
             "kind",
@@ -528,18 +528,20 @@ def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> Recorde
     )
     stored_number = _read_integer(table, "step")
     if stored_number != number:
-        raise Problem(("step",), str(stored_number), "out of order", f"this line is step {number}")
+        raise FieldError(
+            ("step",), str(stored_number), "out of order", f"this line is step {number}"
+        )
     arguments = tuple(
         (name, _read_argument(table, name))
         for name in (*required, "move")
         if name in required or name in data
     )
-    table.need("message", "the message that the step takes, or null")
+    table.require("message", "the message that the step takes, or null")
     stored = upgrade_message(data["message"]) if is_legacy else data["message"]
     try:
         message = None if stored is None else message_from_data(stored)
     except InvalidMessage as problem:
-        raise Problem(
+        raise FieldError(
             ("message", *problem.path), problem.found, problem.problem, problem.hint
         ) from None
     return RecordedStep(number, kind, arguments, message, _read_digest(table))
@@ -548,23 +550,23 @@ def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> Recorde
 def _read_argument(table: Table, name: str) -> str:
     if name != "link":
         return table.name(name)
-    link = table.need(name, "a link is written b1–b2")
+    link = table.require(name, "a link is written b1–b2")
     if not isinstance(link, str) or not _LINK.fullmatch(link):
-        raise Problem((*table.path, name), show(link), "not a link", "a link is written b1–b2")
+        raise FieldError((*table.path, name), show(link), "not a link", "a link is written b1–b2")
     return link
 
 
 def _read_integer(table: Table, key: str) -> int:
-    value = table.need(key, "an integer")
+    value = table.require(key, "an integer")
     if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value < 2**63:
-        raise Problem((*table.path, key), show(value), "not a count", "an integer from 0")
+        raise FieldError((*table.path, key), show(value), "not a count", "an integer from 0")
     return value
 
 
 def _read_text(table: Table, key: str) -> str:
-    value = table.need(key, "a text of one line")
+    value = table.require(key, "a text of one line")
     if not isinstance(value, str) or not value.isprintable():
-        raise Problem(
+        raise FieldError(
             (*table.path, key),
             show(value),
             "not a text of one line",
@@ -574,7 +576,9 @@ def _read_text(table: Table, key: str) -> str:
 
 
 def _read_digest(table: Table) -> str:
-    value = table.need("digest", "32 hexadecimal digits")
+    value = table.require("digest", "32 hexadecimal digits")
     if not isinstance(value, str) or not DIGEST.fullmatch(value):
-        raise Problem((*table.path, "digest"), show(value), "not a digest", "32 hexadecimal digits")
+        raise FieldError(
+            (*table.path, "digest"), show(value), "not a digest", "32 hexadecimal digits"
+        )
     return value

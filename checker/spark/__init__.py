@@ -1,4 +1,4 @@
-"""Spark: sweeps over many scenarios, and what they need of a cluster.
+"""Spark infrastructure for sweeps and the distributed engine: the JVM, sessions and errors.
 
-Nothing outside of this package imports pyspark.
+pyspark is an optional dependency and is imported only on use.
 """

@@ -1,4 +1,4 @@
-"""What went wrong in Spark, in one line: its errors are pages of two languages' stacks."""
+"""Reduces Spark's Java and Python stack traces to one-line errors, and compares versions."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ from roamcheck.spec.errors import (
     EngineSetupError,
 )
 
-# whose versions are to be the same everywhere, beside Python's and roamcheck's
+# These must have the same version on driver and executors, as must Python and roamcheck.
 PACKAGES = ("numpy", "numba", "pyarrow")
-LONGEST = 400  # characters of a reason
-UNLIKE = (
+MAX_SUMMARY_LENGTH = 400  # characters
+PYTHON_MISMATCH = (
     "the executors have Python {0}, the driver {1}: set PYSPARK_PYTHON, or --conf"
     " spark.pyspark.python=PATH, to the same on both"
 )
-ENDED = "the Java side has ended"
+JVM_EXITED = "the Java side has ended"
 HINTS = (
-    (r"^\[Errno \d+\] Connection re|Java side is empty|the Java server", ENDED),
-    (r"^Error while sending or receiving", ENDED),
-    # which Py4J says where there is no answer at all
-    (r"^An error occurred while calling [^\n]*\Z|does not exist in the JVM\Z", ENDED),
+    (r"^\[Errno \d+\] Connection re|Java side is empty|the Java server", JVM_EXITED),
+    (r"^Error while sending or receiving", JVM_EXITED),
+    # Py4J's messages when the JVM does not respond at all.
+    (r"^An error occurred while calling [^\n]*\Z|does not exist in the JVM\Z", JVM_EXITED),
     (
         r"invalid null input: name",
         "Spark needs a user who has a name: add one to /etc/passwd, or do without Spark",
@@ -41,30 +41,33 @@ HINTS = (
         r"No module named '([\w.]+)'",
         "executors have no {0}: install the dependencies of roamcheck's spark extra there",
     ),
-    (r"Python in worker has different version: ([\d.]+) than that in driver: ([\d.]+)", UNLIKE),
+    (
+        r"Python in worker has different version: ([\d.]+) than that in driver: ([\d.]+)",
+        PYTHON_MISMATCH,
+    ),
 )
 
 
-class VersionsDiffer(RuntimeError):
-    """An executor runs other versions than the driver."""
+class VersionMismatchError(RuntimeError):
+    """An executor's package versions differ from the driver's."""
 
 
-class SparkFailed(RuntimeError):
-    """Spark gave up; one line says why."""
+class SparkJobError(RuntimeError):
+    """A Spark job failed despite retries. The message is one line."""
 
 
-def failure(error: BaseException) -> Exception:
-    """What to raise in its place: EngineSetupError where executors are not
-    as they should be, SparkFailed else.
-    """
-    said = reason(error)
-    unfit = any(word in said for word in (VersionsDiffer.__name__, "executors have"))
-    return EngineSetupError(said) if unfit else SparkFailed(said)
+def translate_spark_error(error: BaseException) -> Exception:
+    """Return an EngineSetupError for misconfigured executors, otherwise a SparkJobError."""
+    summary = summarize_error(error)
+    is_misconfigured = any(
+        marker in summary for marker in (VersionMismatchError.__name__, "executors have")
+    )
+    return EngineSetupError(summary) if is_misconfigured else SparkJobError(summary)
 
 
 @cache
-def versions() -> Mapping[str, str]:
-    """By package, what runs here."""
+def package_versions() -> Mapping[str, str]:
+    """Return the versions of Python, roamcheck and PACKAGES in this process."""
     return {
         "python": "{}.{}".format(*sys.version_info),
         "roamcheck": __version__,
@@ -72,54 +75,49 @@ def versions() -> Mapping[str, str]:
     }
 
 
-def agree(driver: Mapping[str, str]) -> None:
-    """Called in a task: see that the versions here are those of the driver.
-
-    Raises VersionsDiffer.
-    """
-    here = versions()
+def require_same_versions(expected: Mapping[str, str]) -> None:
+    """Raise VersionMismatchError unless this executor has the driver's package versions."""
+    local = package_versions()
     differing = [
-        f"{name} {here[name]}, the driver {driver[name]}"
-        for name in here
-        if here[name] != driver[name]
+        f"{name} {local[name]}, the driver {expected[name]}"
+        for name in local
+        if local[name] != expected[name]
     ]
     if differing:
-        raise VersionsDiffer(
+        raise VersionMismatchError(
             f"versions differ: an executor has {'; '.join(differing)}: install the same on both"
         )
 
 
-def reason(error: BaseException) -> str:
-    """Why: the exception that a Python task ended with, or else the innermost of
-    Java's, and what to do where that is known.
-    """
+def summarize_error(error: BaseException) -> str:
+    """Return one line: a known hint, the Python task's exception, or the innermost Java cause."""
     try:
         text = str(error)
-    except Exception:  # Java is asked for it, and may be gone
-        text = ENDED
+    except Exception:  # str() calls into the JVM, which may have exited
+        text = JVM_EXITED
     for pattern, hint in HINTS:
-        found = re.search(pattern, text, re.DOTALL)
-        if found is not None:
-            return hint.format(*found.groups())
-    raised = ""
-    # it did not even start
+        match = re.search(pattern, text, re.DOTALL)
+        if match is not None:
+            return hint.format(*match.groups())
+    python_error = ""
+    # The Python worker failed to start.
     if worker := re.search(
         r"Error from python worker:\n(.*?)\n\s*PYTHONPATH was:", text, re.DOTALL
     ):
-        raised = worker[1].strip().splitlines()[-1].strip()
-    elif "Traceback (most recent call last)" in text:  # the last of the traceback is where it ended
+        python_error = worker[1].strip().splitlines()[-1].strip()
+    elif "Traceback (most recent call last)" in text:  # use the last traceback
         after = text.rpartition("Traceback (most recent call last)")[2].splitlines()
-        raised = next((line for line in after[1:] if line and not line[0].isspace()), "")
+        python_error = next((line for line in after[1:] if line and not line[0].isspace()), "")
     causes = re.findall(r"^\s*Caused by: (.*)$", text, re.MULTILINE)
     lines = [line.strip() for line in text.splitlines() if line.strip()]
-    said = (
-        raised
+    summary = (
+        python_error
         or (causes[-1] if causes else "")
         or next((line for line in lines if not line.endswith(":")), type(error).__name__)
     )
-    return shortened(said)
+    return shorten_message(summary)
 
 
-def shortened(text: str) -> str:
-    """Without the package of the exception."""
-    return re.sub(r"^(?:[\w$]+\.)+([A-Z][\w$]*): ", r"\1: ", text.strip())[:LONGEST]
+def shorten_message(text: str) -> str:
+    """Strip the package from a leading exception name, and truncate the text."""
+    return re.sub(r"^(?:[\w$]+\.)+([A-Z][\w$]*): ", r"\1: ", text.strip())[:MAX_SUMMARY_LENGTH]

@@ -1,4 +1,4 @@
-"""A Spark session that is quiet, leaves nothing behind, and fails with one line."""
+"""Creates Spark sessions that log nothing, clean up their files and fail with one-line errors."""
 
 from __future__ import annotations
 
@@ -22,26 +22,26 @@ from roamcheck.spec.errors import (
     EngineSetupError,
 )
 
-from .failures import reason
+from .failures import summarize_error
 from .gateway import Gateway, spark_home
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
-LOCAL = "local[*]"
-FAILURES = 4  # attempts at a task; in local mode the master has to say so, or there is one
-ANSWERS_WITHIN = 5  # seconds, a master that is reachable
-LONGEST_SOCKET = 60  # characters of the folder of a socket, whose whole path may have about 100
-QUIET = {
+DEFAULT_MASTER = "local[*]"
+MAX_TASK_ATTEMPTS = 4
+CONNECT_TIMEOUT = 5  # seconds
+MAX_SOCKET_DIR_LENGTH = 60  # a Unix socket's path is limited to about 100 characters
+BASE_PROPERTIES = {
     "spark.ui.enabled": "false",
     "spark.ui.showConsoleProgress": "false",
     "spark.sql.catalogImplementation": "in-memory",
     "spark.python.worker.reuse": "true",
-    # by it, queries would have Python processes apart from those of RDDs
+    # If enabled, SQL queries and RDDs would use separate Python workers.
     "spark.sql.execution.pyspark.udf.simplifiedTraceback.enabled": "false",
 }
-DAEMON = "roamcheck.checker.pubsub.sweep.daemon"
-GATEWAY = ("PYSPARK_GATEWAY_PORT", "PYSPARK_GATEWAY_SECRET")
+DAEMON_MODULE = "roamcheck.checker.pubsub.sweep.daemon"
+GATEWAY_VARIABLES = ("PYSPARK_GATEWAY_PORT", "PYSPARK_GATEWAY_SECRET")
 
 
 @contextmanager
@@ -50,60 +50,62 @@ def spark_session(
     properties: Mapping[str, str] | None = None,
     name: str = "roamcheck",
     *,
-    quick: bool = False,
+    fast_start: bool = False,
 ) -> Iterator[SparkSession]:
-    """A session on `master` (default: all cores of this machine, or under spark-submit what that
-    was told), with Spark properties of the user's.
+    """Yield a session on `master` (default: spark-submit's master, or all local cores).
 
-    In local mode a task that fails is tried again, and nothing listens beyond loopback.  What
-    Spark writes on this machine goes to a folder that is removed at the end.  A `quick` one starts
-    sooner, and its Java code is slower where it runs for minutes.  Ctrl-C is left to whoever
-    handles it outside.  Raises EngineSetupError; what Spark raises inside is for `reason`.
+    In local mode, failed tasks are retried and Spark listens on loopback only. Local files go to a
+    temporary folder. `fast_start` trades the speed of long-running Java code for start-up time. The
+    caller's SIGINT handler is preserved.
+
+    Raises EngineSetupError. Pass exceptions from inside the block to `summarize_error`.
     """
-    given = dict(properties or {})
-    submitted = GATEWAY[0] in os.environ  # by spark-submit, which has started the Java side
-    chosen = (
+    overrides = dict(properties or {})
+    submitted = GATEWAY_VARIABLES[0] in os.environ  # spark-submit has started the JVM
+    url = (
         None
         if submitted and master is None
-        else with_retries(master or given.pop("spark.master", LOCAL))
+        else with_retries(master or overrides.pop("spark.master", DEFAULT_MASTER))
     )
     spark_home()
-    if chosen is not None:
-        reach(chosen)
+    if url is not None:
+        validate_master(url)
     with ExitStack() as stack:
         folder = stack.enter_context(scratch())
-        settings = {**defaults(chosen, folder), **given}
-        # else roamcheck may come by Spark, which is after the daemon has begun
-        if not submitted and not given.get("spark.submit.pyFiles"):
-            settings.setdefault("spark.python.daemon.module", DAEMON)
+        settings = {**default_properties(url, folder), **overrides}
+        # If Spark ships roamcheck, it arrives too late for the daemon to import it.
+        if not submitted and not overrides.get("spark.submit.pyFiles"):
+            settings.setdefault("spark.python.daemon.module", DAEMON_MODULE)
         stack.enter_context(
-            environment(
+            temporary_environment(
                 {
-                    "PYSPARK_PYTHON": given.get(
+                    "PYSPARK_PYTHON": overrides.get(
                         "spark.pyspark.python", os.environ.get("PYSPARK_PYTHON", sys.executable)
                     )
                 }
             )
         )
-        gateway, told = None, {}
+        gateway, variables = None, {}
         if not submitted:
             gateway = Gateway(
-                {**settings, "spark.master": str(chosen)}, folder, on_loopback(chosen), quick
+                {**settings, "spark.master": str(url)}, folder, is_loopback(url), fast_start
             )
             stack.callback(gateway.stop)
-            told = dict(zip(GATEWAY, (str(gateway.port), gateway.secret), strict=True))
-        # and not longer: a process that is begun meanwhile would take it for one of spark-submit
-        with environment(told):
-            session = begin(chosen, settings, name, gateway)
-        stack.callback(end, session, own=gateway is not None)
+            variables = dict(
+                zip(GATEWAY_VARIABLES, (str(gateway.port), gateway.secret), strict=True)
+            )
+        # Set these only briefly: a subprocess that inherited them would assume spark-submit.
+        with temporary_environment(variables):
+            session = start_session(url, settings, name, gateway)
+        stack.callback(stop_session, session, owns_gateway=gateway is not None)
         ship_wheels(session, folder)
         yield session
 
 
-def begin(
+def start_session(
     master: str | None, settings: Mapping[str, str], name: str, gateway: Gateway | None
 ) -> SparkSession:
-    """Raises EngineSetupError."""
+    """Create the session on a running JVM. Raises EngineSetupError."""
     from pyspark.sql import SparkSession
 
     builder = SparkSession.builder.appName(name)
@@ -112,15 +114,18 @@ def begin(
     if master is not None:
         builder = builder.master(master)
     try:
-        with defer_interrupts(), handler_kept(), warnings.catch_warnings():
+        with defer_interrupts(), preserve_sigint_handler(), warnings.catch_warnings():
             warnings.simplefilter("ignore")
             session = builder.getOrCreate()
-    except Exception as error:  # whatever Java says
-        why, said = reason(error), gateway.complaint() if gateway is not None else ""
-        forget()
+    except Exception as error:  # Py4J and PySpark raise many types
+        summary, logged = (
+            summarize_error(error),
+            gateway.first_error() if gateway is not None else "",
+        )
+        reset_gateway()
         raise EngineSetupError(
             f"no Spark session on {master or 'the master of spark-submit'}:"
-            f" {why}{f' ({said})' if said else ''}"
+            f" {summary}{f' ({logged})' if logged else ''}"
         ) from None
     # Silence the traceback that this private server prints when the JVM dies. The next call to
     # Spark reports the failure, so nothing is lost if the attribute disappears.
@@ -133,10 +138,10 @@ def begin(
 
 
 @contextmanager
-def handler_kept() -> Iterator[None]:
-    """Who deals with Ctrl-C still does so afterwards: PySpark puts a handler of its own there."""
-    main = threading.current_thread() is threading.main_thread()
-    before = signal.getsignal(signal.SIGINT) if main else None
+def preserve_sigint_handler() -> Iterator[None]:
+    """Restore the SIGINT handler on exit, because PySpark installs its own."""
+    is_main_thread = threading.current_thread() is threading.main_thread()
+    before = signal.getsignal(signal.SIGINT) if is_main_thread else None
     try:
         yield
     finally:
@@ -145,12 +150,13 @@ def handler_kept() -> Iterator[None]:
 
 
 def ship_wheels(session: SparkSession, scratch: Path) -> None:
-    """Wheels among the files to be sent along are sent as zip archives: Spark's
-    Python imports from no others.  Raises EngineSetupError.
+    """Ship the wheels in spark.submit.pyFiles as .zip files, so that executors import them.
+
+    Raises EngineSetupError.
     """
     context = session.sparkContext
-    for place in context.getConf().get("spark.submit.pyFiles", "").split(","):
-        path = Path(urlsplit(place).path)
+    for url in context.getConf().get("spark.submit.pyFiles", "").split(","):
+        path = Path(urlsplit(url).path)
         if path.suffix == ".whl":
             try:
                 context.addPyFile(shutil.copyfile(path, scratch / f"{path.name}.zip").as_posix())
@@ -160,17 +166,17 @@ def ship_wheels(session: SparkSession, scratch: Path) -> None:
                 ) from None
 
 
-def end(session: SparkSession, own: bool) -> None:
-    """Stop it, so that another can begin in this process."""
-    with suppress(Exception), warnings.catch_warnings():  # its Java side may be gone
+def stop_session(session: SparkSession, owns_gateway: bool) -> None:
+    """Stop the session, so that this process can start another."""
+    with suppress(Exception), warnings.catch_warnings():  # the JVM may have exited
         warnings.simplefilter("ignore")
         session.stop()
-    if own:
-        forget()
+    if owns_gateway:
+        reset_gateway()
 
 
-def forget() -> None:
-    """Have PySpark look for a gateway anew."""
+def reset_gateway() -> None:
+    """Drop PySpark's cached connection to the JVM."""
     from pyspark import SparkContext
 
     with suppress(Exception):
@@ -179,31 +185,31 @@ def forget() -> None:
     SparkContext._gateway = SparkContext._jvm = None
 
 
-def defaults(master: str | None, scratch: Path) -> dict[str, str]:
-    """Properties where the user gives none."""
-    found = {
-        **QUIET,
+def default_properties(master: str | None, scratch: Path) -> dict[str, str]:
+    """Return the Spark properties that apply unless the user overrides them."""
+    properties = {
+        **BASE_PROPERTIES,
         "spark.local.dir": str(scratch),
         "spark.sql.warehouse.dir": str(scratch / "warehouse"),
         "spark.sql.artifact.isolation.enabled": "false",
     }
-    if on_loopback(master):
-        found |= {"spark.driver.host": "127.0.0.1", "spark.driver.bindAddress": "127.0.0.1"}
-    if len(str(scratch)) <= LONGEST_SOCKET:
-        found["spark.python.unix.domain.socket.enabled"] = "true"  # a third of the cost of a task
-    return found
+    if is_loopback(master):
+        properties |= {"spark.driver.host": "127.0.0.1", "spark.driver.bindAddress": "127.0.0.1"}
+    if len(str(scratch)) <= MAX_SOCKET_DIR_LENGTH:
+        properties["spark.python.unix.domain.socket.enabled"] = "true"  # lowers per-task overhead
+    return properties
 
 
 # ---- the master ----------------------------------------------------------------------------------
 
 
 def is_local(master: str | None) -> bool:
-    """Whether it is this process's own, and no cluster."""
+    """Return whether `master` selects local mode."""
     return master is not None and master.startswith("local")
 
 
-def on_loopback(master: str | None) -> bool:
-    """Whether all of it is on this machine, so that nothing needs to be heard elsewhere."""
+def is_loopback(master: str | None) -> bool:
+    """Return whether the whole cluster is on this machine."""
     return is_local(master) or (
         master is not None
         and re.fullmatch(r"spark://(127\.[\d.]+|localhost)(:\d+)?", master) is not None
@@ -211,16 +217,15 @@ def on_loopback(master: str | None) -> bool:
 
 
 def with_retries(master: str) -> str:
-    """`local[2]` as `local[2,4]`: Spark tries no task of the former
-    again, whatever else it is told.
-    """
-    found = re.fullmatch(r"local(?:\[(\d+|\*)\])?", master)
-    return master if found is None else f"local[{found[1] or 1},{FAILURES}]"
+    """Rewrite `local[2]` as `local[2,4]`, the only way to enable task retries in local mode."""
+    match = re.fullmatch(r"local(?:\[(\d+|\*)\])?", master)
+    return master if match is None else f"local[{match[1] or 1},{MAX_TASK_ATTEMPTS}]"
 
 
-def reach(master: str) -> None:
-    """See that the master is one, and that one with an address answers; Spark would
-    try for a minute or more.  Raises EngineSetupError.
+def validate_master(master: str) -> None:
+    """Raise EngineSetupError if the master URL is malformed or unreachable.
+
+    Spark itself would retry for a minute or more.
     """
     if not re.match(r"(local($|\[|-cluster\[)|spark://|yarn$|k8s://)", master):
         raise EngineSetupError(
@@ -230,23 +235,23 @@ def reach(master: str) -> None:
     scheme = re.match(r"spark://|k8s://(?:https?://)?", master)
     if scheme is None:
         return
-    default, why = "7077" if scheme[0] == "spark://" else "443", ""
-    for place in master[scheme.end() :].rstrip("/").split(","):
-        host, _, port = place.rpartition(":") if ":" in place else (place, "", default)
+    default_port, detail = "7077" if scheme[0] == "spark://" else "443", ""
+    for address in master[scheme.end() :].rstrip("/").split(","):
+        host, _, port = address.rpartition(":") if ":" in address else (address, "", default_port)
         try:
-            with socket.create_connection((host.strip("[]"), int(port)), ANSWERS_WITHIN):
+            with socket.create_connection((host.strip("[]"), int(port)), CONNECT_TIMEOUT):
                 return
         except (OSError, ValueError) as error:
-            why = f"{place}: {getattr(error, 'strerror', None) or error}"
+            detail = f"{address}: {getattr(error, 'strerror', None) or error}"
     raise EngineSetupError(
-        f"--master {master}: nothing answers there ({why}): is the master running, and the address"
+        f"--master {master}: nothing answers there ({detail}): is the master running, and the address"
         " right?"
     )
 
 
 @contextmanager
-def environment(values: Mapping[str, str]) -> Iterator[None]:
-    """With these variables."""
+def temporary_environment(values: Mapping[str, str]) -> Iterator[None]:
+    """Set environment variables, and restore them on exit."""
     before = {name: os.environ.get(name) for name in values}
     os.environ.update(values)
     try:

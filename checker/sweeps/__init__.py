@@ -1,4 +1,4 @@
-"""Sweeps: many questions, what came of each, and the folder of Parquet files that holds it.
+"""Parameter sweeps of Python models, in this process or on Spark.
 
-Nothing here needs Spark.
+Sweeps of TOML scenarios are in `roamcheck.checker.pubsub.sweep`.
 """

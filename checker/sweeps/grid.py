@@ -1,4 +1,4 @@
-"""A network of one's own under every combination of its function's parameters."""
+"""Evaluates a function on every combination of parameter values, with resumable results."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from roamcheck.checker.jsonlines import content_lines, encode_line, parse_object
 from roamcheck.checker.manifests import read_manifest, write_manifest
 from roamcheck.checker.resume import reuse_or_archive
 from roamcheck.checker.sources import version
-from roamcheck.checker.spark.failures import reason
+from roamcheck.checker.spark.failures import summarize_error
 from roamcheck.checker.spark.session import spark_session
 from roamcheck.spec.errors import (
     EngineSetupError,
@@ -28,11 +28,11 @@ RANGE = re.compile(r"\s*([-+]?\d+(?:_\d+)*)\s*\.\.\s*([-+]?\d+(?:_\d+)*)\s*")
 MAX_COMBINATIONS = 100_000
 MAX_RANGE_LENGTH = 100  # characters
 MAX_RESULT_BYTES = 1 << 30
-Point = dict[str, str]  # by parameter, its value as it was written
-Answer = Callable[[Point], dict[str, Any]]
+Point = dict[str, str]  # parameter name -> unparsed value
+PointEvaluator = Callable[[Point], dict[str, Any]]
 
 
-def grid(params: Mapping[str, str]) -> list[Point]:
+def expand_grid(params: Mapping[str, str]) -> list[Point]:
     """Return every combination of values such as 1..4 and a,b. Raises UsageError."""
     axes = [parse_axis(name, text) for name, text in params.items()]
     if (size := prod(map(len, axes))) > MAX_COMBINATIONS:
@@ -63,28 +63,30 @@ def parse_axis(name: str, text: str) -> list[str]:
     return values
 
 
-def answers(
-    answer: Answer,
+def evaluate_points(
+    evaluate: PointEvaluator,
     points: list[Point],
     out: Path,
     master: str | None,
     spark: bool,
     conf: Mapping[str, str] | None = None,
 ) -> Iterator[dict[str, Any]]:
-    """The answer to each point, written to the folder as it comes.
+    """Yield the result for each point, after appending it to the results file in `out`.
 
     Raises EngineSetupError and FileError.
     """
     file = out / RESULTS
     try:
         out.mkdir(parents=True, exist_ok=True)
-        torn = file.is_file() and not read_text(str(file), MAX_RESULT_BYTES).endswith(
+        is_truncated = file.is_file() and not read_text(str(file), MAX_RESULT_BYTES).endswith(
             "\n"
-        )  # by a kill
+        )  # a killed process can leave a partial line
         with file.open("a", encoding="utf-8") as lines:
-            lines.write("\n" * torn)
+            lines.write("\n" * is_truncated)
             for record in (
-                by_spark(answer, points, master, conf or {}) if spark else map(answer, points)
+                evaluate_on_spark(evaluate, points, master, conf or {})
+                if spark
+                else map(evaluate, points)
             ):
                 lines.write(encode_line(record) + "\n")
                 lines.flush()
@@ -93,16 +95,16 @@ def answers(
         raise FileError(f"{file}: {error.strerror}") from None
 
 
-def by_spark(
-    answer: Answer, points: list[Point], master: str | None, conf: Mapping[str, str]
+def evaluate_on_spark(
+    evaluate: PointEvaluator, points: list[Point], master: str | None, conf: Mapping[str, str]
 ) -> Iterator[dict[str, Any]]:
-    """A task for each point.  Raises EngineSetupError."""
-    with spark_session(master, conf, quick=True) as session:
+    """Evaluate each point in a Spark task of its own. Raises EngineSetupError."""
+    with spark_session(master, conf, fast_start=True) as session:
         tasks = session.sparkContext.parallelize(points, len(points))
         try:
-            yield from tasks.map(answer).toLocalIterator(True)
+            yield from tasks.map(evaluate).toLocalIterator(True)
         except Exception as error:
-            raise EngineSetupError(reason(error)) from None
+            raise EngineSetupError(summarize_error(error)) from None
 
 
 def open_folder(
@@ -114,15 +116,15 @@ def open_folder(
     """
     current = {"format": marker, "version": version(), **inputs}
     stored = read_manifest(out / MANIFEST, marker) or {}
-    rows, files = done(out), (RUNS, RESULTS, MANIFEST)
+    rows, files = read_results(out), (RUNS, RESULTS, MANIFEST)
     if rows and reuse_or_archive(out, stored, current, kind=kind, files=files, resume=resume):
         return rows
     write_manifest(out / MANIFEST, current)
     return []
 
 
-def done(out: Path) -> list[dict[str, Any]]:
-    """What is in the folder already.  A line that was cut off by a kill does not count."""
+def read_results(out: Path) -> list[dict[str, Any]]:
+    """Return the stored rows, skipping lines truncated by a killed process."""
     file = out / RESULTS
     lines = content_lines(read_text(str(file), MAX_RESULT_BYTES) if file.is_file() else "")
     return [row for _, line in lines if (row := parse_object(line))]

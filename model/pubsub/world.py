@@ -43,7 +43,7 @@ def effective_assumptions(assume: Assumptions, protocol: Protocol) -> Assumption
     A protocol without queues cannot keep returned messages, so it loses everything in flight.
     """
     in_flight = (assume.in_flight or "returned") if protocol.queues else "lost"
-    return replace(assume.settled(), in_flight=in_flight)
+    return replace(assume.with_world_defaults(), in_flight=in_flight)
 
 
 class World(NetworkCompiler):

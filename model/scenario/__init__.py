@@ -1,8 +1,7 @@
-"""The scenario format: who is there, what moves, what the explorer is free to do, and under which
-assumptions.
+"""The TOML scenario format: topology, clients, moves, nondeterminism budgets and assumptions.
 
-`parse_scenario` reads TOML and `to_toml` writes it; `as_data` and `from_data` are the same tables
-as JSON.
+`parse_scenario` reads TOML and `to_toml` writes it. `from_data` and `as_data` do the same for JSON
+data.
 """
 
 from .data import (

@@ -1,6 +1,4 @@
-"""A scenario as data: who is there, what moves, what the explorer is free to do, and under which
-assumptions.
-"""
+"""The immutable data classes of a scenario, and the allowed values of its settings."""
 
 from __future__ import annotations
 
@@ -18,11 +16,11 @@ from roamcheck.spec.messages import KINDS, Earlier, Frame
 JSON = None | bool | int | float | str | list["JSON"] | dict[str, "JSON"]
 
 FORMAT: Final = formats.SCENARIO
-# a frame is lost with what is in it
+# Wrappers are excluded: a frame is lost together with its payload.
 MESSAGE_KINDS: Final = tuple(
-    dict.fromkeys(name for of, name in KINDS.items() if of not in (Frame, Earlier))
+    dict.fromkeys(name for cls, name in KINDS.items() if cls not in (Frame, Earlier))
 )
-# each with its arguments; "client": subscriber or publisher
+# The arguments of each kind of move; "client" means a subscriber or a publisher.
 MOVES: Final[Mapping[str, tuple[str, ...]]] = {
     "publish": ("event",),
     "subscribe": ("subscriber", "filter"),
@@ -35,7 +33,7 @@ MOVES: Final[Mapping[str, tuple[str, ...]]] = {
     "merge": ("broker", "to"),
     "crash": ("broker", "state"),
 }
-ASSUMPTIONS: Final[Mapping[str, tuple[str, ...]]] = {  # docs/semantics.md, section 4
+ASSUMPTIONS: Final[Mapping[str, tuple[str, ...]]] = {  # allowed values of each [assume] key
     "in-flight": ("returned", "lost", "doubtful"),
     "bounce": ("atomic", "later"),
     "client-links": ("queued", "instant"),
@@ -51,30 +49,34 @@ WORLDS: Final[Mapping[str, Mapping[str, str]]] = {  # named sets of assumptions,
 
 
 class ScenarioError(UsageError):
-    """A scenario that is refused; str() is one line, `FILE:LINE: PROBLEM; HINT`."""
+    """An invalid scenario. `str()` gives one line: `FILE:LINE: PROBLEM; HINT`."""
 
     def __init__(self, where: str, line: int | None, problem: str, hint: str) -> None:
         super().__init__(where, line, problem, hint)
         self.where, self.line, self.problem, self.hint = where, line, problem, hint
 
     def __str__(self) -> str:
-        place = printable(self.where) + ("" if self.line is None else f":{self.line}")
-        return f"{place}: {self.problem}; {self.hint}" if self.hint else f"{place}: {self.problem}"
+        location = printable(self.where) + ("" if self.line is None else f":{self.line}")
+        return (
+            f"{location}: {self.problem}; {self.hint}"
+            if self.hint
+            else f"{location}: {self.problem}"
+        )
 
 
 @dataclass(frozen=True, slots=True)
 class Expected:
-    """What is expected of one property."""
+    """The expected verdict of one property."""
 
     property: str
     violated: bool
-    within: int | None = None  # steps of the counterexample, at most
+    within: int | None = None  # maximum length of the counterexample
 
 
 @dataclass(frozen=True, slots=True)
 class Expectation:
-    """What is expected under a protocol and readings; of a property
-    that is not named, that it holds.
+    """The expected verdicts under one protocol and set of readings. Unlisted properties must
+    hold.
     """
 
     protocol: str | None = None  # None: the file's
@@ -84,8 +86,8 @@ class Expectation:
 
 @dataclass(frozen=True, slots=True)
 class Move:
-    """One environment step that is to happen, once, when its guard holds
-    and the moves in `after` have happened.
+    """A scripted environment step, enabled once when its guard holds and its `after` moves are
+    done.
     """
 
     id: str
@@ -100,12 +102,12 @@ class Move:
     link: tuple[str, str] | None = None
     broker: str | None = None
     state: str | None = None  # of a crash: "durable" or "volatile"
-    replay: bool | None = None  # of a subscriber that comes back: it wants what it has missed
+    replay: bool | None = None  # whether a reattaching subscriber requests missed events
 
 
 @dataclass(frozen=True, slots=True)
 class Subscriber:
-    """s, attached to `at` (None: nowhere) and wanting `filters` at the start."""
+    """A subscriber with its initial broker (None if detached) and initial filters."""
 
     name: str
     at: str | None
@@ -114,7 +116,7 @@ class Subscriber:
 
 @dataclass(frozen=True, slots=True)
 class Publisher:
-    """p, attached to `at` (None: nowhere) at the start."""
+    """A publisher with its initial broker (None if detached)."""
 
     name: str
     at: str | None
@@ -122,7 +124,7 @@ class Publisher:
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """e, published at most once, by one publisher."""
+    """An event that one publisher publishes at most once."""
 
     name: str
     publisher: str
@@ -131,26 +133,26 @@ class Event:
 
 @dataclass(frozen=True, slots=True)
 class Free:
-    """How many steps the explorer may choose itself, of each sort; in a file with dashes."""
+    """The `[free]` table: how many unscripted environment steps of each kind may occur."""
 
     publish: int = 0
     client_moves: int = 0
     broker_moves: int = 0
     link_failures: int = 0
-    link_changes: int = 0  # of who hears whom, where the overlay is one by messages
+    link_changes: int = 0  # changes of radio connectivity (heartbeat overlay only)
     merges: int = 0
     crashes: int = 0
     volatile_crashes: int = 0
     losses: int = 0
-    # of what is not acknowledged yet, where links are acknowledged: timers that run out too early
+    # Premature retransmissions of unacknowledged messages (acknowledged links only).
     repeats: int = 0
 
 
 @dataclass(frozen=True, slots=True)
 class Assumptions:
-    """What is assumed of links; the values are those of ASSUMPTIONS.
+    """The `[assume]` table: link behaviour, with values from ASSUMPTIONS.
 
-    None: nothing is said, and the world or the protocol decides.
+    None leaves the choice to the world or the protocol.
     """
 
     in_flight: str | None = None
@@ -161,46 +163,47 @@ class Assumptions:
     notice: str | None = None
     world: str | None = None
 
-    def settled(self) -> Assumptions:
-        """With what the world says where nothing else is said."""
+    def with_world_defaults(self) -> Assumptions:
+        """Return a copy whose unset `world`, `notice` and `bounce` have their effective values."""
         world = self.world or next(iter(WORLDS))
-        said = WORLDS[world]
+        defaults = WORLDS[world]
         return replace(
             self,
             world=world,
-            notice=self.notice or said["notice"],
-            bounce=self.bounce or said["bounce"],
+            notice=self.notice or defaults["notice"],
+            bounce=self.bounce or defaults["bounce"],
         )
 
     def world_text(self) -> str:
-        """The world, and what differs from it: "real, but bounce = atomic"."""
-        said = self.settled()
-        others = [
-            f"{name} = {getattr(said, name)}"
-            for name, value in WORLDS[str(said.world)].items()
-            if getattr(said, name) != value
+        """Describe the world and its overrides, such as "real, but bounce = atomic"."""
+        effective = self.with_world_defaults()
+        overrides = [
+            f"{name} = {getattr(effective, name)}"
+            for name, value in WORLDS[str(effective.world)].items()
+            if getattr(effective, name) != value
         ]
-        return f"{said.world}, but {', '.join(others)}" if others else str(said.world)
+        return (
+            f"{effective.world}, but {', '.join(overrides)}" if overrides else str(effective.world)
+        )
 
 
 @dataclass(frozen=True, slots=True)
 class Heartbeats:
-    """The overlay keeps itself, by messages."""
+    """The settings of an overlay that maintains its tree with heartbeat messages."""
 
-    radio: tuple[tuple[str, str], ...]  # who hears whom; the links of the scenario are among them
-    misses: int = 1  # rounds without a heartbeat, before a broker stands as leader
+    radio: tuple[tuple[str, str], ...]  # broker pairs in radio range, including all links
+    misses: int = 1  # missed rounds before a broker declares itself leader
     lost: int = 0  # heartbeats that may be lost
-    late: int = 0  # and that may come at any later time
-    # how many are looked at; 0: all; None: all, unless there may be no end of states
+    late: int = 0  # heartbeats that may be delayed arbitrarily
+    # Heartbeat periods to explore. 0: unbounded; None: bounded only if the states may be infinite.
     periods: int | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scenario:
-    """One scenario.
+    """A parsed scenario file.
 
-    Brokers, leaders, links and moves are in the order of the file, what a file declares by name is
-    sorted by name.
+    Brokers, leaders, links and moves keep their file order; named entries are sorted by name.
     """
 
     name: str
@@ -220,4 +223,4 @@ class Scenario:
     free: Free = Free()
     assume: Assumptions = Assumptions()
     readings: tuple[tuple[str, str], ...] = ()
-    expect: tuple[Expectation, ...] = ()  # for those who test; no verdict depends on it
+    expect: tuple[Expectation, ...] = ()  # used by tests; never affects a verdict

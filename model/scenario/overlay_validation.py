@@ -1,4 +1,4 @@
-"""What can be wrong with who leads, and with an overlay by messages."""
+"""Validates a scenario's leaders and its heartbeat overlay."""
 
 from __future__ import annotations
 
@@ -8,97 +8,112 @@ from roamcheck.spec.filters import show
 from roamcheck.spec.heartbeats import priority
 
 from .data import Scenario
-from .tables import Problem, choices, listed
+from .tables import FieldError, choices_hint, format_names
 
 
-def check_leaders(s: Scenario, component: Mapping[str, list[str]]) -> None:
-    path, found = ("network", "leaders"), show(s.leaders)
+def check_leaders(scenario: Scenario, component: Mapping[str, list[str]]) -> None:
+    """Raise FieldError unless each connected component has exactly one leader."""
+    path, actual = ("network", "leaders"), show(scenario.leaders)
     leader_of: dict[str, str] = {}
-    for leader in s.leaders:
+    for leader in scenario.leaders:
         if leader not in component:
-            raise Problem(
+            raise FieldError(
                 path,
-                found,
-                f"{listed([leader])} is no broker",
-                choices("brokers", s.brokers, leader),
+                actual,
+                f"{format_names([leader])} is no broker",
+                choices_hint("brokers", scenario.brokers, leader),
             )
         if leader in leader_of:
-            both = (
+            problem = (
                 f"{leader_of[leader]} and {leader} lead the same component"
-                f" ({listed(sorted(component[leader]))})"
+                f" ({format_names(sorted(component[leader]))})"
             )
-            raise Problem(path, found, both, "keep one: a component has exactly one leader")
+            raise FieldError(path, actual, problem, "keep one: a component has exactly one leader")
         leader_of |= dict.fromkeys(component[leader], leader)
-    for broker in s.brokers:
+    for broker in scenario.brokers:
         if broker not in leader_of:
             members = sorted(component[broker])
-            raise Problem(
+            raise FieldError(
                 path,
-                found,
-                f"nobody leads the component of {listed(members)}",
-                f"add one of {listed(members)}",
+                actual,
+                f"nobody leads the component of {format_names(members)}",
+                f"add one of {format_names(members)}",
             )
 
 
-def check_overlay(s: Scenario, component: Mapping[str, list[str]]) -> None:
-    """Of an overlay by messages: the links are its tree, and it moves by itself."""
-    by_messages = s.overlay is not None
-    for number, move in enumerate(s.moves):
-        if move.do in (("migrate", "merge") if by_messages else ("link-up",)):
+def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> None:
+    """Raise FieldError if moves, budgets, links or leaders do not fit the kind of overlay.
+
+    A heartbeat overlay migrates and merges by itself, and its links must span each radio component.
+    """
+    has_heartbeats = scenario.overlay is not None
+    for number, move in enumerate(scenario.moves):
+        if move.do in (("migrate", "merge") if has_heartbeats else ("link-up",)):
             hint = (
                 "the overlay does that by itself: link-up and link-down say who hears whom"
-                if by_messages
+                if has_heartbeats
                 else 'it needs [overlay] kind = "heartbeat"; here brokers migrate and merge'
             )
-            raise Problem(("moves", number, "do"), show(move.do), "not on this overlay", hint)
-    budgets = ("broker_moves", "merges", "link_failures") if by_messages else ("link_changes",)
+            raise FieldError(("moves", number, "do"), show(move.do), "not on this overlay", hint)
+    budgets = ("broker_moves", "merges", "link_failures") if has_heartbeats else ("link_changes",)
     for name in budgets:
-        if count := getattr(s.free, name):
-            hint = "link-changes" if by_messages else "link-failures"
-            raise Problem(
+        if count := getattr(scenario.free, name):
+            hint = "link-changes" if has_heartbeats else "link-failures"
+            raise FieldError(
                 ("free", name.replace("_", "-")),
                 str(count),
                 "not on this overlay",
                 f"give {hint} instead",
             )
-    if s.overlay is None:
+    if scenario.overlay is None:
         return
-    path, hears = ("overlay", "radio"), {broker: {broker} for broker in s.brokers}
-    for u, v in s.overlay.radio:
+    path, reachable = ("overlay", "radio"), {broker: {broker} for broker in scenario.brokers}
+    for u, v in scenario.overlay.radio:
         for end in (u, v):
-            if end not in hears:
-                raise Problem(
-                    path, show([u, v]), f"{end} is no broker", choices("brokers", s.brokers, end)
+            if end not in reachable:
+                raise FieldError(
+                    path,
+                    show([u, v]),
+                    f"{end} is no broker",
+                    choices_hint("brokers", scenario.brokers, end),
                 )
-        both = hears[u] | hears[v]
-        hears |= dict.fromkeys(both, both)
-    known = {frozenset(pair) for pair in s.overlay.radio}
-    for u, v in s.links:
-        if frozenset((u, v)) not in known:
+        merged = reachable[u] | reachable[v]
+        reachable |= dict.fromkeys(merged, merged)
+    in_range = {frozenset(pair) for pair in scenario.overlay.radio}
+    for u, v in scenario.links:
+        if frozenset((u, v)) not in in_range:
             hint = f"add {show([u, v])}: neighbours hear each other"
-            raise Problem(path, show(s.overlay.radio), f"{u} and {v} have a link", hint)
-    for broker in s.brokers:
-        if apart := sorted(hears[broker] - {*component[broker]}):
-            hint = f"add a link, so that the links are a tree of {listed(sorted(hears[broker]))}"
-            problem = f"{broker} can hear of {apart[0]}, and no links lead there"
-            raise Problem(("network", "links"), show(s.links), problem, hint)
-        best = min(hears[broker], key=priority)
-        if best not in s.leaders:
-            others = f"{listed(sorted(hears[broker]))} follow {best}, whose name comes first"
-            raise Problem(("network", "leaders"), show(s.leaders), others, f"{best} leads")
+            raise FieldError(path, show(scenario.overlay.radio), f"{u} and {v} have a link", hint)
+    for broker in scenario.brokers:
+        if unlinked := sorted(reachable[broker] - {*component[broker]}):
+            hint = f"add a link, so that the links are a tree of {format_names(sorted(reachable[broker]))}"
+            problem = f"{broker} can hear of {unlinked[0]}, and no links lead there"
+            raise FieldError(("network", "links"), show(scenario.links), problem, hint)
+        leader = min(reachable[broker], key=priority)
+        if leader not in scenario.leaders:
+            reason = (
+                f"{format_names(sorted(reachable[broker]))} follow {leader}, whose name comes first"
+            )
+            raise FieldError(
+                ("network", "leaders"), show(scenario.leaders), reason, f"{leader} leads"
+            )
 
 
-def never_heard(s: Scenario) -> Iterator[str]:
-    """Moves of an overlay by messages that can never happen."""
-    if s.overlay is None or s.free.link_changes:
+def overlay_warnings(scenario: Scenario) -> Iterator[str]:
+    """Yield a warning for each link move that a heartbeat overlay can never enable."""
+    if scenario.overlay is None or scenario.free.link_changes:
         return
-    heard = {frozenset(pair) for pair in s.overlay.radio}
-    changes = {(move.do, frozenset(move.link)) for move in s.moves if move.link}
-    crashes = s.free.crashes + s.free.volatile_crashes + sum(move.do == "crash" for move in s.moves)
-    for move in s.moves:
+    in_range = {frozenset(pair) for pair in scenario.overlay.radio}
+    changes = {(move.do, frozenset(move.link)) for move in scenario.moves if move.link}
+    crashes = (
+        scenario.free.crashes
+        + scenario.free.volatile_crashes
+        + sum(move.do == "crash" for move in scenario.moves)
+    )
+    for move in scenario.moves:
         pair = frozenset(move.link or ())
-        if move.do == "link-down" and pair not in heard and ("link-up", pair) not in changes:
-            yield f"move {move.id}: {listed(sorted(pair))} never hear each other: it never happens"
-        falls = crashes or ("link-down", pair) in changes
-        if move.do == "link-up" and pair in heard and not falls:
-            yield f"move {move.id}: {listed(sorted(pair))} hear each other anyway"
+        if move.do == "link-down" and pair not in in_range and ("link-up", pair) not in changes:
+            yield f"move {move.id}: {format_names(sorted(pair))} never hear each other: it never happens"
+        can_go_down = crashes or ("link-down", pair) in changes
+        if move.do == "link-up" and pair in in_range and not can_go_down:
+            yield f"move {move.id}: {format_names(sorted(pair))} hear each other anyway"

@@ -1,7 +1,6 @@
-"""Reads the scenario format, `roamcheck-scenario/1`.
+"""Parses and validates the scenario format, `roamcheck-scenario/1`.
 
-All that is read is checked; a ScenarioError says in one line where, what was found, and what
-would be right.
+A ScenarioError gives the location, the offending value and the fix in one line.
 """
 
 from __future__ import annotations
@@ -41,12 +40,22 @@ from .data import (
     Subscriber,
 )
 from .expectations import check_expectations, read_expectations
-from .tables import Path, Problem, Table, choices, dotted, list_at, listed, pair_at, text_at
-from .validation import check
+from .tables import (
+    FieldError,
+    KeyPath,
+    Table,
+    choices_hint,
+    format_names,
+    format_path,
+    require_link,
+    require_list,
+    require_string,
+)
+from .validation import validate_scenario
 
 _MAX_BYTES: Final = 1 << 20
 _MAX_DOTS: Final = 1000  # on one line: tomllib's time grows with the square of a dotted key
-_KEYS: Final = {  # of the file and of its sections
+_KEYS: Final = {  # allowed keys by section; "" is the top level
     "": (
         "format",
         "name",
@@ -83,9 +92,9 @@ def parse_scenario(
     known_protocols: Collection[str] | None = None,
     known_readings: Mapping[str, Collection[str]] | None = None,
 ) -> Scenario:
-    """From the text of a file that messages call `where`; raises ScenarioError.
+    """Parse TOML text; `where` names the file in errors. Raises ScenarioError.
 
-    Names of protocols and readings are checked where known.
+    Protocol and reading names are validated only if the known ones are given.
     """
     size = len(text.encode("utf-8", "surrogatepass"))
     if size > _MAX_BYTES:
@@ -104,19 +113,19 @@ def parse_scenario(
             where, None, "nested too deeply", "no value of a scenario needs more than three levels"
         ) from None
     except ValueError as error:
-        said = (
+        detail = (
             str(error)
             if isinstance(error, tomllib.TOMLDecodeError)
             else "a number has too many digits"
         )
-        at = re.search(r"\(at line (\d+), column \d+\)$", said)
+        position = re.search(r"\(at line (\d+), column \d+\)$", detail)
         raise ScenarioError(
             where,
-            int(at[1]) if at else None,
-            f"not TOML: {printable(said[:300])}",
+            int(position[1]) if position else None,
+            f"not TOML: {printable(detail[:300])}",
             "see https://toml.io/en/v1.0.0",
         ) from None
-    return _checked(data, where, text, known_protocols, known_readings)
+    return _read_and_validate(data, where, text, known_protocols, known_readings)
 
 
 def from_data(
@@ -126,11 +135,11 @@ def from_data(
     known_protocols: Collection[str] | None = None,
     known_readings: Mapping[str, Collection[str]] | None = None,
 ) -> Scenario:
-    """From the tables that as_data gives, checked like a file; raises ScenarioError."""
-    return _checked(data, where, "", known_protocols, known_readings)
+    """Parse and validate JSON data in the form that `as_data` returns. Raises ScenarioError."""
+    return _read_and_validate(data, where, "", known_protocols, known_readings)
 
 
-def _checked(
+def _read_and_validate(
     data: object,
     where: str,
     text: str,
@@ -138,31 +147,31 @@ def _checked(
     readings: Mapping[str, Collection[str]] | None,
 ) -> Scenario:
     try:
-        scenario = _read(data)
-        check(scenario, protocols, readings)
+        scenario = _read_scenario(data)
+        validate_scenario(scenario, protocols, readings)
         check_expectations(scenario.expect, scenario.protocol, protocols)
-    except Problem as problem:
-        raise _error(problem, where, data, text) from None
+    except FieldError as problem:
+        raise _to_scenario_error(problem, where, data, text) from None
     return scenario
 
 
-def _read(data: object) -> Scenario:
+def _read_scenario(data: object) -> Scenario:
     top = Table((), data, None)
     if problem := formats.newer_version_problem(top.get("format")):
-        raise Problem(("format",), None, problem, formats.UPGRADE_HINT)
+        raise FieldError(("format",), None, problem, formats.UPGRADE_HINT)
     if top.get("format") != FORMAT:
-        found = show(top.get("format")) if "format" in top.data else None
-        raise Problem(
+        actual = show(top.get("format")) if "format" in top.data else None
+        raise FieldError(
             ("format",),
-            found,
-            "no format that is known here" if found else "missing",
+            actual,
+            "no format that is known here" if actual else "missing",
             f"this version reads format = {show(FORMAT)}",
         )
-    top.only(_KEYS[""])
+    top.reject_unknown_keys(_KEYS[""])
     network = Table(("network",), top.get("network", {}), _KEYS["network"])
     links = tuple(
-        pair_at(("network", "links"), link)
-        for link in list_at(("network", "links"), network.get("links", []))
+        require_link(("network", "links"), link)
+        for link in require_list(("network", "links"), network.get("links", []))
     )
     leaders = network.names("leaders")
     mentioned = (*(end for link in links for end in link), *leaders)
@@ -186,54 +195,59 @@ def _read(data: object) -> Scenario:
             (name, _read_filter(("filters", name), table)) for name, table in top.entries("filters")
         ),
         subscribers=tuple(
-            Subscriber(table.key, table.name_if_any("at"), table.names("filters"))
+            Subscriber(table.key, table.optional_name("at"), table.names("filters"))
             for table in top.tables("subscribers", _KEYS["subscribers"])
         ),
         publishers=tuple(
-            Publisher(table.key, table.name_if_any("at"))
+            Publisher(table.key, table.optional_name("at"))
             for table in top.tables("publishers", _KEYS["publishers"])
         ),
         events=tuple(map(_read_event, top.tables("events", _KEYS["events"]))),
         settled=start.choice("subscriptions", ("settled", "none"), "settled") == "settled",
         moves=tuple(
             _read_move(Table(("moves", number), table, None))
-            for number, table in enumerate(list_at(("moves",), top.get("moves", [])))
+            for number, table in enumerate(require_list(("moves",), top.get("moves", [])))
         ),
         free=Free(**{field.name: free.count(dashed(field.name)) for field in fields(Free)}),
         assume=_read_assumptions(assume),
         readings=tuple(
-            (name, text_at(("readings", name), value)) for name, value in top.entries("readings")
+            (name, require_string(("readings", name), value))
+            for name, value in top.entries("readings")
         ),
         expect=read_expectations(top.get("expect")) if "expect" in top.data else (),
     )
 
 
-WHO = 'it lists all pairs of brokers that hear each other, as ["b1", "b2"]; links are among them'
+_RADIO_HINT = (
+    'it lists all pairs of brokers that hear each other, as ["b1", "b2"]; links are among them'
+)
 
 
-def _read_overlay(given: object) -> Heartbeats | None:
-    table = Table(("overlay",), given, _KEYS["overlay"])
+def _read_overlay(data: object) -> Heartbeats | None:
+    table = Table(("overlay",), data, _KEYS["overlay"])
     if table.data:
-        table.need("kind", 'kind = "heartbeat" makes it one by messages')
+        table.require("kind", 'kind = "heartbeat" makes it one by messages')
     if table.choice("kind", ("abstract", "heartbeat"), "abstract") == "abstract":
-        table.only(("kind",))
+        table.reject_unknown_keys(("kind",))
         return None
     path = (*table.path, "radio")
-    radio = tuple(pair_at(path, pair) for pair in list_at(path, table.need("radio", WHO)))
+    radio = tuple(
+        require_link(path, pair) for pair in require_list(path, table.require("radio", _RADIO_HINT))
+    )
     misses = table.count("misses") if "misses" in table.data else 1
     if not misses:
-        raise Problem(
+        raise FieldError(
             ("overlay", "misses"), "0", "too few", "a broker waits for one round at least"
         )
     periods = table.count("periods") if "periods" in table.data else None
     return Heartbeats(radio, misses, table.count("lost"), table.count("late"), periods)
 
 
-def _read_filter(path: Path, table: object) -> Filter:
+def _read_filter(path: KeyPath, table: object) -> Filter:
     try:
         return parse_filter(table)
     except FilterError as error:
-        raise Problem((*path, *error.path), error.found, error.problem, error.hint) from None
+        raise FieldError((*path, *error.path), error.found, error.problem, error.hint) from None
 
 
 def _read_event(table: Table) -> Event:
@@ -241,38 +255,42 @@ def _read_event(table: Table) -> Event:
     try:
         return Event(table.key, publisher, parse_attributes(table.get("attributes", {})))
     except FilterError as error:
-        raise Problem(
+        raise FieldError(
             (*table.path, "attributes", *error.path), error.found, error.problem, error.hint
         ) from None
 
 
 def _read_move(table: Table) -> Move:
     do = table.choice("do", tuple(MOVES))
-    wanted = MOVES[do]
-    if "client" in wanted:
+    required = MOVES[do]
+    if "client" in required:
         client = [key for key in ("subscriber", "publisher") if key in table.data]
         if len(client) != 1:
             problem = (
                 f"{do} takes a subscriber or a publisher,"
                 f" {'not both' if client else 'and neither is there'}"
             )
-            raise Problem(table.path, None, problem, "give one of the two")
-        wanted = (client[0], *wanted[1:])
-    more = ("replay",) if do == "attach" and "subscriber" in wanted else ()
-    table.only(("id", "do", "after", "when", *wanted, *more))
-    for key in wanted:
-        table.need(key, f"{do} takes {' and '.join(wanted)}")
+            raise FieldError(table.path, None, problem, "give one of the two")
+        required = (client[0], *required[1:])
+    optional = ("replay",) if do == "attach" and "subscriber" in required else ()
+    table.reject_unknown_keys(("id", "do", "after", "when", *required, *optional))
+    for key in required:
+        table.require(key, f"{do} takes {' and '.join(required)}")
     replay = table.get("replay")
     if not isinstance(replay, bool | None):
-        raise Problem((*table.path, "replay"), show(replay), "not a truth value", "true or false")
-    arguments = {key: table.name(key) for key in wanted if key not in ("link", "state")}
+        raise FieldError(
+            (*table.path, "replay"), show(replay), "not a truth value", "true or false"
+        )
+    arguments = {key: table.name(key) for key in required if key not in ("link", "state")}
     return Move(
         id=table.name("id"),
         do=do,
         after=table.names("after"),
         when=table.choice("when", ("any", "quiescent"), "any"),
-        link=pair_at((*table.path, "link"), table.need("link")) if "link" in wanted else None,
-        state=table.choice("state", ("durable", "volatile")) if "state" in wanted else None,
+        link=require_link((*table.path, "link"), table.require("link"))
+        if "link" in required
+        else None,
+        state=table.choice("state", ("durable", "volatile")) if "state" in required else None,
         replay=replay,
         **arguments,
     )
@@ -286,16 +304,16 @@ def _read_assumptions(table: Table) -> Assumptions:
     }
     lossy = table.names("lossy")
     if "lossy" in table.data and not lossy:
-        raise Problem(
+        raise FieldError(
             ("assume", "lossy"), "[]", "names no kind of message", "leave it out for every kind"
         )
     for kind in lossy:
         if kind not in MESSAGE_KINDS:
-            raise Problem(
+            raise FieldError(
                 ("assume", "lossy"),
                 show(lossy),
-                f"{listed([kind])} is no kind of message",
-                choices("kinds", MESSAGE_KINDS, kind.upper()),
+                f"{format_names([kind])} is no kind of message",
+                choices_hint("kinds", MESSAGE_KINDS, kind.upper()),
             )
     world = table.choice("world", tuple(WORLDS)) if "world" in table.data else None
     return Assumptions(
@@ -307,52 +325,52 @@ def dashed(name: str) -> str:
     return name.replace("_", "-")
 
 
-# ---- where a problem is --------------------------------------------------------------------------
+# ---- error locations -----------------------------------------------------------------------------
 
-DEPTH: Final = {  # how many keys a header has
+HEADER_DEPTH: Final = {  # number of path components in a section's header
     **dict.fromkeys(("network", "overlay", "filters", "start", "free", "assume", "readings"), 1),
     **dict.fromkeys(("subscribers", "publishers", "events", "moves", "expect"), 2),
 }
-_PART: Final = re.compile(r"""[A-Za-z0-9_-]+|"[^"]*"|'[^']*'""")
+_KEY_PART: Final = re.compile(r"""[A-Za-z0-9_-]+|"[^"]*"|'[^']*'""")
 
 
-def _error(problem: Problem, where: str, data: Any, text: str) -> ScenarioError:
-    """`[subscribers.s3] at = "b9": no such broker`, with its line."""
+def _to_scenario_error(problem: FieldError, where: str, data: Any, text: str) -> ScenarioError:
+    """Add the file, line and key to an error: `[subscribers.s3] at = "b9": no such broker`."""
     path = problem.path
-    # by its id, if it has one
+    # Identify a move by its id, if it has a valid one.
     if path[:1] == ("moves",) and len(path) > 1 and isinstance(data["moves"][path[1]], Mapping):
-        given = data["moves"][path[1]].get("id")
+        move_id = data["moves"][path[1]].get("id")
         path = (
             "moves",
-            given if isinstance(given, str) and NAME.fullmatch(given) else path[1],
+            move_id if isinstance(move_id, str) and NAME.fullmatch(move_id) else path[1],
             *path[2:],
         )
-    depth = DEPTH.get(str(path[0]), 0) if path else 0
-    depth = depth if len(path) > depth or (len(path) == depth and problem.found is None) else 0
-    section, keys = dotted(path[:depth]), dotted(path[depth:])
+    depth = HEADER_DEPTH.get(str(path[0]), 0) if path else 0
+    depth = depth if len(path) > depth or (len(path) == depth and problem.actual is None) else 0
+    section, keys = format_path(path[:depth]), format_path(path[depth:])
     label = " ".join(
         filter(
             None,
-            (f"[{section}]" if section else "", " = ".join(filter(None, (keys, problem.found)))),
+            (f"[{section}]" if section else "", " = ".join(filter(None, (keys, problem.actual)))),
         )
     )
     return ScenarioError(
         where,
-        _line(text, problem.path),
+        _find_line(text, problem.path),
         f"{label}: {problem.problem}" if label else problem.problem,
         problem.hint,
     )
 
 
-def _line(text: str, path: Path) -> int | None:
-    """The line of the innermost table or key of the path that stands at the beginning of a line.
-    tomllib tells no lines; this is a guess good enough for a message, on a text that tomllib has
-    accepted.
+def _find_line(text: str, path: KeyPath) -> int | None:
+    """Return the line of the innermost table or key of `path` that starts a line.
+
+    tomllib reports no positions, so this is a heuristic scan of text that it has accepted.
     """
-    lines: dict[Path, int] = {}
-    seen: Counter[Path] = Counter()  # [[headers]]
-    header: Path = ()
-    quotes: str | None = None  # inside a string of several lines
+    lines: dict[KeyPath, int] = {}
+    seen: Counter[KeyPath] = Counter()  # [[headers]]
+    header: KeyPath = ()
+    quotes: str | None = None  # the delimiter of the open multi-line string
     for number, line in enumerate(text.split("\n"), 1):
         line, opens = (
             line.strip(),
@@ -361,14 +379,16 @@ def _line(text: str, path: Path) -> int | None:
         if quotes:
             quotes = None if line.count(quotes) % 2 else quotes
         elif line.startswith("[") and "," not in line.partition("]")[0]:
-            header = tuple(part.strip("\"'") for part in _PART.findall(line.partition("]")[0]))
+            header = tuple(part.strip("\"'") for part in _KEY_PART.findall(line.partition("]")[0]))
             lines.setdefault(header, number)
             if line.startswith("[["):
                 seen[header] += 1
                 header = (*header, seen[header] - 1)
                 lines.setdefault(header, number)
         elif not line.startswith("#") and "=" in line:
-            keys: Path = tuple(part.strip("\"'") for part in _PART.findall(line.partition("=")[0]))
+            keys: KeyPath = tuple(
+                part.strip("\"'") for part in _KEY_PART.findall(line.partition("=")[0])
+            )
             for length in range(1, min(len(keys), 4) + 1):
                 lines.setdefault((*header, *keys[:length]), number)
         quotes = quotes or opens

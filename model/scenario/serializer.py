@@ -1,4 +1,4 @@
-"""Writes scenarios: the tables of the canonical file, as JSON or as TOML."""
+"""Serializes scenarios to canonical JSON data or TOML."""
 
 from __future__ import annotations
 
@@ -10,18 +10,16 @@ from roamcheck.spec.filters import filter_table
 
 from .data import ASSUMPTIONS, FORMAT, JSON, Assumptions, Free, Heartbeats, Move, Scenario
 from .expectations import expectations_data
-from .parser import DEPTH, dashed
+from .parser import HEADER_DEPTH, dashed
 
 
 def assumed_values(assume: Assumptions) -> dict[str, JSON]:
-    """Every assumption by its name."""
+    """Return the value of each assumption by its TOML key."""
     return {name: getattr(assume, name.replace("-", "_")) for name in ASSUMPTIONS}
 
 
 def as_data(scenario: Scenario) -> dict[str, JSON]:
-    """The tables of the canonical file; what has its default value is left
-    out where the format has a place for it.
-    """
+    """Return the scenario as canonical JSON data, omitting empty sections and unset values."""
     s, assume = scenario, scenario.assume
     assumed: dict[str, JSON] = {
         key: value
@@ -65,7 +63,7 @@ def as_data(scenario: Scenario) -> dict[str, JSON]:
 
 def as_json_output(scenario: Scenario) -> dict[str, JSON]:
     """Return the scenario as `--json` prints it: `assume.bounce` always has its effective value."""
-    assume = replace(scenario.assume, bounce=scenario.assume.settled().bounce)
+    assume = replace(scenario.assume, bounce=scenario.assume.with_world_defaults().bounce)
     return as_data(replace(scenario, assume=assume))
 
 
@@ -84,47 +82,47 @@ def _overlay_table(overlay: Heartbeats) -> dict[str, JSON]:
 
 
 def _move_table(move: Move) -> JSON:
-    given = {
+    values = {
         field.name: getattr(move, field.name)
         for field in fields(Move)
         if getattr(move, field.name) not in (None, (), field.default)
     }
-    return {key: [*value] if isinstance(value, tuple) else value for key, value in given.items()}
+    return {key: [*value] if isinstance(value, tuple) else value for key, value in values.items()}
 
 
 def to_toml(scenario: Scenario) -> str:
-    """The canonical file; parses back to an equal scenario."""
+    """Return canonical TOML that parses back to an equal scenario."""
     lines: list[str] = []
     for section, value in as_data(scenario).items():
         if isinstance(value, list):
             for table in value:
-                lines += ["", f"[[{section}]]", *_pairs(table)]
+                lines += ["", f"[[{section}]]", *_format_pairs(table)]
         elif not isinstance(value, dict):
-            lines += _pairs({section: value})
-        elif DEPTH[section] == 2:
+            lines += _format_pairs({section: value})
+        elif HEADER_DEPTH[section] == 2:
             for name, table in value.items():
-                lines += ["", f"[{section}.{_key(name)}]", *_pairs(table)]
+                lines += ["", f"[{section}.{_format_key(name)}]", *_format_pairs(table)]
         else:
-            lines += ["", f"[{section}]", *_pairs(value)]
+            lines += ["", f"[{section}]", *_format_pairs(value)]
     return "\n".join(lines) + "\n"
 
 
-def _pairs(table: JSON) -> list[str]:
+def _format_pairs(table: JSON) -> list[str]:
     return (
-        [f"{_key(key)} = {_inline(value)}" for key, value in table.items()]
+        [f"{_format_key(key)} = {_format_value(value)}" for key, value in table.items()]
         if isinstance(table, dict)
         else []
     )
 
 
-def _key(name: str) -> str:
-    return name if re.fullmatch(r"[A-Za-z0-9_-]+", name) else _inline(name)
+def _format_key(name: str) -> str:
+    return name if re.fullmatch(r"[A-Za-z0-9_-]+", name) else _format_value(name)
 
 
-def _inline(value: JSON) -> str:
+def _format_value(value: JSON) -> str:
     if isinstance(value, dict):
-        return f"{{ {', '.join(_pairs(value))} }}" if value else "{}"
+        return f"{{ {', '.join(_format_pairs(value))} }}" if value else "{}"
     if isinstance(value, list):
-        return f"[{', '.join(map(_inline, value))}]"
-    # of the rest, JSON and TOML write it alike
+        return f"[{', '.join(map(_format_value, value))}]"
+    # JSON and TOML scalars are the same, except that TOML must escape DEL.
     return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")

@@ -1,7 +1,4 @@
-"""What can be wrong with a scenario, and what is merely odd.
-
-`check` sees to it that a scenario makes sense.  `warnings` names what is probably not meant.
-"""
+"""Semantic validation of a parsed scenario, and warnings about likely mistakes."""
 
 from __future__ import annotations
 
@@ -11,87 +8,92 @@ from collections.abc import Collection, Iterator, Mapping
 from roamcheck.spec.filters import matches, satisfiable, show
 
 from .data import Move, Scenario
-from .overlay_validation import check_leaders, check_overlay, never_heard
-from .tables import Path, Problem, choices, listed
+from .overlay_validation import check_leaders, check_overlay, overlay_warnings
+from .tables import FieldError, KeyPath, choices_hint, format_names
 
-# of moves and free choices; the largest of the peers' systems (22 million states) stays just below
-MANY_INTERLEAVINGS = 1e6
-MOST_LINKS = 2_000  # that may ever come up: each has its places in every state
+# The largest bundled peers-* scenario (22 million states) stays just below this.
+INTERLEAVINGS_WARNING_THRESHOLD = 1e6
+MAX_LINKS = 2_000  # every potential link takes slots in every state
 
 
-def check(
-    s: Scenario,
+def validate_scenario(
+    scenario: Scenario,
     known_protocols: Collection[str] | None,
     known_readings: Mapping[str, Collection[str]] | None,
 ) -> None:
-    """Raises Problem at the first thing that makes no sense."""
-    _check_registry(s, known_protocols, known_readings)
-    _check_interfaces(s)
-    _check_size(s)
-    components = _components(s)
-    check_leaders(s, components)
-    check_overlay(s, components)
-    _check_references(s)
-    _check_order(s)
+    """Raise FieldError for the first inconsistency in the scenario."""
+    _check_registry(scenario, known_protocols, known_readings)
+    _check_node_names(scenario)
+    _check_size(scenario)
+    components = _components(scenario)
+    check_leaders(scenario, components)
+    check_overlay(scenario, components)
+    _check_references(scenario)
+    _check_order(scenario)
 
 
 def _check_registry(
-    s: Scenario, protocols: Collection[str] | None, readings: Mapping[str, Collection[str]] | None
+    scenario: Scenario,
+    protocols: Collection[str] | None,
+    readings: Mapping[str, Collection[str]] | None,
 ) -> None:
-    if protocols is not None and s.protocol not in protocols:
-        raise Problem(
+    if protocols is not None and scenario.protocol not in protocols:
+        raise FieldError(
             ("protocol",),
-            show(s.protocol),
+            show(scenario.protocol),
             "no such protocol",
-            choices("protocols", protocols, s.protocol),
+            choices_hint("protocols", protocols, scenario.protocol),
         )
-    for name, value in s.readings if readings is not None else ():
+    for name, value in scenario.readings if readings is not None else ():
         if readings is not None and name not in readings:
-            raise Problem(
+            raise FieldError(
                 ("readings", name),
                 show(value),
                 "no such reading",
-                choices("readings", readings, name),
+                choices_hint("readings", readings, name),
             )
         if readings is not None and value not in readings[name]:
-            raise Problem(
+            raise FieldError(
                 ("readings", name),
                 show(value),
                 "no such value of this reading",
-                choices("values", readings[name], value),
+                choices_hint("values", readings[name], value),
             )
 
 
-def _check_size(s: Scenario) -> None:
-    """A link that is free to come up counts as one that is there."""
-    brokers = len(s.brokers)
-    anywhere = s.free.broker_moves or s.free.merges
-    links = brokers * (brokers - 1) // 2 if anywhere else len(s.links)
-    links += len(s.subscribers) * brokers if s.free.client_moves else 0
-    if links > MOST_LINKS:
-        raise Problem(
+def _check_size(scenario: Scenario) -> None:
+    """Limit the number of links, including those that free moves can create."""
+    brokers = len(scenario.brokers)
+    any_pair_can_link = scenario.free.broker_moves or scenario.free.merges
+    links = brokers * (brokers - 1) // 2 if any_pair_can_link else len(scenario.links)
+    links += len(scenario.subscribers) * brokers if scenario.free.client_moves else 0
+    if links > MAX_LINKS:
+        raise FieldError(
             ("network", "brokers"),
             f"{brokers:,} brokers",
             f"{links:,} links may come up",
-            f"at most {MOST_LINKS:,} can be explored: take fewer brokers",
+            f"at most {MAX_LINKS:,} can be explored: take fewer brokers",
         )
 
 
-def _check_interfaces(s: Scenario) -> None:
-    """Brokers, subscribers and publishers are all interfaces of brokers: no two share a name."""
-    if not s.brokers:
-        raise Problem(
+def _check_node_names(scenario: Scenario) -> None:
+    """Require at least one broker, and distinct names for brokers, subscribers and publishers."""
+    if not scenario.brokers:
+        raise FieldError(
             ("network",),
             None,
             "there is no broker",
             'name them in brokers, leaders or links, such as leaders = ["b1"]',
         )
-    kinds = dict.fromkeys(s.brokers, "broker")
-    for section, clients in (("subscribers", s.subscribers), ("publishers", s.publishers)):
+    kinds = dict.fromkeys(scenario.brokers, "broker")
+    for section, clients in (
+        ("subscribers", scenario.subscribers),
+        ("publishers", scenario.publishers),
+    ):
         for client in clients:
             if client.name in kinds:
                 hint = "brokers, subscribers and publishers need different names"
-                raise Problem(
+                raise FieldError(
                     (section, client.name),
                     None,
                     f"the name is taken by a {kinds[client.name]}",
@@ -103,37 +105,42 @@ def _check_interfaces(s: Scenario) -> None:
 # ---- the overlay ---------------------------------------------------------------------------------
 
 
-def _components(s: Scenario) -> dict[str, list[str]]:
-    """Each broker's component.  The links must make a forest."""
+def _components(scenario: Scenario) -> dict[str, list[str]]:
+    """Return each broker's connected component. Raises FieldError unless the links form a
+    forest.
+    """
     path = ("network", "links")
-    neighbours: dict[str, list[str]] = {broker: [] for broker in s.brokers}
+    neighbours: dict[str, list[str]] = {broker: [] for broker in scenario.brokers}
     # the members of a component share one list
-    component = {broker: [broker] for broker in s.brokers}
+    component = {broker: [broker] for broker in scenario.brokers}
     joined = set()
-    for u, v in s.links:
-        found = show([u, v])
+    for u, v in scenario.links:
+        actual = show([u, v])
         for end in (u, v):
             if end not in neighbours:
-                raise Problem(
-                    path, found, f"{listed([end])} is no broker", choices("brokers", s.brokers, end)
+                raise FieldError(
+                    path,
+                    actual,
+                    f"{format_names([end])} is no broker",
+                    choices_hint("brokers", scenario.brokers, end),
                 )
         if u == v:
-            raise Problem(
-                path, found, "a link from a broker to itself", "a link joins two different brokers"
+            raise FieldError(
+                path, actual, "a link from a broker to itself", "a link joins two different brokers"
             )
         if frozenset((u, v)) in joined:
-            raise Problem(
+            raise FieldError(
                 path,
-                found,
+                actual,
                 "this link is there twice",
                 "keep one of the two: a link goes both ways",
             )
         if component[u] is component[v]:
-            cycle = _way(neighbours, u, v)
-            raise Problem(
+            cycle = _find_path(neighbours, u, v)
+            raise FieldError(
                 path,
-                found,
-                f"the links make a cycle {listed([*cycle, u])}",
+                actual,
+                f"the links make a cycle {format_names([*cycle, u])}",
                 "the overlay is a forest: remove one of these links",
             )
         joined.add(frozenset((u, v)))
@@ -145,63 +152,63 @@ def _components(s: Scenario) -> dict[str, list[str]]:
     return component
 
 
-def _way(neighbours: Mapping[str, list[str]], start: str, goal: str) -> list[str]:
-    """The brokers on the way from start to goal, which exists."""
-    came_from, waiting = {start: start}, [start]
+def _find_path(neighbours: Mapping[str, list[str]], start: str, goal: str) -> list[str]:
+    """Return the path between two connected brokers, by depth-first search."""
+    came_from, stack = {start: start}, [start]
     while goal not in came_from:
-        here = waiting.pop()
-        for there in neighbours[here]:
-            if there not in came_from:
-                came_from[there] = here
-                waiting.append(there)
-    way = [goal]
-    while way[-1] != start:
-        way.append(came_from[way[-1]])
-    return way[::-1]
+        node = stack.pop()
+        for neighbour in neighbours[node]:
+            if neighbour not in came_from:
+                came_from[neighbour] = node
+                stack.append(neighbour)
+    path = [goal]
+    while path[-1] != start:
+        path.append(came_from[path[-1]])
+    return path[::-1]
 
 
 # ---- clients, events and moves -------------------------------------------------------------------
 
 
-def _check_references(s: Scenario) -> None:
-    """Every name that is used is declared."""
+def _check_references(scenario: Scenario) -> None:
+    """Require that every referenced name is declared, and that no move links a broker to itself."""
     declared = {
-        "broker": dict.fromkeys(s.brokers),
-        "subscriber": dict.fromkeys(c.name for c in s.subscribers),
-        "publisher": dict.fromkeys(c.name for c in s.publishers),
-        "event": dict.fromkeys(e.name for e in s.events),
-        "filter": dict.fromkeys(name for name, _ in s.filters),
+        "broker": dict.fromkeys(scenario.brokers),
+        "subscriber": dict.fromkeys(c.name for c in scenario.subscribers),
+        "publisher": dict.fromkeys(c.name for c in scenario.publishers),
+        "event": dict.fromkeys(e.name for e in scenario.events),
+        "filter": dict.fromkeys(name for name, _ in scenario.filters),
     }
 
-    def refers(path: Path, name: str | None, kind: str) -> None:
+    def require_declared(path: KeyPath, name: str | None, kind: str) -> None:
         if name is not None and name not in declared[kind]:
-            raise Problem(
-                path, show(name), f"no such {kind}", choices(f"{kind}s", declared[kind], name)
+            raise FieldError(
+                path, show(name), f"no such {kind}", choices_hint(f"{kind}s", declared[kind], name)
             )
 
-    for subscriber in s.subscribers:
-        refers(("subscribers", subscriber.name, "at"), subscriber.at, "broker")
+    for subscriber in scenario.subscribers:
+        require_declared(("subscribers", subscriber.name, "at"), subscriber.at, "broker")
         for name in subscriber.filters:
-            refers(("subscribers", subscriber.name, "filters"), name, "filter")
-    for publisher in s.publishers:
-        refers(("publishers", publisher.name, "at"), publisher.at, "broker")
-    for event in s.events:
-        refers(("events", event.name, "from"), event.publisher, "publisher")
-    for number, move in enumerate(s.moves):
+            require_declared(("subscribers", subscriber.name, "filters"), name, "filter")
+    for publisher in scenario.publishers:
+        require_declared(("publishers", publisher.name, "at"), publisher.at, "broker")
+    for event in scenario.events:
+        require_declared(("events", event.name, "from"), event.publisher, "publisher")
+    for number, move in enumerate(scenario.moves):
         for kind in declared:
-            refers(("moves", number, kind), getattr(move, kind), kind)
-        refers(("moves", number, "to"), move.to, "broker")
+            require_declared(("moves", number, kind), getattr(move, kind), kind)
+        require_declared(("moves", number, "to"), move.to, "broker")
         for end in move.link or ():
-            refers(("moves", number, "link"), end, "broker")
+            require_declared(("moves", number, "link"), end, "broker")
         if move.link and move.link[0] == move.link[1]:
-            raise Problem(
+            raise FieldError(
                 ("moves", number, "link"),
                 show(move.link),
                 "a link from a broker to itself",
                 "a link joins two different brokers",
             )
         if move.broker is not None and move.broker == move.to:
-            raise Problem(
+            raise FieldError(
                 ("moves", number, "to"),
                 show(move.to),
                 f"{move.broker} cannot {move.do} to itself",
@@ -209,59 +216,59 @@ def _check_references(s: Scenario) -> None:
             )
 
 
-def _check_order(s: Scenario) -> None:
-    """Ids and published events once each, `after` naming moves, and no circle."""
+def _check_order(scenario: Scenario) -> None:
+    """Require unique move ids, one move per event, and valid, acyclic `after` dependencies."""
     ids: dict[str, int] = {}
     published: dict[str, str] = {}
-    for number, move in enumerate(s.moves):
+    for number, move in enumerate(scenario.moves):
         if ids.setdefault(move.id, number) != number:
-            raise Problem(
+            raise FieldError(
                 ("moves", number, "id"),
                 show(move.id),
                 f"move number {ids[move.id] + 1} has this id too",
                 "give each its own",
             )
-    for number, move in enumerate(s.moves):
+    for number, move in enumerate(scenario.moves):
         for other in move.after:
             if other not in ids:
-                raise Problem(
+                raise FieldError(
                     ("moves", number, "after"),
                     show(other),
                     "no such move",
-                    choices("moves", ids, other),
+                    choices_hint("moves", ids, other),
                 )
         if move.event is not None and published.setdefault(move.event, move.id) != move.id:
             hint = "an event is published at most once: declare another with the same attributes"
-            raise Problem(
+            raise FieldError(
                 ("moves", number, "event"),
                 show(move.event),
                 f"move {published[move.event]} publishes it already",
                 hint,
             )
-    _, waiting = _in_order(s.moves)
-    if waiting:
-        here, passed = min(waiting), dict[str, int]()
-        while here not in passed:
-            passed[here] = len(passed)
-            here = next(other for other in waiting[here].after if other in waiting)
-        circle = [*list(passed)[passed[here] :], here]
-        raise Problem(
-            ("moves", ids[here], "after"),
-            show(waiting[here].after),
-            f"{here} waits for itself: {listed(circle)}",
+    _, blocked = _topological_order(scenario.moves)
+    if blocked:
+        current, visited = min(blocked), dict[str, int]()
+        while current not in visited:
+            visited[current] = len(visited)
+            current = next(other for other in blocked[current].after if other in blocked)
+        cycle = [*list(visited)[visited[current] :], current]
+        raise FieldError(
+            ("moves", ids[current], "after"),
+            show(blocked[current].after),
+            f"{current} waits for itself: {format_names(cycle)}",
             "break the circle",
         )
 
 
-def _in_order(moves: tuple[Move, ...]) -> tuple[list[Move], dict[str, Move]]:
-    """The moves, each behind those it waits for; and those that cannot be put so."""
+def _topological_order(moves: tuple[Move, ...]) -> tuple[list[Move], dict[str, Move]]:
+    """Sort moves by `after` (Kahn's algorithm); also return those blocked by a cycle, by id."""
     followers: dict[str, list[Move]] = {}
     for move in moves:
         for other in move.after:
             followers.setdefault(other, []).append(move)
     missing = {move.id: len(move.after) for move in moves}
     ordered = [move for move in moves if not move.after]
-    for move in ordered:  # grows
+    for move in ordered:  # extended during iteration
         for follower in followers.get(move.id, ()):
             missing[follower.id] -= 1
             if not missing[follower.id]:
@@ -273,60 +280,68 @@ def _in_order(moves: tuple[Move, ...]) -> tuple[list[Move], dict[str, Move]]:
 
 
 def warnings(scenario: Scenario) -> tuple[str, ...]:
-    """What is allowed and yet probably not meant, a line each."""
+    """Return one line for each valid but probably unintended setting."""
     return (
-        *_filters_and_events(scenario),
-        *_moves(scenario),
-        *never_heard(scenario),
-        *_budget(scenario),
-        *_radio(scenario),
+        *_filter_and_event_warnings(scenario),
+        *_move_warnings(scenario),
+        *overlay_warnings(scenario),
+        *_size_warnings(scenario),
+        *_radio_warnings(scenario),
     )
 
 
-def _filters_and_events(s: Scenario) -> Iterator[str]:
-    if len(s.filters) * len(s.events) > 1_000_000:
-        yield f"{len(s.filters)} filters and {len(s.events)} events: too many to compare them all"
+def _filter_and_event_warnings(scenario: Scenario) -> Iterator[str]:
+    if len(scenario.filters) * len(scenario.events) > 1_000_000:
+        yield f"{len(scenario.filters)} filters and {len(scenario.events)} events: too many to compare them all"
         return
-    impossible = [name for name, f in s.filters if not satisfiable(f)]
+    impossible = [name for name, f in scenario.filters if not satisfiable(f)]
     unmatched = [
         name
-        for name, f in s.filters
-        if name not in impossible and not any(matches(f, e.attributes) for e in s.events)
+        for name, f in scenario.filters
+        if name not in impossible and not any(matches(f, e.attributes) for e in scenario.events)
     ]
-    used = {name for subscriber in s.subscribers for name in subscriber.filters} | {
-        move.filter for move in s.moves
+    used = {name for subscriber in scenario.subscribers for name in subscriber.filters} | {
+        move.filter for move in scenario.moves
     }
-    unused = [name for name, _ in s.filters if name not in used]
-    homeless = [e.name for e in s.events if not any(matches(f, e.attributes) for _, f in s.filters)]
-    published = {move.event for move in s.moves}
+    unused = [name for name, _ in scenario.filters if name not in used]
+    unmatched_events = [
+        e.name
+        for e in scenario.events
+        if not any(matches(f, e.attributes) for _, f in scenario.filters)
+    ]
+    published = {move.event for move in scenario.moves}
     unpublished = (
-        [e.name for e in s.events if e.name not in published] if not s.free.publish else []
+        [e.name for e in scenario.events if e.name not in published]
+        if not scenario.free.publish
+        else []
     )
-    for names, what, said in (
+    for names, kind, problem in (
         (
             impossible,
             "filter",
             "can match no event whatever: its constraints contradict each other",
         ),
-        (unmatched if s.events else [], "filter", "is matched by none of the events"),
+        (unmatched if scenario.events else [], "filter", "is matched by none of the events"),
         (unused, "filter", "is used by no subscriber and no move"),
-        (homeless, "event", "matches no filter"),
+        (unmatched_events, "event", "matches no filter"),
         (unpublished, "event", "is never published: no move does it, and publish in [free] is 0"),
     ):
         if names:
             yield (
-                f"{what} {listed(names)} {said}"
+                f"{kind} {format_names(names)} {problem}"
                 if len(names) == 1
-                else f"{what}s {listed(names)}: each {said}"
+                else f"{kind}s {format_names(names)}: each {problem}"
             )
 
 
-def _moves(s: Scenario) -> Iterator[str]:
-    links = {frozenset(link) for link in s.links} | {
-        frozenset((m.broker, m.to)) for m in s.moves if m.broker is not None and m.to is not None
+def _move_warnings(scenario: Scenario) -> Iterator[str]:
+    links = {frozenset(link) for link in scenario.links} | {
+        frozenset((m.broker, m.to))
+        for m in scenario.moves
+        if m.broker is not None and m.to is not None
     }
-    any_link = s.overlay is not None or s.free.broker_moves or s.free.merges
-    for move in s.moves if not any_link else ():
+    any_link = scenario.overlay is not None or scenario.free.broker_moves or scenario.free.merges
+    for move in scenario.moves if not any_link else ():
         if move.link and frozenset(move.link) not in links:
             yield (
                 f"move {move.id}: the link {move.link[0]}-{move.link[1]} can never be there, so"
@@ -334,38 +349,43 @@ def _moves(s: Scenario) -> Iterator[str]:
             )
 
 
-def _budget(s: Scenario) -> Iterator[str]:
-    count = interleavings(s)
-    if count > math.log10(MANY_INTERLEAVINGS):
-        figure = f"{round(10**count, 1 - int(count)):,.0f}" if count < 15 else f"10^{count:.0f}"
+def _size_warnings(scenario: Scenario) -> Iterator[str]:
+    exponent = log10_interleavings(scenario)
+    if exponent > math.log10(INTERLEAVINGS_WARNING_THRESHOLD):
+        figure = (
+            f"{round(10**exponent, 1 - int(exponent)):,.0f}"
+            if exponent < 15
+            else f"10^{exponent:.0f}"
+        )
         yield (
             f"about {figure} interleavings of moves and free choices, before those of the messages:"
             " exploring them all may take too long"
         )
 
 
-def interleavings(s: Scenario) -> float:
-    """The decimal logarithm of an estimate of how many orders and choices the moves and the free
-    budget allow: n! over the number of moves that each move holds up (exact where no move waits for
-    two), times the ways to lace in free steps, times what each may choose.
+def log10_interleavings(scenario: Scenario) -> float:
+    """Estimate log10 of the number of orders and choices that the moves and budgets allow.
+
+    Orders are counted with the hook length formula for forests, which is exact if no move depends
+    on two others. That is multiplied by the placements of the free steps and their choices.
     """
-    ordered, _ = _in_order(s.moves)
+    ordered, _ = _topological_order(scenario.moves)
     bit = {move.id: 1 << number for number, move in enumerate(ordered)}
     for move in reversed(ordered):  # bit[m] becomes the set of m and all that wait for it
         for other in move.after:
             bit[other] |= bit[move.id]
-    brokers, overlay = len(s.brokers), max(len(s.brokers) - 1, 1)
+    brokers, overlay = len(scenario.brokers), max(len(scenario.brokers) - 1, 1)
     free = (
-        (s.free.publish, len(s.events)),
-        (2 * s.free.client_moves, math.sqrt(len(s.subscribers) * brokers)),
-        (s.free.broker_moves, brokers * overlay),
-        (s.free.link_failures, len(s.links)),
-        (s.free.link_changes, len(s.overlay.radio) if s.overlay else 0),
-        (s.free.merges, brokers * overlay),
-        (s.free.crashes, brokers),
-        (s.free.volatile_crashes, brokers),
-        (s.free.losses, 1),
-        (s.free.repeats, 1),
+        (scenario.free.publish, len(scenario.events)),
+        (2 * scenario.free.client_moves, math.sqrt(len(scenario.subscribers) * brokers)),
+        (scenario.free.broker_moves, brokers * overlay),
+        (scenario.free.link_failures, len(scenario.links)),
+        (scenario.free.link_changes, len(scenario.overlay.radio) if scenario.overlay else 0),
+        (scenario.free.merges, brokers * overlay),
+        (scenario.free.crashes, brokers),
+        (scenario.free.volatile_crashes, brokers),
+        (scenario.free.losses, 1),
+        (scenario.free.repeats, 1),
     )
     steps = len(ordered) + sum(budget for budget, _ in free)
     logarithm = math.lgamma(steps + 1) - sum(
@@ -377,18 +397,18 @@ def interleavings(s: Scenario) -> float:
     return logarithm / math.log(10)
 
 
-def _radio(s: Scenario) -> Iterator[str]:
-    if s.assume.radio == "reliable" and s.free.losses:
+def _radio_warnings(scenario: Scenario) -> Iterator[str]:
+    if scenario.assume.radio == "reliable" and scenario.free.losses:
         yield (
-            f'losses = {s.free.losses} in [free] but radio = "reliable" in [assume]: nothing is'
+            f'losses = {scenario.free.losses} in [free] but radio = "reliable" in [assume]: nothing is'
             ' lost; radio is "detected" or "silent" where it is'
         )
-    if s.assume.radio != "reliable" and not s.free.losses:
+    if scenario.assume.radio != "reliable" and not scenario.free.losses:
         yield (
-            f"radio = {show(s.assume.radio)} in [assume] but losses = 0 in [free]: nothing is lost"
+            f"radio = {show(scenario.assume.radio)} in [assume] but losses = 0 in [free]: nothing is lost"
         )
-    if s.free.repeats and dict(s.readings).get("acknowledged-links") != "on":
+    if scenario.free.repeats and dict(scenario.readings).get("acknowledged-links") != "on":
         yield (
-            f'repeats = {s.free.repeats} in [free] but acknowledged-links is not "on" in'
+            f'repeats = {scenario.free.repeats} in [free] but acknowledged-links is not "on" in'
             " [readings]: nothing is repeated"
         )

@@ -15,7 +15,7 @@ from roamcheck import Network, Tell
 from roamcheck.checker import watchdog
 from roamcheck.checker.engines import reference, system_memory
 from roamcheck.checker.engines.compiled import memory
-from roamcheck.checker.sweeps.grid import grid
+from roamcheck.checker.sweeps.grid import expand_grid
 from roamcheck.spec.errors import ModelError, UsageError
 
 
@@ -135,11 +135,11 @@ def test_max_memory_counts_values_that_cannot_move_to_files(reduce, monkeypatch)
 )
 def test_empty_or_huge_grid_is_refused(params, message):
     with pytest.raises(UsageError, match=message):
-        grid(params)
+        expand_grid(params)
 
 
 def test_grid_mixes_ranges_and_values():
-    assert [point["n"] for point in grid({"n": "-1..1,ALL"})] == ["-1", "0", "1", "ALL"]
+    assert [point["n"] for point in expand_grid({"n": "-1..1,ALL"})] == ["-1", "0", "1", "ALL"]
 
 
 WITHOUT_POSIX = """

@@ -18,7 +18,7 @@ from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration
 from support import local_cluster
 from support.ideal_world import ideal_config
-from support.sweeps import rows, small_jobs, swept
+from support.sweeps import small_jobs, stable_rows, sweep_into
 
 KILLS = 67  # of each kind: 200 together
 
@@ -38,7 +38,7 @@ def distributed(folder: Path) -> Any:
 
 
 def sweep(folder: Path) -> Any:
-    return rows(swept(folder, small_jobs(("figure-1b",)), resume=True))
+    return stable_rows(sweep_into(folder, small_jobs(("figure-1b",)), resume=True))
 
 
 def killed(search: Callable[[Path], Any], folder: Path, after: float) -> bool:

@@ -20,7 +20,7 @@ from hypothesis import strategies as st
 
 import roamcheck
 from roamcheck import ALL, Change, Network, Note, Tell
-from roamcheck.checker.engines.distributed.values import to_data
+from roamcheck.checker.engines.distributed.values import serialize_value
 from roamcheck.checker.traces import network_format
 from roamcheck.spec.errors import ModelError, ReplayMismatch
 from roamcheck.spec.identity import canonical, clear_cache, identity
@@ -225,7 +225,7 @@ def test_node_without_eq_is_compared_by_fields():
 
 def test_spark_refuses_a_value_that_it_would_alter():
     with pytest.raises(ModelError, match="cannot be sent to Spark"):
-        to_data(Undeclared(1))
+        serialize_value(Undeclared(1))
 
 
 def stays_empty(keeper):

@@ -1,6 +1,4 @@
-"""The distributed search without Spark: its tasks run here, one after the
-other, and a dictionary does what the shuffle does.
-"""
+"""Runs the distributed search without Spark: sequential tasks, and a dict as the shuffle."""
 
 from __future__ import annotations
 
@@ -11,64 +9,74 @@ from typing import Any
 
 import pyarrow as pa
 
-from roamcheck.checker.engines.distributed.engine import attempt
-from roamcheck.checker.engines.distributed.files import Folder
-from roamcheck.checker.engines.distributed.frontier import Frontier
-from roamcheck.checker.engines.distributed.tasks import Job, Scan, expand, merge, scan
-from roamcheck.checker.engines.distributed.values import parted
+from roamcheck.checker.engines.distributed.engine import run_search
+from roamcheck.checker.engines.distributed.files import DistributedManifest
+from roamcheck.checker.engines.distributed.frontier import DistributedSearch
+from roamcheck.checker.engines.distributed.tasks import EdgeScan, LevelJob, expand, merge, scan
+from roamcheck.checker.engines.distributed.values import unpack_values
 from roamcheck.checker.verdict import Exploration
 from roamcheck.model.interface import Model
 
 
-def numbers(part: int) -> list[Any]:
-    return [pa.record_batch({"id": [part]})]
+def partition_input(partition: int) -> list[Any]:
+    return [pa.record_batch({"id": [partition]})]
 
 
-def told(batches: Iterable[Any]) -> list[Any]:
+def parse_results(batches: Iterable[Any]) -> list[Any]:
     return [
-        (json.loads(row["report"]), parted(row["extra"]))
+        (json.loads(row["report"]), unpack_values(row["extra"]))
         for batch in batches
         for row in batch.to_pylist()
     ]
 
 
-class PlainCluster:
-    """`before` is called with each level's job."""
+class LocalCluster:
+    """An in-process stand-in for `Cluster`. Calls `before_level` with each level's job."""
 
-    def __init__(self, parts: int, before: Callable[[Job], None] = lambda job: None) -> None:
-        self.parts, self.before = parts, before
-        self.keys = tuple(100 + part for part in range(parts))
+    def __init__(
+        self, partitions: int, before_level: Callable[[LevelJob], None] = lambda job: None
+    ) -> None:
+        self.partitions, self.before_level = partitions, before_level
+        self.shuffle_keys = tuple(100 + partition for partition in range(partitions))
 
     def watch(self, observe: Callable[[], None]) -> None:
         self.observe = observe
 
-    def level(self, job: Job) -> list[Any]:
-        self.before(job)
+    def run_level(self, job: LevelJob) -> list[Any]:
+        self.before_level(job)
         self.observe()
-        arrived: dict[int, list[Any]] = {key: [] for key in self.keys}
-        for part in range(self.parts):
-            for batch in expand(job, numbers(part)):
+        arrived: dict[int, list[Any]] = {key: [] for key in self.shuffle_keys}
+        for partition in range(self.partitions):
+            for batch in expand(job, partition_input(partition)):
                 for row in range(batch.num_rows):
                     arrived[batch.column("key")[row].as_py()].append(batch.slice(row, 1))
-        return [one for key in self.keys for one in told(merge(job, arrived[key]))]
-
-    def scan(self, task: Scan) -> list[Any]:
         return [
-            report for part in range(self.parts) for report, _ in told(scan(task, numbers(part)))
+            result
+            for key in self.shuffle_keys
+            for result in parse_results(merge(job, arrived[key]))
+        ]
+
+    def scan(self, task: EdgeScan) -> list[Any]:
+        return [
+            report
+            for partition in range(self.partitions)
+            for report, _ in parse_results(scan(task, partition_input(partition)))
         ]
 
 
 def explore(
     model: Model,
     folder: Path,
-    parts: int = 3,
+    partitions: int = 3,
     resume: bool = False,
-    cluster: PlainCluster | None = None,
+    cluster: LocalCluster | None = None,
     **limits: Any,
 ) -> Exploration:
-    """As the engine does, in this process."""
-    manifest = Folder(folder, {"model": model.name}, resume)
-    return attempt(
-        Frontier(model, lambda: model, cluster or PlainCluster(parts), manifest, False, **limits),
+    """Run the distributed engine in this process."""
+    manifest = DistributedManifest(folder, {"model": model.name}, resume)
+    return run_search(
+        DistributedSearch(
+            model, lambda: model, cluster or LocalCluster(partitions), manifest, False, **limits
+        ),
         None,
     )

@@ -1,6 +1,4 @@
-"""A standalone Spark cluster on loopback: a master and workers,
-from the jars that pyspark brings.
-"""
+"""A standalone Spark cluster on loopback, started from the jars that pyspark ships."""
 
 from __future__ import annotations
 
@@ -13,53 +11,54 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from roamcheck.checker.spark.gateway import FLAGS, LOGGING, find_java, spark_home
+from roamcheck.checker.spark.gateway import JVM_FLAGS, LOG4J_CONFIG, find_java, spark_home
 
-PATIENCE = 60  # seconds for the workers to report to the master
+STARTUP_TIMEOUT = 60  # seconds for the workers to report to the master
 EXECUTOR = "CoarseGrainedExecutorBackend"
-# options of roamcheck
-SMALL = ("--conf", "spark.executor.memory=512m", "--conf", "spark.executor.cores=1")
+# Command-line options for roamcheck.
+SMALL_EXECUTORS = ("--conf", "spark.executor.memory=512m", "--conf", "spark.executor.cores=1")
 
 
 @dataclass(frozen=True)
-class Cluster:
+class StandaloneCluster:
     """A master's address, and the processes of its workers."""
 
     master: str
     workers: list[subprocess.Popen[bytes]] = field(default_factory=list)
 
     def executors(self) -> list[int]:
-        """The processes of executors, which are children of the workers."""
-        mine = {worker.pid for worker in self.workers}
+        """Return the PIDs of the executors, which are children of the workers."""
+        worker_pids = {worker.pid for worker in self.workers}
         return sorted(
-            pid for pid, parent, words in processes() if parent in mine and EXECUTOR in words
+            pid for pid, parent, args in processes() if parent in worker_pids and EXECUTOR in args
         )
 
 
 def processes() -> Iterator[tuple[int, int, str]]:
-    """Every process: its number, its parent's, and its command line."""
+    """Yield the PID, parent PID and command line of every process."""
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit():
             try:
                 parent = int((entry / "stat").read_text().rpartition(")")[2].split()[1])
                 yield int(entry.name), parent, (entry / "cmdline").read_text()
-            except (OSError, ValueError):  # it has ended meanwhile
+            except (OSError, ValueError):  # the process has exited
                 continue
 
 
 @contextmanager
-def cluster(folder: Path, workers: int = 2) -> Iterator[Cluster]:
-    """Start it, and stop it with all that it has started; its files go to `folder`."""
+def standalone_cluster(folder: Path, workers: int = 2) -> Iterator[StandaloneCluster]:
+    """Run a master and its workers, with their files in `folder`, and stop them on exit."""
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
         port = free.getsockname()[1]
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "log4j2.properties").write_text(
-        LOGGING.replace("rootLogger.level = error", "rootLogger.level = info"), encoding="utf-8"
+        LOG4J_CONFIG.replace("rootLogger.level = error", "rootLogger.level = info"),
+        encoding="utf-8",
     )
     with ExitStack() as stack:
         address = f"spark://127.0.0.1:{port}"
-        started(
+        start_jvm(
             stack,
             folder,
             "master",
@@ -71,12 +70,12 @@ def cluster(folder: Path, workers: int = 2) -> Iterator[Cluster]:
             "--webui-port",
             "0",
         )
-        until = time.monotonic() + PATIENCE
-        while not answers(port) and time.monotonic() < until:
+        deadline = time.monotonic() + STARTUP_TIMEOUT
+        while not is_listening(port) and time.monotonic() < deadline:
             time.sleep(0.1)
-        found = Cluster(address)
+        running = StandaloneCluster(address)
         for number in range(workers):
-            words = (
+            args = (
                 "--host",
                 "127.0.0.1",
                 "--cores",
@@ -88,30 +87,30 @@ def cluster(folder: Path, workers: int = 2) -> Iterator[Cluster]:
                 "--work-dir",
                 str(folder / f"work-{number}"),
             )
-            found.workers.append(
-                started(
+            running.workers.append(
+                start_jvm(
                     stack,
                     folder,
                     f"worker-{number}",
                     "org.apache.spark.deploy.worker.Worker",
-                    *words,
+                    *args,
                     address,
                 )
             )
         while (folder / "master.log").read_text(errors="replace").count(
             "Registering worker"
         ) < workers:
-            assert time.monotonic() < until, (folder / "master.log").read_text(errors="replace")[
+            assert time.monotonic() < deadline, (folder / "master.log").read_text(errors="replace")[
                 -2000:
             ]
             time.sleep(0.1)
-        yield found
+        yield running
 
 
-def started(
-    stack: ExitStack, folder: Path, name: str, main: str, *words: str
+def start_jvm(
+    stack: ExitStack, folder: Path, name: str, main_class: str, *args: str
 ) -> subprocess.Popen[bytes]:
-    """A Java process, which ends with the stack."""
+    """Start a JVM that is stopped when `stack` closes."""
     command = [
         find_java(),
         "-cp",
@@ -119,10 +118,10 @@ def started(
         "-Xmx256m",
         "-XX:+IgnoreUnrecognizedVMOptions",
         "-XX:TieredStopAtLevel=1",
-        *FLAGS,
+        *JVM_FLAGS,
         f"-Dlog4j2.configurationFile=file:{folder / 'log4j2.properties'}",
-        main,
-        *words,
+        main_class,
+        *args,
     ]
     (scala,) = (spark_home() / "jars").glob("scala-library-*.jar")
     environment = {
@@ -130,7 +129,7 @@ def started(
         "SPARK_HOME": str(spark_home()),
         "SPARK_LOCAL_IP": "127.0.0.1",
         "SPARK_LOCAL_DIRS": str(folder / "local"),
-        # otherwise told by Spark's scripts
+        # normally set by Spark's shell scripts
         "SPARK_SCALA_VERSION": ".".join(scala.stem.split("-")[-1].split(".")[:2]),
     }
     log = stack.enter_context((folder / f"{name}.log").open("wb"))
@@ -150,7 +149,6 @@ def started(
     return process
 
 
-def answers(port: int) -> bool:
-    """Somebody listens there."""
+def is_listening(port: int) -> bool:
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) == 0

@@ -1,6 +1,6 @@
-"""Blocks: many states as one row of a table, each state a few words of packed numbers.
+"""Blocks of bit-packed state vectors: the unit of the shuffle and of frontier files.
 
-They are shuffled, and the frontier is made of them.
+One block is one row of an Arrow table, so Spark never handles individual states.
 """
 
 from __future__ import annotations
@@ -14,183 +14,215 @@ import numpy as np
 
 from roamcheck.checker.engines.compiled.kernels import frontier as kernels
 
-from .values import Content, Damaged, Translation, joined, parted
+from .values import CorruptDataError, SerializedValue, ValueIdMap, pack_values, unpack_values
 
-# the columns of a block, octets all of them
-CELLS = ("prints", "labels", "flags", "words", "widths", "base", "extra")
+# All columns are binary.
+BLOCK_COLUMNS = ("prints", "labels", "flags", "words", "widths", "base", "extra")
 
 
 class Packing(NamedTuple):
-    """Where the number of each slot stands in the words of a row."""
+    """The position of each slot's value ID within the 64-bit words of a packed state."""
 
-    word: Any  # I64
-    shift: Any  # U64
-    mask: Any  # U64
+    word: Any
+    shift: Any
+    mask: Any
     words: int
 
 
 @lru_cache(maxsize=256)
-def packing(widths: bytes) -> Packing:
-    """Slots of so many bits, each in the first word that has room."""
-    room: list[int] = [64]
+def packing_for(widths: bytes) -> Packing:
+    """Assign slots of the given bit widths to 64-bit words, first fit."""
+    free_bits: list[int] = [64]
     word, shift = [], []
     for width in widths:
-        at = next((w for w, left in enumerate(room) if left >= width), len(room))
-        if at == len(room):
-            room.append(64)
-        word.append(at)
-        shift.append(64 - room[at] if width else 0)
-        room[at] -= width
+        index = next((w for w, free in enumerate(free_bits) if free >= width), len(free_bits))
+        if index == len(free_bits):
+            free_bits.append(64)
+        word.append(index)
+        shift.append(64 - free_bits[index] if width else 0)
+        free_bits[index] -= width
     mask = [(1 << width) - 1 for width in widths]
     return Packing(
-        np.array(word, np.int64), np.array(shift, np.uint64), np.array(mask, np.uint64), len(room)
+        np.array(word, np.int64),
+        np.array(shift, np.uint64),
+        np.array(mask, np.uint64),
+        len(free_bits),
     )
 
 
-def widths_of(counts: Iterable[int]) -> bytes:
-    """By slot, how many bits tell so many values apart."""
+def bit_widths(counts: Iterable[int]) -> bytes:
+    """Return the bits needed per slot, given each slot's number of distinct values."""
     return bytes(max(0, count - 1).bit_length() for count in counts)
 
 
 @dataclass(slots=True)
 class Block:
-    """States, or candidates."""
+    """A batch of packed states or successor candidates.
 
-    prints: Any  # [state] U64
-    labels: Any  # [state] U64
-    flags: Any  # [state] U8, or nothing
-    words: Any  # [state, word] U64
-    widths: bytes  # by slot: bits
-    base: Any  # [slot] I32: how many shared numbers there were; those from there on stand for
-    extra: list[Content]  # of the slot, in this order
+    Within a slot, IDs below `shared_counts[slot]` are shared by all processes. Higher IDs refer to
+    that slot's entries in `extra_values`, in order.
+    """
+
+    fingerprints: Any  # [state]
+    labels: Any  # [state]
+    flags: Any  # [state], or empty
+    words: Any  # [state, word]
+    widths: bytes  # bits per slot
+    shared_counts: Any  # [slot]
+    extra_values: list[SerializedValue]
 
     def __len__(self) -> int:
-        return len(self.prints)
+        return len(self.fingerprints)
 
-    def cells(self) -> dict[str, bytes]:
-        """As octets."""
+    def to_columns(self) -> dict[str, bytes]:
+        """Serialize the block to the binary columns of one table row."""
         arrays = {
-            "prints": self.prints,
+            "prints": self.fingerprints,
             "labels": self.labels,
             "flags": self.flags,
             "words": self.words,
-            "base": self.base,
+            "base": self.shared_counts,
         }
-        octets = {name: np.ascontiguousarray(array).tobytes() for name, array in arrays.items()}
-        return {**octets, "widths": self.widths, "extra": joined(self.extra)}
+        columns = {name: np.ascontiguousarray(array).tobytes() for name, array in arrays.items()}
+        return {**columns, "widths": self.widths, "extra": pack_values(self.extra_values)}
 
-    def take(self, at: Any) -> Block:
-        """Some of it."""
-        flags = self.flags[at] if len(self.flags) else self.flags
+    def take(self, indices: Any) -> Block:
+        """Return a block with only the selected states."""
+        flags = self.flags[indices] if len(self.flags) else self.flags
         return Block(
-            self.prints[at],
-            self.labels[at],
+            self.fingerprints[indices],
+            self.labels[indices],
             flags,
-            self.words[at],
+            self.words[indices],
             self.widths,
-            self.base,
-            self.extra,
+            self.shared_counts,
+            self.extra_values,
         )
 
 
-def block_of(cells: Mapping[str, Any]) -> Block:
-    """Of octets.  Raises Damaged."""
+def block_from_columns(columns: Mapping[str, Any]) -> Block:
+    """Deserialize the output of `Block.to_columns`. Raises CorruptDataError."""
     try:
-        prints, labels, words = (
-            np.frombuffer(cells[name], np.uint64).copy() for name in ("prints", "labels", "words")
+        fingerprints, labels, words = (
+            np.frombuffer(columns[name], np.uint64).copy() for name in ("prints", "labels", "words")
         )
-        flags, base = (
-            np.frombuffer(cells["flags"], np.uint8),
-            np.frombuffer(cells["base"], np.int32),
+        flags, shared_counts = (
+            np.frombuffer(columns["flags"], np.uint8),
+            np.frombuffer(columns["base"], np.int32),
         )
-        widths = bytes(cells["widths"])
+        widths = bytes(columns["widths"])
         if (
-            len(labels) != len(prints)
-            or len(flags) not in (0, len(prints))
-            or len(base) != len(widths)
+            len(labels) != len(fingerprints)
+            or len(flags) not in (0, len(fingerprints))
+            or len(shared_counts) != len(widths)
         ):
             raise ValueError
-        words = words.reshape(len(prints), packing(widths).words)
+        words = words.reshape(len(fingerprints), packing_for(widths).words)
     except ValueError:
-        raise Damaged("a block has columns of other lengths than its states") from None
-    return Block(prints, labels, flags, words, widths, base, parted(bytes(cells["extra"])))
-
-
-def encode(
-    rows: Any, prints: Any, labels: Any, flags: Any, base: Sequence[int], known: Translation
-) -> Block:
-    """Rows of this process's tables as a block."""
-    marks = np.zeros(len(known.tables.values), np.uint8)
-    kernels.mark_used_values(rows, marks)
-    number, counts, extra = known.numbering(base, marks)
-    widths = widths_of(counts)
-    where = packing(widths)
-    words = np.zeros((len(rows), where.words), np.uint64)
-    kernels.pack(rows, number, where.word, where.shift, words)
-    return Block(prints, labels, flags, words, widths, np.array(base, np.int32), extra)
-
-
-def decode(block: Block, known: Translation) -> Any:
-    """The rows of a block, in this process's numbers.  Raises Damaged."""
-    values, begin = known.values_of(block.base.tolist(), block.extra, block.widths)
-    where, kind = (
-        packing(block.widths),
-        np.uint16 if len(known.tables.values) < 1 << 16 else np.uint32,
+        raise CorruptDataError("a block has columns of other lengths than its states") from None
+    return Block(
+        fingerprints,
+        labels,
+        flags,
+        words,
+        widths,
+        shared_counts,
+        unpack_values(bytes(columns["extra"])),
     )
-    rows = np.empty((len(block), len(block.widths)), kind)
-    kernels.unpack(block.words, where.word, where.shift, where.mask, values, begin, rows)
-    if len(rows) and rows.max() == np.iinfo(kind).max:
-        raise Damaged("a block has a value that is not there")
+
+
+def encode_block(
+    rows: Any,
+    fingerprints: Any,
+    labels: Any,
+    flags: Any,
+    shared_counts: Sequence[int],
+    value_ids: ValueIdMap,
+) -> Block:
+    """Pack state vectors of local value IDs into a block that any process can decode."""
+    is_used = np.zeros(len(value_ids.tables.values), np.uint8)
+    kernels.mark_used_values(rows, is_used)
+    block_ids, counts, extra_values = value_ids.encoding_table(shared_counts, is_used)
+    widths = bit_widths(counts)
+    layout = packing_for(widths)
+    words = np.zeros((len(rows), layout.words), np.uint64)
+    kernels.pack(rows, block_ids, layout.word, layout.shift, words)
+    return Block(
+        fingerprints, labels, flags, words, widths, np.array(shared_counts, np.int32), extra_values
+    )
+
+
+def decode_block(block: Block, value_ids: ValueIdMap) -> Any:
+    """Unpack a block into state vectors of local value IDs. Raises CorruptDataError."""
+    local_ids, offsets = value_ids.decoding_table(
+        block.shared_counts.tolist(), block.extra_values, block.widths
+    )
+    layout, dtype = (
+        packing_for(block.widths),
+        np.uint16 if len(value_ids.tables.values) < 1 << 16 else np.uint32,
+    )
+    rows = np.empty((len(block), len(block.widths)), dtype)
+    kernels.unpack(block.words, layout.word, layout.shift, layout.mask, local_ids, offsets, rows)
+    if len(rows) and rows.max() == np.iinfo(dtype).max:
+        raise CorruptDataError("a block has a value that is not there")
     return rows
 
 
-def unified(blocks: Sequence[Block]) -> Block:
-    """One block of several that were encoded over the same base, in their order."""
+def concatenate_blocks(blocks: Sequence[Block]) -> Block:
+    """Concatenate blocks with equal `shared_counts`, renumbering their extra values."""
     first = blocks[0]
-    prints, labels, flags = (
+    fingerprints, labels, flags = (
         np.concatenate([getattr(block, name) for block in blocks])
         for name in ("prints", "labels", "flags")
     )
-    if all(block.widths == first.widths and not block.extra for block in blocks):
+    if all(block.widths == first.widths and not block.extra_values for block in blocks):
         return Block(
-            prints,
+            fingerprints,
             labels,
             flags,
             np.concatenate([block.words for block in blocks]),
             first.widths,
-            first.base,
+            first.shared_counts,
             [],
         )
-    base = first.base.tolist()
-    counts, extra, number = list(base), [], {}
+    shared_counts = first.shared_counts.tolist()
+    counts, extra_values, merged_ids = list(shared_counts), [], {}
     for block in blocks:
-        for one in block.extra:
-            if (one.slot, one.key) not in number:
-                number[one.slot, one.key] = counts[one.slot]
-                counts[one.slot] += 1
-                extra.append(one)
-    widths = widths_of(counts)
-    where, words = packing(widths), []
+        for value in block.extra_values:
+            if (value.slot, value.key) not in merged_ids:
+                merged_ids[value.slot, value.key] = counts[value.slot]
+                counts[value.slot] += 1
+                extra_values.append(value)
+    widths = bit_widths(counts)
+    layout, words = packing_for(widths), []
     for block in blocks:
-        if block.widths == widths and not block.extra:
+        if block.widths == widths and not block.extra_values:
             words.append(block.words)
             continue
-        table = [[*range(known)] for known in base]
-        for one in block.extra:
-            table[one.slot].append(number[one.slot, one.key])
-        begin = np.cumsum([0, *map(len, table)])[:-1].astype(np.int64)
-        was = packing(block.widths)
-        words.append(np.zeros((len(block), where.words), np.uint64))
-        flat = np.array([shared for some in table for shared in some] or [0], np.int32)
+        id_map = [[*range(count)] for count in shared_counts]
+        for value in block.extra_values:
+            id_map[value.slot].append(merged_ids[value.slot, value.key])
+        offsets = np.cumsum([0, *map(len, id_map)])[:-1].astype(np.int64)
+        old_layout = packing_for(block.widths)
+        words.append(np.zeros((len(block), layout.words), np.uint64))
+        flat = np.array([value_id for slot_ids in id_map for value_id in slot_ids] or [0], np.int32)
         kernels.repack(
             block.words,
-            was.word,
-            was.shift,
-            was.mask,
+            old_layout.word,
+            old_layout.shift,
+            old_layout.mask,
             flat,
-            begin,
-            where.word,
-            where.shift,
+            offsets,
+            layout.word,
+            layout.shift,
             words[-1],
         )
-    return Block(prints, labels, flags, np.concatenate(words), widths, first.base, extra)
+    return Block(
+        fingerprints,
+        labels,
+        flags,
+        np.concatenate(words),
+        widths,
+        first.shared_counts,
+        extra_values,
+    )

@@ -1,7 +1,8 @@
-"""Runs that go on for ever, in a graph whose edges nobody keeps.
+"""Cycle detection for the distributed search, which stores no edges.
 
-What steps change is known, and is little.  Of most changes `may_return` shows that they lie on
-no cycle, and the few steps that make another one are all the edges that have to be looked at.
+The search records only the distinct slot changes that protocol steps make. A change can lie on a
+cycle only if other changes can undo it, which rules out most of them. One more scan regenerates the
+edges that make the remaining changes, and the driver finds their strongly connected components.
 """
 
 from __future__ import annotations
@@ -28,45 +29,52 @@ from roamcheck.checker.engines.compiled.termination import (
 )
 from roamcheck.model.interface import StepKind
 
-from .files import BLOCK, Change, read_frontier
-from .tasks import Scan, part_of
-from .values import Damaged
+from .files import BLOCK_STATES, Change, read_frontier
+from .tasks import EdgeScan, partition_of
+from .values import CorruptDataError
 
 if TYPE_CHECKING:
-    from .frontier import Frontier
+    from .frontier import DistributedSearch
 
-FEW = 1 << 6  # changes that are looked for in a row before its steps are
-ON_DRIVER = 20_000_000  # edges; more are trimmed by Spark first
+MAX_PREFILTER_CHANGES = (
+    1 << 6
+)  # Up to this many changes, the scan skips states in which none of them applies.
+MAX_DRIVER_EDGES = 20_000_000  # larger graphs are first trimmed on Spark
 
 
-def judge_cycles(search: Frontier) -> Cycles:
+def check_cycles(search: DistributedSearch) -> Cycles:
     """Find the cycles of protocol steps, and check termination on them."""
-    changes = may_return(search.changes.values())
+    changes = reversible_changes(search.changes.values())
     if not changes:
         return no_cycles()
-    prints = sorted(
+    fingerprints = sorted(
         {reduce(xor, (before ^ after for _, before, after in change), 0) for change in changes}
     )
-    slots = tuple(changes) if len(changes) <= FEW else None
+    prefilter = tuple(changes) if len(changes) <= MAX_PREFILTER_CHANGES else None
     frontiers = tuple(map(tuple, search.frontiers))
     reports = search.cluster.scan(
-        Scan(search.described(0), frontiers, np.array(prints, np.uint64), slots)
+        EdgeScan(search.make_job(0), frontiers, np.array(fingerprints, np.uint64), prefilter)
     )
     for report in reports:
         if "damaged" in report:
-            raise Damaged(report["damaged"])
+            raise CorruptDataError(report["damaged"])
         if "stopped" in report:
             raise StoreError(report["stopped"])
     files = [str(search.folder / report["edges"][0]) for report in reports]
-    prints, depths, labels = turning(search, files, sum(report["count"] for report in reports))
-    search.manifest.sweep(search.listed())
-    if not len(prints):
+    fingerprints, depths, labels = states_on_cycles(
+        search, files, sum(report["count"] for report in reports)
+    )
+    search.manifest.remove_unlisted(search.live_files())
+    if not len(fingerprints):
         return no_cycles()
     order = np.lexsort((labels, depths))
-    prints, depths, labels = prints[order], depths[order], labels[order]
-    rows = rows_of(search, prints, depths, labels)
-    edges, busy = protocol_edges(search.home.search, rows, prints), search.home.tables.busy.array
-    spent = budget_spent(search.home.search, rows)
+    fingerprints, depths, labels = fingerprints[order], depths[order], labels[order]
+    rows = load_state_vectors(search, fingerprints, depths, labels)
+    edges, busy = (
+        protocol_edges(search.expander.search, rows, fingerprints),
+        search.expander.tables.busy.array,
+    )
+    spent = budget_spent(search.expander.search, rows)
     return sort_out(
         search.model,
         edges,
@@ -78,97 +86,106 @@ def judge_cycles(search: Frontier) -> Cycles:
     )
 
 
-def may_return(changes: Collection[Change]) -> list[Change]:
-    """Of all changes, those that steps on cycles can make."""
-    numbers: dict[tuple[int, int], int] = {}  # by slot and value
-    of, before, after = [], [], []
+def reversible_changes(changes: Collection[Change]) -> list[Change]:
+    """Return the changes that a step on a cycle could make (an over-approximation)."""
+    value_ids: dict[tuple[int, int], int] = {}  # by slot and value
+    change_index, before, after = [], [], []
     for i, change in enumerate(changes):
-        for slot, was, now in change:
-            of.append(i)
-            before.append(numbers.setdefault((slot, was), len(numbers)))
-            after.append(numbers.setdefault((slot, now), len(numbers)))
-    ways = Changes(
-        np.array(of, np.int64),
-        np.arange(len(of)),
+        for slot, old, new in change:
+            change_index.append(i)
+            before.append(value_ids.setdefault((slot, old), len(value_ids)))
+            after.append(value_ids.setdefault((slot, new), len(value_ids)))
+    graph = Changes(
+        np.array(change_index, np.int64),
+        np.arange(len(change_index)),
         np.array(before, np.int64),
         np.array(after, np.int64),
     )
-    alive = cycle_candidates.may_return(ways, len(changes), len(numbers))
-    return [change for change, returns in zip(changes, alive.tolist(), strict=True) if returns]
+    reversible = cycle_candidates.may_return(graph, len(changes), len(value_ids))
+    return [change for change, keep in zip(changes, reversible.tolist(), strict=True) if keep]
 
 
-def turning(search: Frontier, files: list[str], count: int) -> tuple[Any, Any, Any]:
-    """The states that lie on a cycle of the edges in some files: fingerprints in
-    order, depths and labels.  Raises StoreError.
+def states_on_cycles(
+    search: DistributedSearch, files: list[str], edge_count: int
+) -> tuple[Any, Any, Any]:
+    """Return the sorted fingerprints, depths and labels of the states on cycles.
+
+    `files` are the edge lists written by the scan. Raises StoreError.
     """
     columns = ("source", "target", "label", "depth")
     if not files:
         return (np.empty(0, np.uint64),) * 3
     table = (
-        search.cluster.trimmed(files, ON_DRIVER)
-        if count > ON_DRIVER
+        search.cluster.trim_edges(files, MAX_DRIVER_EDGES)
+        if edge_count > MAX_DRIVER_EDGES
         else pq.ParquetDataset(files).read([*columns])
     )
     source, target, label, depth = (table[name].to_numpy() for name in columns)
     if not len(source):
         return (np.empty(0, np.uint64),) * 3
-    states, first, at = np.unique(source, return_index=True, return_inverse=True)
-    place = np.searchsorted(states, target)
-    # what leads nowhere lies on no cycle
-    inside = states[np.minimum(place, len(states) - 1)] == target
-    order = np.argsort(at[inside], kind="stable")
-    at, to = at[inside][order], place[inside][order]
-    component = scc.components(at, to, len(states))
+    states, first, source_index = np.unique(source, return_index=True, return_inverse=True)
+    positions = np.searchsorted(states, target)
+    # A state without outgoing edges lies on no cycle.
+    has_successor = states[np.minimum(positions, len(states) - 1)] == target
+    order = np.argsort(source_index[has_successor], kind="stable")
+    source_index, target_index = source_index[has_successor][order], positions[has_successor][order]
+    component = scc.components(source_index, target_index, len(states))
     cyclic = np.bincount(component, minlength=1)[component] > 1
-    cyclic[at[at == to]] = True
-    chosen = first[cyclic]
+    cyclic[source_index[source_index == target_index]] = True
+    selected = first[cyclic]
     return (
-        source[chosen].view(np.uint64),
-        depth[chosen].astype(np.int64),
-        label[chosen].view(np.uint64),
+        source[selected].view(np.uint64),
+        depth[selected].astype(np.int64),
+        label[selected].view(np.uint64),
     )
 
 
-def rows_of(search: Frontier, prints: Any, depths: Any, labels: Any) -> Any:
-    """The rows of states that are given in the order of depths and labels.
+def load_state_vectors(
+    search: DistributedSearch, fingerprints: Any, depths: Any, labels: Any
+) -> Any:
+    """Read the given states, sorted by depth and label, from the frontier files.
 
-    Raises Damaged, StoreError.
+    Raises CorruptDataError, StoreError.
     """
-    parts, rows = (
-        part_of(prints, search.parts),
-        np.empty((len(prints), len(search.model.layout.slots)), np.uint32),
+    partitions, rows = (
+        partition_of(fingerprints, search.partitions),
+        np.empty((len(fingerprints), len(search.model.layout.slots)), np.uint32),
     )
     for depth in np.unique(depths).tolist():
-        for part in range(search.parts):
+        for partition in range(search.partitions):
             wanted, file = (
-                np.flatnonzero((depths == depth) & (parts == part)),
-                search.frontiers[depth][part],
+                np.flatnonzero((depths == depth) & (partitions == partition)),
+                search.frontiers[depth][partition],
             )
             for block in (
                 read_frontier(search.folder, file) if len(wanted) and file is not None else ()
             ):
-                at = np.searchsorted(block.labels, labels[wanted])
-                here = (at < len(block)) & (
-                    block.labels[np.minimum(at, len(block) - 1)] == labels[wanted]
+                positions = np.searchsorted(block.labels, labels[wanted])
+                in_block = (positions < len(block)) & (
+                    block.labels[np.minimum(positions, len(block) - 1)] == labels[wanted]
                 )
-                rows[wanted[here]] = search.home.chunk(block.take(at[here])).rows
+                rows[wanted[in_block]] = search.expander.to_chunk(
+                    block.take(positions[in_block])
+                ).rows
     return rows
 
 
-def protocol_edges(search: CompiledSearch, rows: Any, prints: Any) -> Edges:
+def protocol_edges(search: CompiledSearch, rows: Any, fingerprints: Any) -> Edges:
     """Return the protocol steps among the states on cycles."""
-    owed = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
-    order = np.argsort(prints)
+    is_protocol_step = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
+    order = np.argsort(fingerprints)
     busy = search.tables.busy.array[rows].sum(axis=1, dtype=np.uint16)
-    states, found = Chunk(rows, prints.reshape(-1, 1), busy, 0), []
-    for lo in range(0, len(rows), BLOCK):
-        n = len(batch := states.part(lo, lo + BLOCK))
+    states, edges = Chunk(rows, fingerprints.reshape(-1, 1), busy, 0), []
+    for lo in range(0, len(rows), BLOCK_STATES):
+        n = len(batch := states.part(lo, lo + BLOCK_STATES))
         search.expand(batch, np.ones(n, np.uint8))
-        c = search.candidates
-        row, at = c.by_row(n)
-        row, step, leads = lo + row, c.step[at], c.prints[at, 0]
-        place = order[np.minimum(np.searchsorted(prints[order], leads), len(prints) - 1)]
-        inside = owed[step] & (prints[place] == leads)
-        found.append((row[inside], place[inside], step[inside]))
-    source, target, by = (np.concatenate(some) for some in zip(*found, strict=True))
-    return Edges(source, target, by, partial(enabled_steps, search, states))
+        candidates = search.candidates
+        row, indices = candidates.by_row(n)
+        row, step, successors = lo + row, candidates.step[indices], candidates.prints[indices, 0]
+        positions = order[
+            np.minimum(np.searchsorted(fingerprints[order], successors), len(fingerprints) - 1)
+        ]
+        inside = is_protocol_step[step] & (fingerprints[positions] == successors)
+        edges.append((row[inside], positions[inside], step[inside]))
+    source, target, steps = (np.concatenate(column) for column in zip(*edges, strict=True))
+    return Edges(source, target, steps, partial(enabled_steps, search, states))

@@ -1,4 +1,4 @@
-"""The distributed engine: the same answers as the reference explorer, on Spark, level by level."""
+"""Entry point of `--engine spark`, whose results match those of the reference explorer."""
 
 from __future__ import annotations
 
@@ -33,86 +33,85 @@ from roamcheck.spec.errors import (
 )
 
 if TYPE_CHECKING:
-    from roamcheck.checker.engines.distributed.frontier import Frontier
+    from roamcheck.checker.engines.distributed.frontier import DistributedSearch
 
 
 @dataclass(frozen=True, slots=True)
-class Where:
-    """On which Spark, in how many partitions, and in which folder,
-    which all executors have to see.
-    """
+class SparkOptions:
+    """The cluster, the number of partitions, and a working folder that all executors can access."""
 
-    master: str | None = None  # default: all cores of this machine, or what spark-submit was told
-    properties: Mapping[str, str] = field(default_factory=dict)  # Spark's
-    partitions: int | None = None  # default: as many as Spark runs tasks at a time
-    folder: Path | None = None  # default: a temporary one, which serves in local mode
+    master: str | None = None  # default: all local cores, or spark-submit's master
+    properties: Mapping[str, str] = field(default_factory=dict)  # Spark configuration
+    partitions: int | None = None  # default: Spark's default parallelism
+    folder: Path | None = None  # default: a temporary folder (local mode only)
     resume: bool = False
-    # what a checkpoint in the folder is about
-    about: Mapping[str, Any] = field(default_factory=dict)
+    # The inputs that a checkpoint must match in order to be resumed.
+    identity: Mapping[str, Any] = field(default_factory=dict)
 
 
 def explore(
     model: Model,
     *,
-    recipe: Callable[[], Model],
+    model_factory: Callable[[], Model],
     max_states: int | None = None,
     max_depth: int | None = None,
     first: bool = False,
     observe: Callable[[Progress], None] | None = None,
-    where: Where | None = None,
+    options: SparkOptions | None = None,
     session: Any = None,
 ) -> Exploration:
-    """Explore `model` and give a verdict on each of its properties, as
-    `roamcheck.checker.engines.reference.explore` does.
+    """Explore `model` on Spark and return a verdict for each property.
 
-    Executors make the model by `recipe`, a function that can be sent to them.  A limit, a first
-    breach or a failed step ends the search between two levels, so more states than `max_states` may
-    have been found.  Without a session, which is Spark's, one begins and ends here.  Raises
+    Executors build the model with `model_factory`, which must be picklable. A limit, a first
+    violation or a failed step stops the search only between BFS levels, so it may exceed
+    `max_states`. Without `session`, a Spark session is started and stopped here. Raises
     EngineSetupError.
     """
     from roamcheck.checker.spark.gateway import spark_home
     from roamcheck.checker.spark.session import spark_session
 
-    if again := [of.name for of in model.properties if of.kind in RECURRENCE_KINDS]:
+    if unsupported := [prop.name for prop in model.properties if prop.kind in RECURRENCE_KINDS]:
         raise EngineSetupError(
-            f"{', '.join(again)}: what comes again and again is judged on one machine; leave"
+            f"{', '.join(unsupported)}: what comes again and again is judged on one machine; leave"
             " --engine spark out, or ask for another --property"
         )
     spark_home()
     if find_spec("pyarrow") is None:
         raise EngineSetupError(f"pyarrow is not installed; {install_hint('spark')}")
-    from roamcheck.checker.engines.distributed.files import Folder
-    from roamcheck.checker.engines.distributed.frontier import Frontier
+    from roamcheck.checker.engines.distributed.files import DistributedManifest
+    from roamcheck.checker.engines.distributed.frontier import DistributedSearch
     from roamcheck.checker.engines.distributed.jobs import Cluster
 
-    where = where or Where()
+    options = options or SparkOptions()
     with ExitStack() as stack:
-        with defer_interrupts():  # what speaks to Java tells of an interrupt by a page of its own
+        with defer_interrupts():  # Py4J prints a long traceback if interrupted
             if session is None:
-                begun = spark_session(where.master, where.properties, quick=True)
-                session = stack.enter_context(begun)
-            if where.folder is None and not str(session.sparkContext.master).startswith("local"):
+                new_session = spark_session(options.master, options.properties, fast_start=True)
+                session = stack.enter_context(new_session)
+            if options.folder is None and not str(session.sparkContext.master).startswith("local"):
                 raise EngineSetupError(
                     "executors on other machines need a folder that all of them see: name it with"
                     " --checkpoint DIR"
                 )
-            folder = where.folder or stack.enter_context(scratch())
-            search = Frontier(
+            folder = options.folder or stack.enter_context(scratch())
+            search = DistributedSearch(
                 model,
-                recipe,
-                Cluster(session, where.partitions),
-                Folder(folder.absolute(), where.about, where.resume),
-                where.folder is not None,
+                model_factory,
+                Cluster(session, options.partitions),
+                DistributedManifest(folder.absolute(), options.identity, options.resume),
+                options.folder is not None,
                 max_states,
                 max_depth,
                 first,
             )
-        return attempt(search, observe)
+        return run_search(search, observe)
 
 
-def attempt(search: Frontier, observe: Callable[[Progress], None] | None) -> Exploration:
-    """Search to the end, or as far as one is told to.  Raises EngineSetupError."""
-    from roamcheck.checker.engines.distributed.cycles import judge_cycles
+def run_search(
+    search: DistributedSearch, observe: Callable[[Progress], None] | None
+) -> Exploration:
+    """Run the search until it completes or is stopped. Raises EngineSetupError."""
+    from roamcheck.checker.engines.distributed.cycles import check_cycles
 
     complete = interrupted = False
     stopped: str | None = None
@@ -120,7 +119,7 @@ def attempt(search: Frontier, observe: Callable[[Progress], None] | None) -> Exp
     try:
         with defer_interrupts():
             search.explore(observe)
-            cycles = judge_cycles(search)
+            cycles = check_cycles(search)
         complete = True
     except Enough:
         pass
@@ -128,17 +127,17 @@ def attempt(search: Frontier, observe: Callable[[Progress], None] | None) -> Exp
         stopped = str(error)
     except KeyboardInterrupt:
         interrupted = True
-    return result(search, cycles, complete, interrupted, stopped)
+    return make_exploration(search, cycles, complete, interrupted, stopped)
 
 
-def result(
-    search: Frontier,
+def make_exploration(
+    search: DistributedSearch,
     cycles: Cycles,
     complete: bool,
     interrupted: bool,
     stopped: str | None,
 ) -> Exploration:
-    """What is known now."""
+    """Return the counts and verdicts of a finished or stopped search."""
     model = search.model
     failed = None if search.failed is None else search.failure()
     counts = Counts(
@@ -149,16 +148,18 @@ def result(
         cycles.unfair,
         cycles.waiting,
     )
-    found = {model.properties[of].name: search.counterexample(of) for of in search.found}
-    longer = cycles.liveness.merge_into(found)
-    verdicts = decide_verdicts(model, found, counts, complete, failed)
+    counterexamples = {
+        model.properties[index].name: search.counterexample(index) for index in search.violations
+    }
+    longer = cycles.liveness.merge_into(counterexamples)
+    verdicts = decide_verdicts(model, counterexamples, counts, complete, failed)
     unfired = tuple(np.flatnonzero(search.fired == 0).tolist())
     return Exploration(
         counts,
         verdicts,
         complete,
         interrupted,
-        monotonic() - search.began,
+        monotonic() - search.start_time,
         count_by_action(model, search.fired.tolist()),
         unfired,
         failed,

@@ -1,5 +1,6 @@
-"""What a process that expands states keeps between its tasks: the model, and the
-tables of the tabled engine, which grow as they are needed.
+"""Successor generation in one executor process.
+
+The model and the compiled engine's memoization tables are kept between tasks.
 """
 
 from __future__ import annotations
@@ -17,68 +18,77 @@ from roamcheck.checker.engines.compiled.store import Chunk
 from roamcheck.checker.engines.compiled.warmup import load
 from roamcheck.model.interface import Model, StepKind
 
-from .blocks import Block, decode, encode
+from .blocks import Block, decode_block, encode_block
 from .files import Change
-from .values import Translation
+from .values import ValueIdMap
 
-SENT = range(10, 23)  # bits: of how many fingerprints a task remembers that it has sent them
-FRESH = 1 << 12  # changes that are looked at together
+SENT_CACHE_BITS = range(10, 23)  # log2 of the size of a task's cache of sent fingerprints
+CHANGE_BATCH_SIZE = 1 << 12
 
 
 class Expander:
-    """Expands blocks of states by the tables of one process."""
+    """Expands blocks of states with this process's memoization tables."""
 
     def __init__(self, model: Model) -> None:
         load()
         self.model, self.search = model, CompiledSearch(model, None, None, False)
         self.tables = self.search.tables
-        # so many files of shared values were learnt
-        self.known, self.files = Translation(self.tables), 0
-        self.owed = np.array([step.kind is StepKind.PROTOCOL for step in model.steps], np.uint8)
-        # by firing of this process: the change, and its name
-        self._met: dict[int, tuple[int, Change]] = {}
-        self.begin((), (), 0)
+        self.value_ids, self.loaded_value_files = ValueIdMap(self.tables), 0
+        self.is_protocol_step = np.array(
+            [step.kind is StepKind.PROTOCOL for step in model.steps], np.uint8
+        )
+        # Process-local hash of a firing -> (change ID, change).
+        self._change_by_firing: dict[int, tuple[int, Change]] = {}
+        self.start_task((), (), 0)
 
-    def begin(self, changes: Iterable[int], found: Iterable[int], states: int) -> None:
-        """A new task, with about so many states: the changes that are known, and the
-        properties that need not be asked any more.
-        """
+    def start_task(
+        self, known_changes: Iterable[int], violated: Iterable[int], estimated_states: int
+    ) -> None:
+        """Reset the per-task state. Properties whose index is in `violated` are skipped."""
         self.search.failed, self.search.found = None, {}
         self.search.active[:] = 1
-        self.search.active[list(found)] = 0
+        self.search.active[list(violated)] = 0
         self.fired = np.zeros(len(self.model.steps), np.int64)
-        self.changes: dict[int, Change] = {}  # that the task has met, by their names
-        bits = max(SENT[0], min(SENT[-1], (4 * states).bit_length()))
+        self.changes: dict[int, Change] = {}  # newly seen in this task, by change ID
+        bits = max(
+            SENT_CACHE_BITS[0], min(SENT_CACHE_BITS[-1], (4 * estimated_states).bit_length())
+        )
         self.sent, self.sent_shift = np.zeros(1 << bits, np.uint64), np.uint64(64 - bits)
-        self._known = frozenset(changes)
-        self._note(
+        self._known_changes = frozenset(known_changes)
+        self._index_firings(
             np.array(
-                [firing for firing, (name, _) in self._met.items() if name in self._known],
+                [
+                    firing
+                    for firing, (key, _) in self._change_by_firing.items()
+                    if key in self._known_changes
+                ],
                 np.uint64,
             )
         )
 
-    def _note(self, firings: Any) -> None:
-        places = 1 << max(16, (8 * len(firings)).bit_length())
+    def _index_firings(self, firings: Any) -> None:
+        capacity = 1 << max(16, (8 * len(firings)).bit_length())
         self._table, self._shift = (
-            np.zeros(places, np.uint64),
-            np.uint64(64 - (places.bit_length() - 1)),
+            np.zeros(capacity, np.uint64),
+            np.uint64(64 - (capacity.bit_length() - 1)),
         )
         kernels.insert_firings(firings, self._table, self._shift)
-        self._noted = firings
+        self._recorded_firings = firings
 
-    def chunk(self, block: Block) -> Chunk:
-        """The rows of a block, with what goes with them.  Raises Damaged."""
-        rows = decode(block, self.known)
+    def to_chunk(self, block: Block) -> Chunk:
+        """Decode a block into the compiled engine's batch format. Raises CorruptDataError."""
+        rows = decode_block(block, self.value_ids)
         busy = np.empty(len(rows), np.uint16)
         kernels.count_busy(rows, self.tables.busy.array, busy)
-        return Chunk(rows, block.prints.reshape(-1, 1), busy, 0)
+        return Chunk(rows, block.fingerprints.reshape(-1, 1), busy, 0)
 
     def expand(
-        self, batch: Chunk, labels: Any, base: Sequence[int]
+        self, batch: Chunk, labels: Any, shared_counts: Sequence[int]
     ) -> tuple[Block, list[tuple[int, int, int]], int | None]:
-        """The candidates of a batch that may be new; of each property that one of them breaches the
-        first label and check; and the label of the step that failed, if one did.
+        """Generate the successors of a batch and check them.
+
+        Returns the candidates that may be new, (property, label, predicate) for the first violation
+        of each property, and the label of the step that raised, if any.
         """
         search, steps = self.search, len(self.model.steps)
         self.fired += search.expand(batch, np.ones(len(batch), np.uint8))
@@ -87,41 +97,51 @@ class Expander:
             if search.failed is None
             else int(labels[search.failed[0]]) * steps + search.failed[1]
         )
-        at, origin, found = self._thin(batch, labels)
-        c, n, before = search.candidates, len(at), set(search.found)
-        c.new[:n], c.origin[:n] = at, origin
-        new = settle(search, batch, c, n).states
-        breaches = [
-            (of, int(found[search.found[of][0]]), search.found[of][1])
-            for of in search.found
-            if of not in before
+        indices, origin, new_labels = self._drop_sent_candidates(batch, labels)
+        candidates, n, already_violated = search.candidates, len(indices), set(search.found)
+        candidates.new[:n], candidates.origin[:n] = indices, origin
+        new = settle(search, batch, candidates, n).states
+        violations = [
+            (prop, int(new_labels[search.found[prop][0]]), search.found[prop][1])
+            for prop in search.found
+            if prop not in already_violated
         ]
         flags = np.where(new.busy == 0, kernels.QUIESCENT, 0).astype(np.uint8)
-        return encode(new.rows, new.prints[:, 0], found, flags, base, self.known), breaches, failed
+        return (
+            encode_block(
+                new.rows, new.prints[:, 0], new_labels, flags, shared_counts, self.value_ids
+            ),
+            violations,
+            failed,
+        )
 
-    def _thin(self, batch: Chunk, labels: Any) -> tuple[Any, Any, Any]:
-        """The candidates to be sent: their places, the rows that they come from, and
-        their labels; all of them are looked at for changes.
+    def _drop_sent_candidates(self, batch: Chunk, labels: Any) -> tuple[Any, Any, Any]:
+        """Return the indices, parent rows and labels of the candidates not known to be sent.
+
+        Slot changes are recorded for all candidates, including the dropped ones.
         """
-        c, rows, steps = self.search.candidates, len(batch), len(self.model.steps)
-        total = int(c.size[:rows].sum())
+        candidates, rows, steps = self.search.candidates, len(batch), len(self.model.steps)
+        total = int(candidates.size[:rows].sum())
         kept, origin, label = (
             np.empty(total, np.uint32),
             np.empty(total, np.uint32),
             np.empty(total, np.uint64),
         )
-        fresh, fresh_row = np.empty(FRESH + steps, np.uint32), np.empty(FRESH + steps, np.uint32)
-        counts, row = np.array([0, 0, len(self._noted)], np.int64), 0
+        fresh, fresh_row = (
+            np.empty(CHANGE_BATCH_SIZE + steps, np.uint32),
+            np.empty(CHANGE_BATCH_SIZE + steps, np.uint32),
+        )
+        counts, row = np.array([0, 0, len(self._recorded_firings)], np.int64), 0
         while True:
             row = kernels.drop_sent_candidates(
                 row,
                 rows,
-                c.start,
-                c.size,
-                c.prints,
-                c.step,
-                c.reaction,
-                self.owed,
+                candidates.start,
+                candidates.size,
+                candidates.prints,
+                candidates.step,
+                candidates.reaction,
+                self.is_protocol_step,
                 batch.prints,
                 labels,
                 steps,
@@ -137,40 +157,41 @@ class Expander:
                 counts,
             )
             if counts[1]:
-                self._look_at(batch, fresh[: counts[1]], fresh_row[: counts[1]])
-                counts[1], counts[2] = 0, len(self._noted)
+                self._record_changes(batch, fresh[: counts[1]], fresh_row[: counts[1]])
+                counts[1], counts[2] = 0, len(self._recorded_firings)
             if row == rows:
                 return kept[: counts[0]], origin[: counts[0]], label[: counts[0]]
 
-    def _look_at(self, batch: Chunk, at: Any, origin: Any) -> None:
-        """Note the changes behind firings."""
-        c, key = self.search.candidates, self.tables.key.array[:, 0]
+    def _record_changes(self, batch: Chunk, indices: Any, origin: Any) -> None:
+        """Record the slot changes made by the steps that produced these candidates."""
+        candidates, key = self.search.candidates, self.tables.key.array[:, 0]
         firings = (
-            c.prints[at, 0]
+            candidates.prints[indices, 0]
             ^ batch.prints[origin, 0]
-            ^ (c.reaction[at].astype(np.uint64) + np.uint64(1)) * kernels.FIRING_MULTIPLIER
+            ^ (candidates.reaction[indices].astype(np.uint64) + np.uint64(1))
+            * kernels.FIRING_MULTIPLIER
         ) | np.uint64(1)
-        new = np.array([firing not in self._met for firing in firings.tolist()], bool)
-        after = self._made(batch, at[new], origin[new])
-        for firing, was, now in zip(
+        new = np.array([firing not in self._change_by_firing for firing in firings.tolist()], bool)
+        after = self._candidate_rows(batch, indices[new], origin[new])
+        for firing, parent, successor in zip(
             firings[new].tolist(), batch.rows[origin[new]], after, strict=True
         ):
             change = [
-                (slot, int(key[was[slot]]), int(key[now[slot]]))
-                for slot in np.flatnonzero(was != now).tolist()
+                (slot, int(key[parent[slot]]), int(key[successor[slot]]))
+                for slot in np.flatnonzero(parent != successor).tolist()
             ]
-            self._met[firing] = name_of(change), change
-        for name, change in (self._met[firing] for firing in firings.tolist()):
-            if name not in self._known:
-                self.changes[name] = change
-        self._note(np.concatenate([self._noted, firings]))
+            self._change_by_firing[firing] = change_id(change), change
+        for identifier, change in (self._change_by_firing[firing] for firing in firings.tolist()):
+            if identifier not in self._known_changes:
+                self.changes[identifier] = change
+        self._index_firings(np.concatenate([self._recorded_firings, firings]))
 
-    def _made(self, batch: Chunk, at: Any, origin: Any) -> Any:
-        """The rows of candidates."""
-        n, t, c = len(at), self.tables.arrays(), self.search.candidates
-        kind = np.promote_types(self.search.row_type(), batch.rows.dtype)
-        out, prints, busy = (
-            np.empty((n, batch.rows.shape[1]), kind),
+    def _candidate_rows(self, batch: Chunk, indices: Any, origin: Any) -> Any:
+        """Build the state vectors of the selected candidates."""
+        n, tables, candidates = len(indices), self.tables.arrays(), self.search.candidates
+        dtype = np.promote_types(self.search.row_type(), batch.rows.dtype)
+        out, fingerprints, busy = (
+            np.empty((n, batch.rows.shape[1]), dtype),
             np.empty((n, 1), np.uint64),
             np.empty(n, np.uint16),
         )
@@ -179,21 +200,21 @@ class Expander:
             np.empty(n, np.uint16),
             np.empty(n, np.uint8),
         )
-        rows = batch.rows.astype(kind, copy=False)
+        rows = batch.rows.astype(dtype, copy=False)
         materialise(
-            t,
+            tables,
             rows,
             batch.busy,
-            at,
+            indices,
             origin,
             0,
             n,
-            c.prints,
-            c.step,
-            c.reaction,
+            candidates.prints,
+            candidates.step,
+            candidates.reaction,
             0,
             out,
-            prints,
+            fingerprints,
             busy,
             parent,
             arrival,
@@ -201,69 +222,72 @@ class Expander:
         )
         return out
 
-    def changing(self, batch: Chunk, changes: Any) -> tuple[Any, Any]:
-        """Protocol steps that make one of these changes of fingerprints, which are in order:
-        the rows that they are taken in, and where they lead.
+    def changing(self, batch: Chunk, deltas: Any) -> tuple[Any, Any]:
+        """Return the source rows and target fingerprints of matching protocol steps.
+
+        A step matches if the XOR of its two fingerprints is in the sorted array `deltas`.
         """
         self.search.expand(batch, np.ones(len(batch), np.uint8))
-        c = self.search.candidates
-        total = int(c.size[: len(batch)].sum())
+        candidates = self.search.candidates
+        total = int(candidates.size[: len(batch)].sum())
         source, target = np.empty(total, np.uint32), np.empty(total, np.uint64)
         n = kernels.select_edges_by_delta(
-            c.prints,
-            c.start,
-            c.size,
-            c.step,
-            self.owed,
+            candidates.prints,
+            candidates.start,
+            candidates.size,
+            candidates.step,
+            self.is_protocol_step,
             batch.prints,
             len(batch),
-            changes,
+            deltas,
             source,
             target,
         )
         return source[:n], target[:n]
 
     def able(self, block: Block, changes: Iterable[Change]) -> Any:
-        """The rows in which one of some changes finds all that it changes: the only
-        ones in which it can be made.  Raises Damaged.
+        """Return the indices of the states that hold all old values of at least one change.
+
+        Raises CorruptDataError.
         """
-        rows, begin, slots, numbers = decode(block, self.known), [0], [], []
-        of = [dict(self._keys(slot)) for slot in range(rows.shape[1])]
+        rows, offsets, slots, ids = decode_block(block, self.value_ids), [0], [], []
+        id_by_key = [dict(self._keys(slot)) for slot in range(rows.shape[1])]
         for change in changes:
-            here = [(slot, of[slot].get(before, -1)) for slot, before, _ in change]
-            if all(number >= 0 for _, number in here):
-                slots += [slot for slot, _ in here]
-                numbers += [number for _, number in here]
-                begin.append(len(slots))
+            required = [(slot, id_by_key[slot].get(before, -1)) for slot, before, _ in change]
+            if all(value_id >= 0 for _, value_id in required):
+                slots += [slot for slot, _ in required]
+                ids += [value_id for _, value_id in required]
+                offsets.append(len(slots))
         out = np.zeros(len(rows), np.uint8)
         kernels.mark_matching_rows(
             rows,
-            np.array(begin, np.int64),
+            np.array(offsets, np.int64),
             np.array(slots, np.int64),
-            np.array(numbers, np.int64),
+            np.array(ids, np.int64),
             out,
         )
         return np.flatnonzero(out)
 
     def _keys(self, slot: int) -> Iterator[tuple[int, int]]:
-        """The keys of a slot's values, and their numbers."""
+        """Yield (content key, local ID) for each interned value of a slot."""
         return (
-            (self.tables.key[number][0], number) for number in self.tables.numbers[slot].values()
+            (self.tables.key[value_id][0], value_id)
+            for value_id in self.tables.numbers[slot].values()
         )
 
 
-def name_of(change: Change) -> int:
-    """A number for a change, the same in every process; its reverse has another one."""
+def change_id(change: Change) -> int:
+    """Return a process-independent hash that distinguishes a change from its reverse."""
     return sum(3 * before + 5 * after for _, before, after in change) & ((1 << 64) - 1)
 
 
-Recipe = Callable[[], Model]
-_LAST: dict[str, Expander] = {}  # of the search that this process worked for last
+ModelFactory = Callable[[], Model]
+_CURRENT: dict[str, Expander] = {}  # at most one entry, by search ID
 
 
-def expander_of(run: str, recipe: Recipe) -> Expander:
-    """This process's, for a search with that name."""
-    if run not in _LAST:
-        _LAST.clear()
-        _LAST[run] = Expander(recipe())
-    return _LAST[run]
+def get_expander(search_id: str, model_factory: ModelFactory) -> Expander:
+    """Return this process's expander for a search, discarding that of any other search."""
+    if search_id not in _CURRENT:
+        _CURRENT.clear()
+        _CURRENT[search_id] = Expander(model_factory())
+    return _CURRENT[search_id]

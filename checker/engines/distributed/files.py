@@ -1,17 +1,12 @@
-"""The files of a distributed search: Parquet with checksums, written by whoever has the data, and
-trusted only where a manifest lists them.
+"""The checksummed Parquet files of a distributed search.
 
-    DIR/checkpoint.json  how far the search has come; written last, by fsync and rename
-    DIR/frontier/00012-003-….parquet
-            the states of depth 12 that belong to partition 3, in the order of their labels, a row a
-            block
-    DIR/visited/00012-003-….parquet
-            their fingerprints, in order; now and then those of all depths so far in one
-    DIR/tables/00012-….parquet
-            what was first met at that depth: values, and changes that protocol steps make
+    checkpoint.json               the manifest; written last, with fsync and rename
+    frontier/00012-003-*.parquet  states of depth 12 in partition 3, by label, one block per row
+    visited/00012-003-*.parquet   their sorted fingerprints; periodically merged across depths
+    tables/00012-*.parquet        values and slot changes first seen at that depth
 
-Every attempt at a task writes files of its own names, so that one that was repeated, or was
-given up half way, leaves nothing that is taken for true.
+Every task attempt writes to unique file names, and only files listed in the manifest are trusted.
+Retried or abandoned attempts therefore cannot corrupt the search.
 """
 
 from __future__ import annotations
@@ -30,27 +25,29 @@ from roamcheck.checker.engines.compiled.manifest import FOLDERS, Manifest
 from roamcheck.checker.engines.compiled.store import told
 from roamcheck.model import formats
 
-from .blocks import CELLS, Block, block_of
-from .values import Content, Damaged
+from .blocks import BLOCK_COLUMNS, Block, block_from_columns
+from .values import CorruptDataError, SerializedValue
 
-BLOCK = 1 << 15  # states of a block
-BLOCKS = pa.schema([("states", pa.int64()), *((name, pa.large_binary()) for name in CELLS)])
-RUN = pa.schema([pa.field("print", pa.uint64(), nullable=False)])
-LONG = 1 << 22  # fingerprints that are read at once
-VALUES = pa.schema([("slot", pa.int32()), ("key", pa.binary()), ("data", pa.binary())])
-CHANGES = pa.schema(
+BLOCK_STATES = 1 << 15
+BLOCK_SCHEMA = pa.schema(
+    [("states", pa.int64()), *((name, pa.large_binary()) for name in BLOCK_COLUMNS)]
+)
+FINGERPRINT_SCHEMA = pa.schema([pa.field("print", pa.uint64(), nullable=False)])
+FINGERPRINTS_PER_ROW_GROUP = 1 << 22
+VALUE_SCHEMA = pa.schema([("slot", pa.int32()), ("key", pa.binary()), ("data", pa.binary())])
+CHANGE_SCHEMA = pa.schema(
     [("change", pa.uint64()), ("slot", pa.int32()), ("before", pa.uint64()), ("after", pa.uint64())]
 )
 
-File = tuple[str, int]  # its path within the folder, and its size
-# what a step does: slots, with the keys of the values that they had and have
+FileRef = tuple[str, int]  # path relative to the folder, size in bytes
+# The effect of a step: (slot, key of the old value, key of the new value) per changed slot.
 Change = list[tuple[int, int, int]]
 
 
-def write(
+def write_table(
     folder: Path, stem: str, table: Any, row_group: int | None = None, durable: bool = False
-) -> File:
-    """A new file for a table.  Raises StoreError."""
+) -> FileRef:
+    """Write a table to a new, uniquely named file. Raises StoreError."""
     name = f"{stem}-{uuid4().hex[:12]}.parquet"
     with told(str(folder)):
         path = folder / name
@@ -75,122 +72,142 @@ def write(
         return name, path.stat().st_size
 
 
-def opened(folder: Path, file: File) -> Any:
-    """A file to be read.  Raises Damaged, StoreError."""
+def open_parquet(folder: Path, file: FileRef) -> Any:
+    """Open a file after verifying its size. Raises CorruptDataError, StoreError."""
     path = folder / file[0]
     with told(str(path)):
         if not path.exists():
-            raise Damaged(f"{path}: is not there")
+            raise CorruptDataError(f"{path}: is not there")
         if path.stat().st_size != file[1]:
-            raise Damaged(f"{path}: {path.stat().st_size:,} octets, and was {file[1]:,}")
+            raise CorruptDataError(f"{path}: {path.stat().st_size:,} octets, and was {file[1]:,}")
     try:
         return pq.ParquetFile(path, page_checksum_verification=True, pre_buffer=False)
     except (OSError, pa.ArrowException):
-        raise Damaged(f"{path}: is no Parquet file any more") from None
+        raise CorruptDataError(f"{path}: is no Parquet file any more") from None
 
 
-def pieces(folder: Path, file: File, columns: Sequence[str] | None = None) -> Iterator[Any]:
-    """The row groups of a file, one after the other, as tables.  Raises Damaged, StoreError."""
-    source = opened(folder, file)
+def read_row_groups(
+    folder: Path, file: FileRef, columns: Sequence[str] | None = None
+) -> Iterator[Any]:
+    """Yield each row group as a table. Raises CorruptDataError, StoreError."""
+    source = open_parquet(folder, file)
     try:
         for group in range(source.metadata.num_row_groups):
             yield source.read_row_group(group, columns=columns, use_threads=False)
     except (OSError, pa.ArrowException) as error:
-        raise Damaged(
+        raise CorruptDataError(
             f"{folder / file[0]}: cannot be read: {' '.join(str(error).split())}"
         ) from None
     finally:
         source.close()
 
 
-# ---- what is in them -----------------------------------------------------------------------------
+# ---- file contents -------------------------------------------------------------------------------
 
 
-def write_frontier(folder: Path, stem: str, block: Block, durable: bool) -> File:
-    """States in the order of their labels.  Raises StoreError."""
-    parts = [block.take(slice(lo, lo + BLOCK)) for lo in range(0, len(block), BLOCK)]
-    rows = [{"states": len(part), **part.cells()} for part in parts]
-    return write(folder, f"frontier/{stem}", pa.Table.from_pylist(rows, BLOCKS), 1, durable)
+def write_frontier(folder: Path, stem: str, block: Block, durable: bool) -> FileRef:
+    """Write states that are sorted by label. Raises StoreError."""
+    parts = [block.take(slice(lo, lo + BLOCK_STATES)) for lo in range(0, len(block), BLOCK_STATES)]
+    rows = [{"states": len(part), **part.to_columns()} for part in parts]
+    return write_table(
+        folder, f"frontier/{stem}", pa.Table.from_pylist(rows, BLOCK_SCHEMA), 1, durable
+    )
 
 
-def read_frontier(folder: Path, file: File) -> Iterator[Block]:
-    """Its blocks.  Raises Damaged, StoreError."""
-    for table in pieces(folder, file):
+def read_frontier(folder: Path, file: FileRef) -> Iterator[Block]:
+    """Yield the blocks of a frontier file. Raises CorruptDataError, StoreError."""
+    for table in read_row_groups(folder, file):
         for row in table.to_pylist():
-            yield block_of(row)
+            yield block_from_columns(row)
 
 
-def read_labels(folder: Path, file: File) -> Any:
-    """The labels of its states.  Raises Damaged, StoreError."""
+def read_labels(folder: Path, file: FileRef) -> Any:
+    """Return the state labels of a frontier file. Raises CorruptDataError, StoreError."""
     cells = [
-        cell for table in pieces(folder, file, ["labels"]) for cell in table["labels"].to_pylist()
+        cell
+        for table in read_row_groups(folder, file, ["labels"])
+        for cell in table["labels"].to_pylist()
     ]
     return np.frombuffer(b"".join(cells), np.uint64).copy()
 
 
-def write_run(folder: Path, stem: str, prints: Any, durable: bool) -> File:
-    """Fingerprints in order.  Raises StoreError."""
-    return write(folder, f"visited/{stem}", pa.table([prints], schema=RUN), LONG, durable)
-
-
-def read_run(folder: Path, file: File) -> Iterator[Any]:
-    """The fingerprints, some millions at a time.  Raises Damaged, StoreError."""
-    for table in pieces(folder, file):
-        yield table["print"].combine_chunks().to_numpy()
-
-
-def write_values(folder: Path, stem: str, contents: Sequence[Content], durable: bool) -> File:
-    """In the order of their shared numbers.  Raises StoreError."""
-    slots, keys, data = ([one[i] for one in contents] for i in range(3))
-    return write(
-        folder, f"tables/{stem}-values", pa.table([slots, keys, data], schema=VALUES), None, durable
+def write_fingerprints(folder: Path, stem: str, fingerprints: Any, durable: bool) -> FileRef:
+    """Write a sorted run of fingerprints. Raises StoreError."""
+    return write_table(
+        folder,
+        f"visited/{stem}",
+        pa.table([fingerprints], schema=FINGERPRINT_SCHEMA),
+        FINGERPRINTS_PER_ROW_GROUP,
+        durable,
     )
 
 
-def read_values(folder: Path, file: File) -> list[Content]:
-    """Raises Damaged, StoreError."""
+def read_fingerprints(folder: Path, file: FileRef) -> Iterator[Any]:
+    """Yield sorted fingerprints, one row group at a time. Raises CorruptDataError, StoreError."""
+    for table in read_row_groups(folder, file):
+        yield table["print"].combine_chunks().to_numpy()
+
+
+def write_values(
+    folder: Path, stem: str, values: Sequence[SerializedValue], durable: bool
+) -> FileRef:
+    """Write slot values that are ordered by shared ID. Raises StoreError."""
+    slots, keys, data = ([value[i] for value in values] for i in range(3))
+    return write_table(
+        folder,
+        f"tables/{stem}-values",
+        pa.table([slots, keys, data], schema=VALUE_SCHEMA),
+        None,
+        durable,
+    )
+
+
+def read_values(folder: Path, file: FileRef) -> list[SerializedValue]:
+    """Return slot values, ordered by shared ID. Raises CorruptDataError, StoreError."""
     return [
-        Content(row["slot"], row["key"], row["data"])
-        for table in pieces(folder, file)
+        SerializedValue(row["slot"], row["key"], row["data"])
+        for table in read_row_groups(folder, file)
         for row in table.to_pylist()
     ]
 
 
-def write_changes(folder: Path, stem: str, changes: Mapping[int, Change], durable: bool) -> File:
-    """What protocol steps do, by name; one that changes nothing has slot -1.  Raises StoreError."""
-    rows = [(change, *one) for change, found in changes.items() for one in found or [(-1, 0, 0)]]
+def write_changes(folder: Path, stem: str, changes: Mapping[int, Change], durable: bool) -> FileRef:
+    """Write changes by ID; an empty change is stored as slot -1. Raises StoreError."""
+    rows = [(key, *entry) for key, entries in changes.items() for entry in entries or [(-1, 0, 0)]]
     columns = [[row[i] for row in rows] for i in range(4)]
-    return write(folder, f"tables/{stem}-changes", pa.table(columns, schema=CHANGES), None, durable)
+    return write_table(
+        folder, f"tables/{stem}-changes", pa.table(columns, schema=CHANGE_SCHEMA), None, durable
+    )
 
 
-def read_changes(folder: Path, file: File) -> dict[int, Change]:
-    """Raises Damaged, StoreError."""
-    found: dict[int, Change] = {}
-    for table in pieces(folder, file):
-        for change, slot, before, after in zip(
+def read_changes(folder: Path, file: FileRef) -> dict[int, Change]:
+    """Return the stored changes by ID. Raises CorruptDataError, StoreError."""
+    changes: dict[int, Change] = {}
+    for table in read_row_groups(folder, file):
+        for key, slot, before, after in zip(
             *(column.to_pylist() for column in table.columns), strict=True
         ):
-            found.setdefault(change, []).extend([(slot, before, after)] if slot >= 0 else [])
-    return found
+            changes.setdefault(key, []).extend([(slot, before, after)] if slot >= 0 else [])
+    return changes
 
 
 # ---- the manifest --------------------------------------------------------------------------------
 
 
-class Folder(Manifest):
-    """The manifest, and the files that it lists."""
+class DistributedManifest(Manifest):
+    """The checkpoint manifest of a distributed search."""
 
     form = formats.FRONTIER
     whose = "--engine spark and this version"
 
     def prepare(self) -> None:
-        """With a folder for each kind of file.  Raises StoreError."""
+        """Create the folder and a subfolder for each kind of file. Raises StoreError."""
         super().prepare()
         for name in FOLDERS:
             (self.folder / name).mkdir(exist_ok=True)
 
-    def sweep(self, listed: set[str]) -> None:
-        """Remove files that the manifest does not list, of attempts that came to nothing."""
+    def remove_unlisted(self, listed: set[str]) -> None:
+        """Delete superseded files and those of abandoned task attempts."""
         for name in FOLDERS:
             for path in (self.folder / name).glob("*.parquet"):
                 if f"{name}/{path.name}" not in listed:

@@ -1,13 +1,12 @@
-"""One scenario on many machines: breadth first, a Spark job a level, the states in partitions by
-their fingerprints.
+"""The driver side of the distributed BFS: one Spark job per level.
 
-Labels order the states of a level as the reference explorer finds them, whatever the number of
-partitions, so its counterexamples are these too.  A label holds the steps by which its state was
-found, back to the depth at which labels were last replaced by their ranks; so no parents are kept.
-What the executors learn, values and changes, comes back with each level, and the driver gives out
-the shared numbers.
+A state's *label* is `parent label * number of steps + step index`. Labels order a level exactly as
+the reference explorer discovers it, for any number of partitions, so both report the same
+counterexamples. A label also encodes the path to its state, so no parent pointers are stored.
+Before labels would overflow, they are replaced by their ranks within the level.
 
-One file, since what the driver keeps from level to level is one object.
+Executors return newly seen values and slot changes with each level, and the driver assigns the
+shared value IDs.
 """
 
 from __future__ import annotations
@@ -25,230 +24,252 @@ from roamcheck.checker.engines.compiled.manifest import CheckpointError
 from roamcheck.checker.engines.compiled.search import Enough
 from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.interrupts import check_interrupt
-from roamcheck.checker.spark.failures import versions
+from roamcheck.checker.spark.failures import package_versions
 from roamcheck.checker.verdict import Counterexample, Progress, StepFailed
 from roamcheck.model.interface import Model, PropertyKind, State, fire, state_after
 
-from .blocks import encode
-from .expander import Expander, Recipe
+from .blocks import encode_block
+from .expander import Expander, ModelFactory
 from .files import (
     Change,
-    File,
-    Folder,
+    DistributedManifest,
+    FileRef,
     read_changes,
     read_labels,
     read_values,
     write_changes,
+    write_fingerprints,
     write_frontier,
-    write_run,
     write_values,
 )
-from .tasks import Job, Report, part_of
-from .values import Content, Damaged, Shared
+from .tasks import LevelJob, Report, partition_of
+from .values import CorruptDataError, SerializedValue, SharedValues
 
 if TYPE_CHECKING:
     from .jobs import Cluster
 
-MOST = 1 << 63  # labels are below
+LABEL_LIMIT = 1 << 63  # exclusive
 
 
-class Frontier:
-    """The graph as far as it is known to the driver: numbers, and names of files."""
+class DistributedSearch:
+    """The driver's view of the search: counters and file references, but no states."""
 
     def __init__(
         self,
         model: Model,
-        recipe: Recipe,
+        model_factory: ModelFactory,
         cluster: Cluster,
-        manifest: Folder,
+        manifest: DistributedManifest,
         durable: bool,
         max_states: int | None = None,
         max_depth: int | None = None,
         first: bool = False,
     ) -> None:
-        self.model, self.recipe, self.cluster, self.manifest, self.durable = (
+        self.model, self.model_factory, self.cluster, self.manifest, self.durable = (
             model,
-            recipe,
+            model_factory,
             cluster,
             manifest,
             durable,
         )
         self.max_states, self.max_depth, self.first = max_states, max_depth, first
-        self.began, self.run, self.folder = monotonic(), uuid4().hex, manifest.folder
-        self.home = Expander(model)
-        self.shared = Shared(len(model.layout.slots))
-        self.parts = cluster.parts
-        self.frontiers: list[list[File | None]] = []  # by depth and partition
-        self.visited: list[list[File]] = [[] for _ in range(self.parts)]
-        self.values: list[File] = []
-        self.changed: list[File] = []
-        self.changes: dict[int, Change] = {}  # that protocol steps make, by name
-        self.levels: list[int] = []  # by depth: how many states
-        self.dense: list[int] = []  # the depths at which labels were replaced by ranks
-        self.bound = 0  # on the labels of the last depth
-        self.initial: list[int] = []  # by label: which of the model's initial states
-        self.quiescent = self.octets = self.sent = 0
+        self.start_time, self.search_id, self.folder = monotonic(), uuid4().hex, manifest.folder
+        self.expander = Expander(model)
+        self.shared = SharedValues(len(model.layout.slots))
+        self.partitions = cluster.partitions
+        self.frontiers: list[list[FileRef | None]] = []  # by depth and partition
+        self.visited: list[list[FileRef]] = [[] for _ in range(self.partitions)]
+        self.value_files: list[FileRef] = []
+        self.change_files: list[FileRef] = []
+        self.changes: dict[int, Change] = {}  # made by protocol steps, by change ID
+        self.levels: list[int] = []  # number of states per depth
+        self.ranked_depths: list[int] = []  # the depths at which labels were replaced by ranks
+        self.label_bound = 0  # upper bound on the labels of the last level
+        self.initial: list[int] = []  # label -> index into model.initial_states
+        self.quiescent = self.sent_bytes = self.sent_states = 0
         self.fired = np.zeros(len(model.steps), np.int64)
-        # by property: depth and label of the state, and the check
-        self.found: dict[int, tuple[int, int, int]] = {}
-        # the depth and label of the state that a step was to lead to, and what it raised
+        # Property index -> (depth, label, predicate index) of its first violation.
+        self.violations: dict[int, tuple[int, int, int]] = {}
+        # Depth and label of the successor that a failed step would have produced, and its error.
         self.failed: tuple[int, int, str] | None = None
 
     @property
     def states(self) -> int:
-        """How many were found."""
         return sum(self.levels)
 
     @property
     def depth(self) -> int:
-        """How many steps the farthest state is away."""
+        """The depth of the last non-empty BFS level."""
         return max(0, len(self.levels) - (2 if self.levels and not self.levels[-1] else 1))
 
     # ---- levels ----------------------------------------------------------------------------------
 
     def explore(self, observe: Callable[[Progress], None] | None) -> None:
-        """Go on until nothing new is found.
+        """Expand levels until no new state is found.
 
-        Raises Enough when told to stop earlier, StoreError, CheckpointError.
+        Raises StopSearch at a limit, StoreError, CheckpointError.
         """
 
-        def tell() -> None:
+        def report_progress() -> None:
             if observe is not None:
                 observe(self.progress())
 
         try:
             resumed = self.manifest.begin()
-            self.resume(resumed) if resumed is not None else self.begin()
+            self.resume(resumed) if resumed is not None else self.add_initial_states()
             while self.levels[-1]:
-                self.stop_if_enough()
+                self.stop_at_limit()
                 self.save()
-                self.cluster.watch(tell)  # again where the level takes long
-                tell()
+                self.cluster.watch(report_progress)  # repeated during a long level
+                report_progress()
                 check_interrupt()
-                self.absorb(self.cluster.level(self.job()))
+                self.commit_level(self.cluster.run_level(self.next_job()))
             self.save()
-        except Damaged as error:
+        except CorruptDataError as error:
             raise CheckpointError(f"{error}; begin anew in another folder") from None
 
-    def stop_if_enough(self) -> None:
-        """Raises Enough at a limit: between two levels, not amid one."""
-        over = self.max_states is not None and self.states > self.max_states
+    def stop_at_limit(self) -> None:
+        """Save a checkpoint and raise StopSearch if a limit is reached. Called between levels."""
+        too_many_states = self.max_states is not None and self.states > self.max_states
         if (
-            over
+            too_many_states
             or (self.max_depth is not None and len(self.levels) > self.max_depth)
-            or (self.first and self.decisive())
+            or (self.first and self.required_violations())
         ):
             self.save()
             raise Enough
 
-    def decisive(self) -> list[tuple[int, int, int]]:
-        """Where the properties fail that decide."""
-        return [hit for of, hit in self.found.items() if self.model.properties[of].required]
+    def required_violations(self) -> list[tuple[int, int, int]]:
+        """Return the locations of the violations that affect the exit code."""
+        return [
+            location
+            for prop, location in self.violations.items()
+            if self.model.properties[prop].required
+        ]
 
-    def begin(self) -> None:
-        """The initial states."""
-        rows, tables, breaches = [], self.home.tables, list[tuple[int, tuple[int, int, int]]]()
+    def add_initial_states(self) -> None:
+        """Check the initial states and write them as level 0."""
+        rows, tables, violations = (
+            [],
+            self.expander.tables,
+            list[tuple[int, tuple[int, int, int]]](),
+        )
         for i, initial in enumerate(self.model.initial_states):
             row = tables.row(initial)
             if row not in rows:
                 rows.append(row)
                 self.initial.append(i)
-                breaches += self.breaches(len(rows) - 1, initial)
-        self.note(breaches, ())
+                violations += self.initial_violations(len(rows) - 1, initial)
+        self.record_violations(violations, ())
         table = np.array(rows, np.uint16 if len(tables.values) < 1 << 16 else np.uint32)
-        prints, labels = (
+        fingerprints, labels = (
             np.bitwise_xor.reduce(tables.key.array[table, 0], axis=1),
             np.arange(len(rows), dtype=np.uint64),
         )
         self.add_values(
-            encode(
-                table, prints, labels, np.empty(0, np.uint8), self.shared.counts, self.home.known
-            ).extra,
+            encode_block(
+                table,
+                fingerprints,
+                labels,
+                np.empty(0, np.uint8),
+                self.shared.counts,
+                self.expander.value_ids,
+            ).extra_values,
             0,
         )
-        block, parts = (
-            encode(
-                table, prints, labels, np.empty(0, np.uint8), self.shared.counts, self.home.known
+        block, owners = (
+            encode_block(
+                table,
+                fingerprints,
+                labels,
+                np.empty(0, np.uint8),
+                self.shared.counts,
+                self.expander.value_ids,
             ),
-            part_of(prints, self.parts),
+            partition_of(fingerprints, self.partitions),
         )
-        files: list[File | None] = []
-        for part in range(self.parts):
-            some = block.take(np.flatnonzero(parts == part))
-            stem = f"00000-{part:03}"
+        files: list[FileRef | None] = []
+        for partition in range(self.partitions):
+            owned = block.take(np.flatnonzero(owners == partition))
+            stem = f"00000-{partition:03}"
             files.append(
-                write_frontier(self.folder, stem, some, self.durable) if len(some) else None
+                write_frontier(self.folder, stem, owned, self.durable) if len(owned) else None
             )
-            self.visited[part] = (
-                [write_run(self.folder, stem, np.sort(some.prints), self.durable)]
-                if len(some)
+            self.visited[partition] = (
+                [write_fingerprints(self.folder, stem, np.sort(owned.fingerprints), self.durable)]
+                if len(owned)
                 else []
             )
         self.frontiers.append(files)
-        self.levels, self.bound = [len(rows)], len(rows)
+        self.levels, self.label_bound = [len(rows)], len(rows)
         self.quiescent = sum(
             self.model.quiescent(self.model.initial_states[i]) for i in self.initial
         )
 
-    def breaches(self, label: int, state: State) -> Iterator[tuple[int, tuple[int, int, int]]]:
-        """The properties that fail in an initial state."""
-        asked = [PropertyKind.EVERY_STATE]
+    def initial_violations(
+        self, label: int, state: State
+    ) -> Iterator[tuple[int, tuple[int, int, int]]]:
+        """Yield the index and location of each property that an initial state violates."""
+        kinds = [PropertyKind.EVERY_STATE]
         if self.model.quiescent(state):
             spent = self.model.spent(tuple(state[slot] for slot in self.model.budget))
-            asked += (
+            kinds += (
                 [PropertyKind.QUIESCENT, PropertyKind.RUN] if spent else [PropertyKind.QUIESCENT]
             )
-        for check in chain.from_iterable(self.home.tables.asked_of[scope] for scope in asked):
-            of, function, slots = self.home.tables.questions[check]
+        for predicate in chain.from_iterable(self.expander.tables.asked_of[kind] for kind in kinds):
+            prop, function, slots = self.expander.tables.questions[predicate]
             if function(tuple(state[slot] for slot in slots)) is not None:
-                yield of, (0, label, check)
+                yield prop, (0, label, predicate)
 
-    def job(self) -> Job:
-        """The next level."""
+    def next_job(self) -> LevelJob:
+        """Return the job for the next level, ranking the labels if they would overflow."""
         steps, depth = len(self.model.steps), len(self.levels) - 1
-        if self.bound * steps > MOST:
-            self.dense.append(depth)
-            self.bound = self.levels[-1]
-        self.bound *= max(1, steps)
-        return self.described(depth, bool(self.dense) and self.dense[-1] == depth)
+        if self.label_bound * steps > LABEL_LIMIT:
+            self.ranked_depths.append(depth)
+            self.label_bound = self.levels[-1]
+        self.label_bound *= max(1, steps)
+        return self.make_job(depth, bool(self.ranked_depths) and self.ranked_depths[-1] == depth)
 
-    def described(self, depth: int, dense: bool = False) -> Job:
-        """What tasks are told of the search as it is now."""
-        return Job(
-            self.run,
-            self.recipe,
-            versions(),
+    def make_job(self, depth: int, rank_labels: bool = False) -> LevelJob:
+        """Return a snapshot of the search for the tasks that expand `depth`."""
+        return LevelJob(
+            self.search_id,
+            self.model_factory,
+            package_versions(),
             self.folder,
-            self.cluster.keys,
+            self.cluster.shuffle_keys,
             depth,
             tuple(self.frontiers[depth]),
             tuple(map(tuple, self.visited)),
-            tuple(self.values),
+            tuple(self.value_files),
             tuple(self.shared.counts),
             np.array([*self.changes], np.uint64),
-            tuple(self.found),
-            dense,
+            tuple(self.violations),
+            rank_labels,
             self.durable,
         )
 
-    def absorb(self, told: Sequence[tuple[Report, list[Content]]]) -> None:
-        """What came of a level.  Raises Damaged, StoreError, and Enough where a step failed."""
-        told = sorted(told, key=lambda one: int(one[0]["part"]))
-        reports = [report for report, _ in told]
+    def commit_level(self, results: Sequence[tuple[Report, list[SerializedValue]]]) -> None:
+        """Merge the partitions' reports on a level into the search.
+
+        Raises CorruptDataError, StoreError, and StopSearch if a step failed.
+        """
+        results = sorted(results, key=lambda result: int(result[0]["part"]))
+        reports = [report for report, _ in results]
         for report in reports:
             if "damaged" in report:
-                raise Damaged(report["damaged"])
+                raise CorruptDataError(report["damaged"])
             if "stopped" in report:
                 raise StoreError(report["stopped"])
-        assert [report["part"] for report in reports] == [*range(self.parts)], (
-            "each partition tells of itself"
+        assert [report["part"] for report in reports] == [*range(self.partitions)], (
+            "expected exactly one report per partition"
         )
         failures = [report["failed"] for report in reports if report["failed"] is not None]
-        self.note(
+        self.record_violations(
             [
-                (of, (len(self.levels), label, check))
+                (prop, (len(self.levels), label, predicate))
                 for report in reports
-                for of, label, check in report["breaches"]
+                for prop, label, predicate in report["violations"]
             ],
             failures,
         )
@@ -257,7 +278,7 @@ class Frontier:
             self.failed = (len(self.levels), label, f"{kind}: {text}")
             raise Enough
         depth = len(self.levels)
-        self.add_values(chain.from_iterable(extra for _, extra in told), depth)
+        self.add_values(chain.from_iterable(extra for _, extra in results), depth)
         self.add_changes(chain.from_iterable(report["changes"] for report in reports), depth)
         self.frontiers.append(
             [
@@ -271,45 +292,55 @@ class Frontier:
         self.fired += np.sum([report["fired"] for report in reports], axis=0)
         self.levels.append(sum(report["states"] for report in reports))
         self.quiescent += sum(report["quiescent"] for report in reports)
-        self.octets, self.sent = (
-            self.octets + sum(r["octets"] for r in reports),
-            self.sent + sum(r["sent"] for r in reports),
+        self.sent_bytes, self.sent_states = (
+            self.sent_bytes + sum(r["bytes"] for r in reports),
+            self.sent_states + sum(r["sent"] for r in reports),
         )
 
-    def note(
+    def record_violations(
         self,
-        breaches: Iterable[tuple[int, tuple[int, int, int]]],
+        violations: Iterable[tuple[int, tuple[int, int, int]]],
         failures: Sequence[Sequence[Any]],
     ) -> None:
-        """Keep the first breach of each property; with `first`, those up to the
-        first one that decides; none beyond a failure.
+        """Keep the earliest violation of each property.
+
+        Violations after a failed step are dropped. With `first`, so are those after the earliest
+        violation of a required property.
         """
-        least: dict[int, tuple[int, int, int]] = {}
-        for of, hit in breaches:
+        earliest: dict[int, tuple[int, int, int]] = {}
+        for prop, location in violations:
             if (
-                of not in self.found
-                and hit < least.get(of, (len(self.levels) + 1, 0, 0))
-                and all(hit[1] < failed[0] for failed in failures)
+                prop not in self.violations
+                and location < earliest.get(prop, (len(self.levels) + 1, 0, 0))
+                and all(location[1] < failed[0] for failed in failures)
             ):
-                least[of] = hit
-        decisive = (
-            [hit for of, hit in least.items() if self.model.properties[of].required]
+                earliest[prop] = location
+        required = (
+            [
+                location
+                for prop, location in earliest.items()
+                if self.model.properties[prop].required
+            ]
             if self.first
             else []
         )
-        self.found.update(
-            {of: hit for of, hit in least.items() if not decisive or hit <= min(decisive)}
+        self.violations.update(
+            {
+                prop: location
+                for prop, location in earliest.items()
+                if not required or location <= min(required)
+            }
         )
 
-    def add_values(self, contents: Iterable[Content], depth: int) -> None:
-        """Give shared numbers to what has none.  Raises StoreError."""
-        new = self.shared.add(contents)
+    def add_values(self, values: Iterable[SerializedValue], depth: int) -> None:
+        """Assign shared IDs to new values and store them. Raises StoreError."""
+        new = self.shared.add(values)
         if new:
-            self.home.known.learn(new)
-            self.values.append(write_values(self.folder, f"{depth:05}", new, self.durable))
+            self.expander.value_ids.add_shared(new)
+            self.value_files.append(write_values(self.folder, f"{depth:05}", new, self.durable))
 
     def add_changes(self, changes: Iterable[tuple[int, Change]], depth: int) -> None:
-        """Note what changes protocol steps make.  Raises StoreError."""
+        """Store the slot changes that were not known yet. Raises StoreError."""
         new = {
             change: [(slot, before, after) for slot, before, after in slots]
             for change, slots in sorted(changes)
@@ -317,112 +348,111 @@ class Frontier:
         }
         if new:
             self.changes.update(new)
-            self.changed.append(write_changes(self.folder, f"{depth:05}", new, self.durable))
+            self.change_files.append(write_changes(self.folder, f"{depth:05}", new, self.durable))
 
     # ---- checkpoints -----------------------------------------------------------------------------
 
     def save(self) -> None:
-        """Write how far the search has come, and remove what is not needed any more.
-
-        Raises StoreError.
-        """
+        """Write a checkpoint and delete the files that it does not need. Raises StoreError."""
         self.manifest.write(
             {
-                "partitions": self.parts,
+                "partitions": self.partitions,
                 "levels": self.levels,
                 "quiescent": self.quiescent,
                 "fired": self.fired.tolist(),
                 "initial": self.initial,
-                "found": sorted(self.found.items()),
-                "dense": self.dense,
-                "bound": str(self.bound),
-                "octets": self.octets,
-                "sent": self.sent,
+                "found": sorted(self.violations.items()),
+                "dense": self.ranked_depths,
+                "bound": str(self.label_bound),
+                "octets": self.sent_bytes,
+                "sent": self.sent_states,
                 "frontiers": self.frontiers,
                 "visited": self.visited,
-                "values": self.values,
-                "changes": self.changed,
+                "values": self.value_files,
+                "changes": self.change_files,
             },
             self.durable,
         )
-        self.manifest.sweep(self.listed())
+        self.manifest.remove_unlisted(self.live_files())
 
-    def listed(self) -> set[str]:
-        """The files that count."""
+    def live_files(self) -> set[str]:
+        """Return the names of the files that the search still refers to."""
         files = [
             *chain.from_iterable(self.frontiers),
             *chain.from_iterable(self.visited),
-            *self.values,
-            *self.changed,
+            *self.value_files,
+            *self.change_files,
         ]
         return {file[0] for file in files if file is not None}
 
-    def resume(self, was: dict[str, Any]) -> None:
-        """Go on from there.  Raises CheckpointError, Damaged, StoreError."""
-        if was["partitions"] != self.parts:
-            count = was["partitions"]
+    def resume(self, checkpoint: dict[str, Any]) -> None:
+        """Restore the search. Raises CheckpointError, CorruptDataError, StoreError."""
+        if checkpoint["partitions"] != self.partitions:
+            count = checkpoint["partitions"]
             raise CheckpointError(
-                f"{self.folder}: a checkpoint of {count} partitions, not {self.parts}; give"
+                f"{self.folder}: a checkpoint of {count} partitions, not {self.partitions}; give"
                 f" --partitions {count}"
             )
 
-        def file(data: Sequence[Any] | None) -> File | None:
+        def file_ref(data: Sequence[Any] | None) -> FileRef | None:
             return None if data is None else (data[0], data[1])
 
-        self.levels, self.quiescent, self.initial, self.dense = (
-            was["levels"],
-            was["quiescent"],
-            was["initial"],
-            was["dense"],
+        self.levels, self.quiescent, self.initial, self.ranked_depths = (
+            checkpoint["levels"],
+            checkpoint["quiescent"],
+            checkpoint["initial"],
+            checkpoint["dense"],
         )
-        self.fired, self.bound, self.octets, self.sent = (
-            np.array(was["fired"], np.int64),
-            int(was["bound"]),
-            was["octets"],
-            was["sent"],
+        self.fired, self.label_bound, self.sent_bytes, self.sent_states = (
+            np.array(checkpoint["fired"], np.int64),
+            int(checkpoint["bound"]),
+            checkpoint["octets"],
+            checkpoint["sent"],
         )
-        self.found = {of: (depth, label, check) for of, (depth, label, check) in was["found"]}
-        self.frontiers = [[file(data) for data in files] for files in was["frontiers"]]
-        self.visited = [[(name, size) for name, size in files] for files in was["visited"]]
-        self.values, self.changed = (
-            [(name, size) for name, size in was["values"]],
-            [(name, size) for name, size in was["changes"]],
+        self.violations = {
+            prop: (depth, label, predicate)
+            for prop, (depth, label, predicate) in checkpoint["found"]
+        }
+        self.frontiers = [[file_ref(data) for data in files] for files in checkpoint["frontiers"]]
+        self.visited = [[(name, size) for name, size in files] for files in checkpoint["visited"]]
+        self.value_files, self.change_files = (
+            [(name, size) for name, size in checkpoint["values"]],
+            [(name, size) for name, size in checkpoint["changes"]],
         )
-        for name in self.listed():
+        for name in self.live_files():
             if not (self.folder / name).exists():
-                raise Damaged(f"{self.folder / name}: is not there")
-        self.manifest.sweep(self.listed())
-        for some in self.values:
-            contents = read_values(self.folder, some)
-            self.shared.add(contents)
-            self.home.known.learn(contents)
-        for some in self.changed:
-            self.changes.update(read_changes(self.folder, some))
+                raise CorruptDataError(f"{self.folder / name}: is not there")
+        self.manifest.remove_unlisted(self.live_files())
+        for stored in self.value_files:
+            values = read_values(self.folder, stored)
+            self.shared.add(values)
+            self.expander.value_ids.add_shared(values)
+        for stored in self.change_files:
+            self.changes.update(read_changes(self.folder, stored))
 
-    # ---- what is known ---------------------------------------------------------------------------
+    # ---- results ---------------------------------------------------------------------------------
 
     def progress(self) -> Progress:
-        """How far the search has come."""
-        found = self.states, int(self.fired.sum()), self.levels[-1], self.depth
+        counts = self.states, int(self.fired.sum()), self.levels[-1], self.depth
         return Progress(
-            *found,
-            monotonic() - self.began,
+            *counts,
+            monotonic() - self.start_time,
             sum(self.shared.counts),
-            self.home.tables.answers,
+            self.expander.tables.answers,
             expected(self.levels),
         )
 
     def path(self, depth: int, label: int) -> tuple[int, tuple[int, ...]]:
-        """The run by which a state was found: the number of an initial state, and steps.
+        """Decode a label into the index of an initial state and the steps from there.
 
-        Raises Damaged, StoreError.
+        Raises CorruptDataError, StoreError.
         """
         steps: list[int] = []
         while depth > 0:
             label, step = divmod(label, len(self.model.steps))
             steps.append(step)
             depth -= 1
-            if depth in self.dense:
+            if depth in self.ranked_depths:
                 labels = [
                     read_labels(self.folder, file)
                     for file in self.frontiers[depth]
@@ -431,22 +461,22 @@ class Frontier:
                 label = int(np.partition(np.concatenate(labels), label)[label])
         return self.initial[label], tuple(reversed(steps))
 
-    def counterexample(self, of: int) -> Counterexample:
-        """The run to the breach of a property, fired by definition."""
-        depth, label, check = self.found[of]
+    def counterexample(self, prop: int) -> Counterexample:
+        """Rebuild a property's counterexample with the reference semantics."""
+        depth, label, predicate = self.violations[prop]
         initial, steps = self.path(depth, label)
-        _, function, slots = self.home.tables.questions[check]
+        _, function, slots = self.expander.tables.questions[predicate]
         state = state_after(self.model, initial, steps)
-        breach = function(tuple(state[slot] for slot in slots))
-        assert breach is not None, "the tables say what the check says"
-        return Counterexample(initial, steps, None, breach)
+        violation = function(tuple(state[slot] for slot in slots))
+        assert violation is not None, "a memoized violation did not reproduce"
+        return Counterexample(initial, steps, None, violation)
 
     def failure(self) -> StepFailed:
-        """What a failed reaction raises when it is fired by definition."""
+        """Fire the failed step again with the reference semantics to recover its exception."""
         assert self.failed is not None
         depth, label, text = self.failed
         initial, (*steps, step) = self.path(depth, label)
-        # on an executor; a value without a key fails nowhere else
+        # Fall back on the executor's message: a value without a content key fails only there.
         cause: Exception = RuntimeError(text)
         try:
             fire(self.model, self.model.steps[step], state_after(self.model, initial, tuple(steps)))

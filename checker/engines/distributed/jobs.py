@@ -1,94 +1,107 @@
-"""The distributed search's jobs on Spark, waited for so that an interrupt is heeded."""
+"""Submits the Spark jobs of the distributed search and waits for them interruptibly."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from concurrent.futures import TimeoutError as NotYet
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.interrupts import check_interrupt
-from roamcheck.checker.spark.failures import failure, versions
+from roamcheck.checker.spark.failures import package_versions, translate_spark_error
 from roamcheck.spec.errors import (
     EngineSetupError,
 )
 
-from .tasks import SENT_SQL, TOLD_SQL, Job, Report, Scan, expand, load_all, merge, ready, scan
-from .values import Content, parted
+from .tasks import (
+    RESULT_DDL,
+    SHUFFLE_DDL,
+    EdgeScan,
+    LevelJob,
+    Report,
+    expand,
+    load_distributed_kernels,
+    merge,
+    scan,
+    warm_up_executor,
+)
+from .values import SerializedValue, unpack_values
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
-OFTEN = 0.1  # seconds between two looks at whether a job is done
+POLL_SECONDS = 0.1
 SETTINGS = {
-    "spark.sql.adaptive.enabled": "false",  # partitions are what they are
+    "spark.sql.adaptive.enabled": "false",  # keeps Spark from coalescing partitions
     "spark.sql.execution.arrow.maxRecordsPerBatch": "16",  # blocks
 }
 
 
 class Cluster:
-    """A session, with as many partitions as the search has."""
+    """A Spark session with a fixed number of partitions."""
 
-    def __init__(self, session: SparkSession, parts: int | None) -> None:
-        """Raises EngineSetupError."""
+    def __init__(self, session: SparkSession, partitions: int | None) -> None:
+        """Choose the shuffle keys and warm up the executors. Raises EngineSetupError."""
         self.session = session
-        self.parts = parts or max(1, session.sparkContext.defaultParallelism)
+        self.partitions = partitions or max(1, session.sparkContext.defaultParallelism)
         self._observe: Callable[[], None] = lambda: None
-        load_all()  # here first, so that the executors of this machine find them compiled
+        load_distributed_kernels()  # compile once, so that local executors hit the cache
         try:
-            places = 16 * self.parts + 64
+            key_count = 16 * self.partitions + 64
             rows = (
-                session.range(places)
-                .selectExpr("id", f"pmod(hash(cast(id as int)), {self.parts}) as part")
+                session.range(key_count)
+                .selectExpr("id", f"pmod(hash(cast(id as int)), {self.partitions}) as part")
                 .collect()
             )
-            first: dict[int, int] = {}
+            first_key: dict[int, int] = {}
             for row in rows:
-                first.setdefault(row["part"], row["id"])
-            # by partition: a number that Spark's hash sends there
-            self.keys = tuple(first[part] for part in range(self.parts))
-            session.range(0, 4 * self.parts, 1, self.parts).mapInArrow(
-                partial(ready, versions()), "id long"
+                first_key.setdefault(row["part"], row["id"])
+            # For each partition, an integer that Spark's hash partitioner routes to it.
+            self.shuffle_keys = tuple(first_key[partition] for partition in range(self.partitions))
+            session.range(0, 4 * self.partitions, 1, self.partitions).mapInArrow(
+                partial(warm_up_executor, package_versions()), "id long"
             ).collect()
         except Exception as error:
-            raise failure(error) from None
+            raise translate_spark_error(error) from None
 
     def watch(self, observe: Callable[[], None]) -> None:
-        """What to call now and then while a job runs."""
+        """Set a callback to be called periodically while a job runs."""
         self._observe = observe
 
-    def level(self, job: Job) -> list[tuple[Report, list[Content]]]:
-        """Expand and merge.  Raises StoreError, Damaged."""
+    def run_level(self, job: LevelJob) -> list[tuple[Report, list[SerializedValue]]]:
+        """Expand, shuffle and merge one BFS level. Raises StoreError, CorruptDataError."""
 
         def merged() -> Any:
-            sent = self._numbers().mapInArrow(partial(expand, job), SENT_SQL)
-            return sent.repartition(self.parts, "key").mapInArrow(partial(merge, job), TOLD_SQL)
+            sent = self._partition_numbers().mapInArrow(partial(expand, job), SHUFFLE_DDL)
+            return sent.repartition(self.partitions, "key").mapInArrow(
+                partial(merge, job), RESULT_DDL
+            )
 
-        return self._told(merged)
+        return self._collect_reports(merged)
 
-    def scan(self, task: Scan) -> list[Report]:
-        """Seek steps in all states.  Raises StoreError, Damaged."""
+    def scan(self, task: EdgeScan) -> list[Report]:
+        """Scan all states for edges that may lie on a cycle. Raises StoreError."""
         return [
             report
-            for report, _ in self._told(
-                lambda: self._numbers().mapInArrow(partial(scan, task), TOLD_SQL)
+            for report, _ in self._collect_reports(
+                lambda: self._partition_numbers().mapInArrow(partial(scan, task), RESULT_DDL)
             )
         ]
 
-    def trimmed(self, files: Iterable[str], enough: int) -> Any:
-        """Of the edges in some files, those that others lead to and lead on from, until
-        there are few, or no fewer.  Raises StoreError.
+    def trim_edges(self, files: Iterable[str], max_edges: int) -> Any:
+        """Repeatedly drop edges without a predecessor or a successor, and return the rest.
+
+        Stops at `max_edges`, or when a round removes at most 10%. Raises StoreError.
         """
         names = [*files]
 
-        def work() -> Any:
+        def trim() -> Any:
             edges = self.session.read.parquet(*names)
             counts = [edges.count()]
-            while counts[-1] > enough and (len(counts) < 2 or 10 * counts[-1] < 9 * counts[-2]):
+            while counts[-1] > max_edges and (len(counts) < 2 or 10 * counts[-1] < 9 * counts[-2]):
                 sources, targets = (
                     edges.selectExpr("source as target").distinct(),
                     edges.selectExpr("target as source").distinct(),
@@ -101,25 +114,27 @@ class Cluster:
                 counts.append(edges.count())
             return edges.toArrow()
 
-        return self._waited(work)
+        return self._run_interruptibly(trim)
 
-    def _numbers(self) -> Any:
-        return self.session.range(0, self.parts, 1, self.parts)
+    def _partition_numbers(self) -> Any:
+        return self.session.range(0, self.partitions, 1, self.partitions)
 
-    def _told(self, frame: Callable[[], Any]) -> list[tuple[Report, list[Content]]]:
-        rows = self._waited(lambda: frame().collect())
-        return [(json.loads(row["report"]), parted(bytes(row["extra"]))) for row in rows]
+    def _collect_reports(
+        self, frame: Callable[[], Any]
+    ) -> list[tuple[Report, list[SerializedValue]]]:
+        rows = self._run_interruptibly(lambda: frame().collect())
+        return [(json.loads(row["report"]), unpack_values(bytes(row["extra"]))) for row in rows]
 
-    def _waited(self, work: Callable[[], Any]) -> Any:
-        """What a job answers.  Raises StoreError, KeyboardInterrupt."""
+    def _run_interruptibly(self, work: Callable[[], Any]) -> Any:
+        """Run `work` in a thread and return its result. Raises StoreError, KeyboardInterrupt."""
         try:
-            with ThreadPoolExecutor(1) as pool, self._set():
-                running = pool.submit(work)
+            with ThreadPoolExecutor(1) as pool, self._job_settings():
+                future = pool.submit(work)
                 try:
                     while True:
                         try:
-                            return running.result(OFTEN)
-                        except NotYet:
+                            return future.result(POLL_SECONDS)
+                        except TimeoutError:
                             check_interrupt()
                             self._observe()
                 except KeyboardInterrupt:
@@ -127,11 +142,11 @@ class Cluster:
                         self.session.sparkContext.cancelAllJobs()
                     raise
         except Exception as error:
-            raise told(error) from None
+            raise translate_job_error(error) from None
 
     @contextmanager
-    def _set(self) -> Iterator[None]:
-        """With the settings that the jobs need, which are the session's."""
+    def _job_settings(self) -> Iterator[None]:
+        """Temporarily apply SETTINGS to the session."""
         conf = self.session.conf
         before = {name: conf.get(name) for name in SETTINGS}
         for name, value in SETTINGS.items():
@@ -140,12 +155,16 @@ class Cluster:
             yield
         finally:
             with suppress(Exception):  # the session may be gone
-                for name, was in before.items():
-                    if was is not None:
-                        conf.set(name, was)
+                for name, previous in before.items():
+                    if previous is not None:
+                        conf.set(name, previous)
 
 
-def told(error: Exception) -> Exception:
-    """What to raise for what a job ended with: EngineSetupError, or StoreError."""
-    said = failure(error)
-    return said if isinstance(said, EngineSetupError) else StoreError(f"Spark: {said}")
+def translate_job_error(error: Exception) -> Exception:
+    """Convert a Spark job's exception to an EngineSetupError or a StoreError."""
+    translated = translate_spark_error(error)
+    return (
+        translated
+        if isinstance(translated, EngineSetupError)
+        else StoreError(f"Spark: {translated}")
+    )

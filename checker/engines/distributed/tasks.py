@@ -1,9 +1,8 @@
-"""What the executors do: expand the frontier of a partition, merge what arrives at one, and tell
-where steps lead that may lie on a cycle.
+"""The executor side of the distributed BFS: expand, merge, and scan for cycle edges.
 
-A level is one job: expand, Spark's shuffle, merge.  Candidates travel in blocks, with the packed
-rows of their states, to the partition that their fingerprints belong to.  Reports travel with them,
-so that what counts is what came of the attempt whose blocks were used.
+Successor candidates are shuffled in blocks to the partition that owns their fingerprint. A task's
+report goes through the same shuffle, so after a retry the driver sees the report of exactly the
+attempt whose blocks were used.
 """
 
 from __future__ import annotations
@@ -23,32 +22,32 @@ import pyarrow as pa
 from roamcheck.checker.engines.compiled.kernels import frontier as kernels
 from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.engines.compiled.warmup import TWO_STATES, load
-from roamcheck.checker.spark.failures import agree
+from roamcheck.checker.spark.failures import require_same_versions
 
-from .blocks import CELLS, Block, block_of, encode, unified
-from .expander import Expander, Recipe, expander_of
+from .blocks import BLOCK_COLUMNS, Block, block_from_columns, concatenate_blocks, encode_block
+from .expander import Expander, ModelFactory, get_expander
 from .files import (
     Change,
-    File,
+    FileRef,
+    read_fingerprints,
     read_frontier,
     read_labels,
-    read_run,
     read_values,
-    write,
+    write_fingerprints,
     write_frontier,
-    write_run,
+    write_table,
 )
-from .values import Damaged, joined
+from .values import CorruptDataError, pack_values
 
-RUNS = 8  # files of fingerprints of a partition, beyond which they are made one
-SENT = pa.schema(
-    [("key", pa.int32()), *((name, pa.binary()) for name in CELLS), ("report", pa.binary())]
+MAX_VISITED_FILES = 8  # per partition; more are merged into one
+SHUFFLE_SCHEMA = pa.schema(
+    [("key", pa.int32()), *((name, pa.binary()) for name in BLOCK_COLUMNS), ("report", pa.binary())]
 )
-SENT_SQL = ", ".join(["key int", *(f"{name} binary" for name in CELLS), "report binary"])
-TOLD = pa.schema([("report", pa.binary()), ("extra", pa.binary())])
-TOLD_SQL = "report binary, extra binary"
-# Spark knows no numbers without a sign
-EDGES = pa.schema(
+SHUFFLE_DDL = ", ".join(["key int", *(f"{name} binary" for name in BLOCK_COLUMNS), "report binary"])
+RESULT_SCHEMA = pa.schema([("report", pa.binary()), ("extra", pa.binary())])
+RESULT_DDL = "report binary, extra binary"
+# Spark has no unsigned integers.
+EDGE_SCHEMA = pa.schema(
     [*((name, pa.int64()) for name in ("source", "target", "label")), ("depth", pa.int32())]
 )
 
@@ -57,79 +56,89 @@ Batches = Iterable[Any]
 
 
 @dataclass(frozen=True, slots=True)
-class Job:
-    """What the tasks of a level are told."""
+class LevelJob:
+    """The input shared by all tasks of one BFS level."""
 
-    run: str  # a name that no other search has
-    recipe: Recipe
+    search_id: str
+    model_factory: ModelFactory
     versions: Mapping[str, str]
     folder: Path
-    keys: tuple[int, ...]  # by partition: what Spark's hash sends there
+    shuffle_keys: tuple[int, ...]  # by partition: an integer that Spark routes to it
     depth: int  # of the states to be expanded
-    frontier: tuple[File | None, ...]  # by partition
-    visited: tuple[tuple[File, ...], ...]  # by partition
-    values: tuple[File, ...]
-    base: tuple[int, ...]  # by slot: how many shared numbers there are
-    changes: Any  # U64: the names of those that are known
-    found: tuple[int, ...]  # properties that need not be asked
-    dense: bool  # labels are to be replaced by their ranks
-    durable: bool  # files survive a loss of power
+    frontier: tuple[FileRef | None, ...]  # by partition
+    visited: tuple[tuple[FileRef, ...], ...]  # by partition
+    value_files: tuple[FileRef, ...]
+    shared_counts: tuple[int, ...]  # number of shared value IDs per slot
+    known_changes: Any  # change IDs
+    violated: tuple[int, ...]  # indices of the properties that need no more checking
+    rank_labels: bool  # replace labels by their ranks before expanding
+    durable: bool  # fsync every file
 
-    def expander(self, part: int) -> Expander:
-        """This process's, with all shared values, for a partition.
+    def expander(self, partition: int) -> Expander:
+        """Return this process's expander, with all shared values loaded, ready for a new task.
 
-        Raises VersionsDiffer, Damaged, StoreError.
+        Raises VersionMismatchError, CorruptDataError, StoreError.
         """
-        agree(self.versions)
-        expander = expander_of(self.run, self.recipe)
-        for file in self.values[expander.files :]:  # there are only ever more
-            expander.known.learn(read_values(self.folder, file))
-            expander.files += 1
-        states = self.frontier[part]
-        expander.begin(self.changes, self.found, 0 if states is None else states[1] // 32)
-        gc.freeze()  # Spark collects garbage after every task, and would look through all of this
+        require_same_versions(self.versions)
+        expander = get_expander(self.search_id, self.model_factory)
+        for file in self.value_files[expander.loaded_value_files :]:  # the list is append-only
+            expander.value_ids.add_shared(read_values(self.folder, file))
+            expander.loaded_value_files += 1
+        states = self.frontier[partition]
+        expander.start_task(
+            self.known_changes, self.violated, 0 if states is None else states[1] // 32
+        )
+        gc.freeze()  # Spark runs the collector after every task; exempt the tables
         return expander
 
 
-def told_as_data(
-    task: Callable[[Job, int], Iterator[Any]], job: Job, part: int, failure: Callable[[Report], Any]
+def with_file_errors_reported(
+    task: Callable[[LevelJob, int], Iterator[Any]],
+    job: LevelJob,
+    partition: int,
+    to_batch: Callable[[Report], Any],
 ) -> Iterator[Any]:
-    """What a task yields; what files do to it is a report, since trying again would not help."""
+    """Run `task`, turning file errors into reports, because a retry by Spark would not help."""
     try:
-        yield from task(job, part)
-    except Damaged as error:
-        yield failure({"part": part, "damaged": str(error)})
+        yield from task(job, partition)
+    except CorruptDataError as error:
+        yield to_batch({"part": partition, "damaged": str(error)})
     except StoreError as error:
-        yield failure({"part": part, "stopped": str(error)})
+        yield to_batch({"part": partition, "stopped": str(error)})
 
 
 # ---- expand --------------------------------------------------------------------------------------
 
 
-def expand(job: Job, batches: Batches) -> Iterator[Any]:
-    """Numbers of partitions come in, blocks for all partitions and reports go out."""
+def expand(job: LevelJob, batches: Batches) -> Iterator[Any]:
+    """Map partition numbers to blocks of successor candidates and one report each."""
     for batch in batches:
-        for part in batch.column(0).to_pylist():
-            yield from told_as_data(
-                expand_part, job, part, lambda report: report_batch(job, report)
+        for partition in batch.column(0).to_pylist():
+            yield from with_file_errors_reported(
+                expand_partition, job, partition, lambda report: report_batch(job, report)
             )
 
 
-def expand_part(job: Job, part: int) -> Iterator[Any]:
-    """The frontier of one partition."""
-    file, report = job.frontier[part], Report(part=part, breaches=[], failed=None, sent=0, octets=0)
-    expander = job.expander(part)
+def expand_partition(job: LevelJob, partition: int) -> Iterator[Any]:
+    """Yield the successor candidates of one partition's frontier, then its report."""
+    file, report = (
+        job.frontier[partition],
+        Report(part=partition, violations=[], failed=None, sent=0, bytes=0),
+    )
+    expander = job.expander(partition)
     if file is not None:
-        ranks, at = ranks_of(job, part) if job.dense else None, 0
+        ranks, offset = label_ranks(job, partition) if job.rank_labels else None, 0
         for block in read_frontier(job.folder, file):
-            labels = block.labels if ranks is None else ranks[at : at + len(block)]
-            candidates, breaches, failed = expander.expand(expander.chunk(block), labels, job.base)
-            report["breaches"] += breaches
-            at += len(block)
+            labels = block.labels if ranks is None else ranks[offset : offset + len(block)]
+            candidates, violations, failed = expander.expand(
+                expander.to_chunk(block), labels, job.shared_counts
+            )
+            report["violations"] += violations
+            offset += len(block)
             batch = block_batch(job, candidates)
-            report["sent"], report["octets"] = (
+            report["sent"], report["bytes"] = (
                 report["sent"] + len(candidates),
-                report["octets"] + batch.nbytes,
+                report["bytes"] + batch.nbytes,
             )
             yield batch
             if failed is not None:
@@ -141,121 +150,136 @@ def expand_part(job: Job, part: int) -> Iterator[Any]:
     yield report_batch(job, report)
 
 
-def ranks_of(job: Job, part: int) -> Any:
-    """The places that the labels of a partition have among those of all."""
-    file = job.frontier[part]
-    own = read_labels(job.folder, file) if file else np.empty(0, np.uint64)
-    ranks = np.arange(len(own), dtype=np.uint64)
+def label_ranks(job: LevelJob, partition: int) -> Any:
+    """Return the rank of each of a partition's labels within the whole level."""
+    file = job.frontier[partition]
+    labels = read_labels(job.folder, file) if file else np.empty(0, np.uint64)
+    ranks = np.arange(len(labels), dtype=np.uint64)
     for other, file in enumerate(job.frontier):
-        if other != part and file is not None:
-            kernels.add_ranks(own, read_labels(job.folder, file), ranks)
+        if other != partition and file is not None:
+            kernels.add_ranks(labels, read_labels(job.folder, file), ranks)
     return ranks
 
 
-def part_of(prints: Any, parts: int) -> Any:
-    """The partitions that fingerprints belong to."""
-    return ((prints >> np.uint64(32)) * np.uint64(parts) >> np.uint64(32)).astype(np.uint16)
+def partition_of(fingerprints: Any, partitions: int) -> Any:
+    """Return the partition that owns each fingerprint."""
+    return ((fingerprints >> np.uint64(32)) * np.uint64(partitions) >> np.uint64(32)).astype(
+        np.uint16
+    )
 
 
-def block_batch(job: Job, candidates: Block) -> Any:
-    """A row for each partition that some of the candidates belong to."""
-    parts = part_of(candidates.prints, len(job.keys))
-    order = np.argsort(parts, kind="stable")
-    bounds = np.searchsorted(parts[order], np.arange(len(job.keys) + 1))
+def block_batch(job: LevelJob, candidates: Block) -> Any:
+    """Split candidates by owning partition, one shuffle row per non-empty partition."""
+    partitions = partition_of(candidates.fingerprints, len(job.shuffle_keys))
+    order = np.argsort(partitions, kind="stable")
+    bounds = np.searchsorted(partitions[order], np.arange(len(job.shuffle_keys) + 1))
     rows = [
-        {"key": job.keys[part], **candidates.take(order[bounds[part] : bounds[part + 1]]).cells()}
-        for part in range(len(job.keys))
-        if bounds[part] < bounds[part + 1]
+        {
+            "key": job.shuffle_keys[partition],
+            **candidates.take(order[bounds[partition] : bounds[partition + 1]]).to_columns(),
+        }
+        for partition in range(len(job.shuffle_keys))
+        if bounds[partition] < bounds[partition + 1]
     ]
-    return pa.RecordBatch.from_pylist(rows, SENT)
+    return pa.RecordBatch.from_pylist(rows, SHUFFLE_SCHEMA)
 
 
-def report_batch(job: Job, report: Report) -> Any:
-    """A report, on its way through the shuffle to the partition that it is about."""
+def report_batch(job: LevelJob, report: Report) -> Any:
+    """Wrap a report in a shuffle row addressed to its own partition."""
     return pa.RecordBatch.from_pylist(
-        [{"key": job.keys[report["part"]], "report": json.dumps(report).encode()}], SENT
+        [{"key": job.shuffle_keys[report["part"]], "report": json.dumps(report).encode()}],
+        SHUFFLE_SCHEMA,
     )
 
 
 # ---- merge ---------------------------------------------------------------------------------------
 
 
-def merge(job: Job, batches: Batches) -> Iterator[Any]:
-    """Blocks and reports of the partitions that Spark has sent here come
-    in, a report for each of these goes out.
-    """
+def merge(job: LevelJob, batches: Batches) -> Iterator[Any]:
+    """Merge the shuffled blocks of each partition, and yield one result per partition."""
     blocks: dict[int, list[Block]] = {}
     reports: dict[int, Report] = {}
     for batch in batches:
         for i, key in enumerate(batch.column("key").to_pylist()):
-            part = job.keys.index(key)
+            partition = job.shuffle_keys.index(key)
             if batch.column("report")[i].is_valid:
-                reports[part] = json.loads(batch.column("report")[i].as_py())
+                reports[partition] = json.loads(batch.column("report")[i].as_py())
             else:
-                blocks.setdefault(part, []).append(
-                    block_of({name: batch.column(name)[i].as_buffer() for name in CELLS})
+                blocks.setdefault(partition, []).append(
+                    block_from_columns(
+                        {name: batch.column(name)[i].as_buffer() for name in BLOCK_COLUMNS}
+                    )
                 )
-    for part, report in reports.items():
+    for partition, report in reports.items():
 
-        def merged(job: Job, part: int, report: Report = report) -> Iterator[Any]:
-            yield merge_part(job, part, blocks.pop(part, []), report)
+        def merged(job: LevelJob, partition: int, report: Report = report) -> Iterator[Any]:
+            yield merge_partition(job, partition, blocks.pop(partition, []), report)
 
-        yield from told_as_data(merged, job, part, lambda report: told_batch(report, b""))
+        yield from with_file_errors_reported(
+            merged, job, partition, lambda report: result_batch(report, b"")
+        )
 
 
-def merge_part(job: Job, part: int, blocks: list[Block], report: Report) -> Any:
-    """The states of a partition that are new.  Raises StoreError, Damaged."""
+def merge_partition(job: LevelJob, partition: int, blocks: list[Block], report: Report) -> Any:
+    """Write a partition's unvisited candidates as its next frontier, and return the result.
+
+    Among duplicates, the smallest label wins. Raises StoreError, CorruptDataError.
+    """
     report |= {
         "states": 0,
         "quiescent": 0,
         "received": sum(map(len, blocks)),
         "frontier": None,
-        "visited": job.visited[part],
+        "visited": job.visited[partition],
     }
     if not blocks or "damaged" in report or "stopped" in report:
-        return told_batch(report, b"")
-    block = unified(blocks)
+        return result_batch(report, b"")
+    block = concatenate_blocks(blocks)
     blocks.clear()
-    chosen = np.empty(len(block), np.int64)
-    chosen = chosen[
-        : kernels.select_least_labels(block.prints, block.labels, np.argsort(block.prints), chosen)
+    selected = np.empty(len(block), np.int64)
+    selected = selected[
+        : kernels.select_least_labels(
+            block.fingerprints, block.labels, np.argsort(block.fingerprints), selected
+        )
     ]
-    prints, old = block.prints[chosen], np.zeros(len(chosen), np.uint8)
-    for run in chain.from_iterable(read_run(job.folder, file) for file in job.visited[part]):
-        kernels.mark_visited(prints, run, old)
-    chosen, prints = chosen[old == 0], prints[old == 0]
-    new = block.take(chosen[np.argsort(block.labels[chosen])])
+    fingerprints, is_visited = block.fingerprints[selected], np.zeros(len(selected), np.uint8)
+    for run in chain.from_iterable(
+        read_fingerprints(job.folder, file) for file in job.visited[partition]
+    ):
+        kernels.mark_visited(fingerprints, run, is_visited)
+    selected, fingerprints = selected[is_visited == 0], fingerprints[is_visited == 0]
+    new = block.take(selected[np.argsort(block.labels[selected])])
     report["states"], report["quiescent"] = (
         len(new),
         int(np.count_nonzero(new.flags & kernels.QUIESCENT)),
     )
     new.flags = np.empty(0, np.uint8)
     if len(new):
-        stem = f"{job.depth + 1:05}-{part:03}"
+        stem = f"{job.depth + 1:05}-{partition:03}"
         report["frontier"] = write_frontier(job.folder, stem, new, job.durable)
-        report["visited"] = visited_with(job, part, stem, prints)
-    return told_batch(report, joined(block.extra))
+        report["visited"] = extend_visited(job, partition, stem, fingerprints)
+    return result_batch(report, pack_values(block.extra_values))
 
 
-def visited_with(job: Job, part: int, stem: str, prints: Any) -> list[File]:
-    """The files of fingerprints of a partition, with those that are new.
+def extend_visited(job: LevelJob, partition: int, stem: str, fingerprints: Any) -> list[FileRef]:
+    """Add fingerprints to a partition's visited set, and return its new list of files.
 
-    Raises StoreError, Damaged.
+    Raises StoreError, CorruptDataError.
     """
-    runs = job.visited[part]
-    if len(runs) < RUNS:
-        return [*runs, write_run(job.folder, stem, prints, job.durable)]
-    everything = np.concatenate(
-        [prints, *chain.from_iterable(read_run(job.folder, run) for run in runs)]
+    runs = job.visited[partition]
+    if len(runs) < MAX_VISITED_FILES:
+        return [*runs, write_fingerprints(job.folder, stem, fingerprints, job.durable)]
+    merged = np.concatenate(
+        [fingerprints, *chain.from_iterable(read_fingerprints(job.folder, run) for run in runs)]
     )
-    everything.sort()
-    return [write_run(job.folder, stem, everything, job.durable)]
+    merged.sort()
+    return [write_fingerprints(job.folder, stem, merged, job.durable)]
 
 
-def told_batch(report: Report, extra: bytes) -> Any:
-    """A report for the driver, and the values that it may not know."""
+def result_batch(report: Report, extra_values: bytes) -> Any:
+    """Return a row for the driver: a report, and the values that have no shared ID yet."""
     return pa.RecordBatch.from_pylist(
-        [{"report": json.dumps(report).encode(), "extra": extra}], TOLD
+        [{"report": json.dumps(report).encode(), "extra": extra_values}], RESULT_SCHEMA
     )
 
 
@@ -263,91 +287,94 @@ def told_batch(report: Report, extra: bytes) -> Any:
 
 
 @dataclass(frozen=True, slots=True)
-class Scan:
-    """What is sought in all states: protocol steps that make some changes."""
+class EdgeScan:
+    """A request for all protocol steps that make one of the given slot changes."""
 
-    job: Job
-    frontiers: tuple[tuple[File | None, ...], ...]  # by depth and partition
-    prints: Any  # U64: what they do to fingerprints, in order
-    changes: tuple[Change, ...] | None  # None where there are too many to look for them first
+    job: LevelJob
+    frontiers: tuple[tuple[FileRef | None, ...], ...]  # by depth and partition
+    deltas: Any  # sorted XORs of source and target fingerprints
+    changes: tuple[Change, ...] | None  # None if there are too many for prefiltering states
 
 
-def scan(task: Scan, batches: Batches) -> Iterator[Any]:
-    """Numbers of partitions come in, reports go out: of each depth a file of edges."""
+def scan(task: EdgeScan, batches: Batches) -> Iterator[Any]:
+    """Write one file of matching edges per partition and depth, and yield a report for each."""
 
-    def scan_part(job: Job, part: int) -> Iterator[Any]:
-        expander = job.expander(part)
+    def scan_partition(job: LevelJob, partition: int) -> Iterator[Any]:
+        expander = job.expander(partition)
         for depth, files in enumerate(task.frontiers):
-            file = files[part]
-            found = (
+            file = files[partition]
+            edge_batches = (
                 []
                 if file is None
                 else [
-                    edges_of(task, expander, block, depth)
+                    matching_edges(task, expander, block, depth)
                     for block in read_frontier(job.folder, file)
                 ]
             )
-            table = pa.Table.from_batches(found, EDGES)
+            table = pa.Table.from_batches(edge_batches, EDGE_SCHEMA)
             if table.num_rows:
-                edges = write(job.folder, f"tables/{depth:05}-{part:03}-edges", table)
-                yield told_batch({"part": part, "edges": edges, "count": table.num_rows}, b"")
+                edges = write_table(job.folder, f"tables/{depth:05}-{partition:03}-edges", table)
+                yield result_batch(
+                    {"part": partition, "edges": edges, "count": table.num_rows}, b""
+                )
 
     for batch in batches:
-        for part in batch.column(0).to_pylist():
-            yield from told_as_data(
-                scan_part, task.job, part, lambda report: told_batch(report, b"")
+        for partition in batch.column(0).to_pylist():
+            yield from with_file_errors_reported(
+                scan_partition, task.job, partition, lambda report: result_batch(report, b"")
             )
 
 
-def edges_of(task: Scan, expander: Expander, block: Block, depth: int) -> Any:
-    """The steps of a block's states that make one of the changes.  Raises Damaged."""
+def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int) -> Any:
+    """Return the edges from a block's states that match the scan. Raises CorruptDataError."""
     if task.changes is not None:
         block = block.take(expander.able(block, task.changes))
-    batch = expander.chunk(block)
+    batch = expander.to_chunk(block)
     source, target = (
-        expander.changing(batch, task.prints)
+        expander.changing(batch, task.deltas)
         if len(batch)
         else (np.empty(0, np.uint32), np.empty(0, np.uint64))
     )
-    columns = [some.view(np.int64) for some in (block.prints[source], target, block.labels[source])]
-    return pa.record_batch([*columns, np.full(len(source), depth, np.int32)], schema=EDGES)
+    columns = [
+        column.view(np.int64)
+        for column in (block.fingerprints[source], target, block.labels[source])
+    ]
+    return pa.record_batch([*columns, np.full(len(source), depth, np.int32)], schema=EDGE_SCHEMA)
 
 
-# ---- before the first level ----------------------------------------------------------------------
+# ---- warm-up -------------------------------------------------------------------------------------
 
 
-def ready(versions: Mapping[str, str], batches: Batches) -> Iterator[Any]:
-    """Have the compiled loops of this process loaded.  Raises VersionsDiffer."""
-    agree(versions)
-    load_all()
+def warm_up_executor(versions: Mapping[str, str], batches: Batches) -> Iterator[Any]:
+    """Verify package versions and load the kernels. Raises VersionMismatchError."""
+    require_same_versions(versions)
+    load_distributed_kernels()
     gc.freeze()
     yield from batches
 
 
 @cache
-def load_all() -> None:
-    """Load the compiled loops of the tables and of this search, or compile
-    them: all are used on a model of two states.
-    """
+def load_distributed_kernels() -> None:
+    """Load or compile every kernel of this engine by running it on a two-state model."""
     load()
     expander = Expander(TWO_STATES)
-    none, base = np.zeros(1, np.uint64), np.zeros(0, np.uint8)
-    first = encode(
+    zeros, no_flags = np.zeros(1, np.uint64), np.zeros(0, np.uint8)
+    first = encode_block(
         np.zeros((1, 1), np.uint16) + expander.tables.number(0, 0),
-        none,
-        none,
-        base,
+        zeros,
+        zeros,
+        no_flags,
         [0],
-        expander.known,
+        expander.value_ids,
     )
-    batch = expander.chunk(block_of(first.cells()))
-    candidates, _, _ = expander.expand(batch, none, [0])
-    both = unified([candidates, candidates])
+    batch = expander.to_chunk(block_from_columns(first.to_columns()))
+    candidates, _, _ = expander.expand(batch, zeros, [0])
+    both = concatenate_blocks([candidates, candidates])
     kernels.select_least_labels(
-        both.prints, both.labels, np.argsort(both.prints), np.empty(len(both), np.int64)
+        both.fingerprints, both.labels, np.argsort(both.fingerprints), np.empty(len(both), np.int64)
     )
-    # what is read from a file is not to be written to
-    kernels.mark_visited(none, pa.array(none).to_numpy(), np.zeros(1, np.uint8))
-    kernels.add_ranks(none, none, none.copy())
-    expander.changing(batch, none)
+    # Arrays read from files are read-only, which Numba compiles separately.
+    kernels.mark_visited(zeros, pa.array(zeros).to_numpy(), np.zeros(1, np.uint8))
+    kernels.add_ranks(zeros, zeros, zeros.copy())
+    expander.changing(batch, zeros)
     expander.able(first, [[(0, 1, 2)]])

@@ -1,8 +1,8 @@
-"""Values on their way between processes: as data that runs nothing when it is read, and by numbers
-on which all processes agree.
+"""Exchanges slot values between processes.
 
-A value that everyone knows goes by its *shared number*, which counts the values of its slot in
-the order in which the driver heard of them.
+Values are serialized as tagged JSON, so reading them runs no code. Each process interns values
+under its own *local IDs*. The driver also assigns *shared IDs*, which number the values of a slot
+in the order in which it received them.
 """
 
 from __future__ import annotations
@@ -25,26 +25,26 @@ from roamcheck.model.interface import Slot, Value
 from roamcheck.spec.errors import ModelError
 from roamcheck.spec.identity import is_same
 
-HEAD = struct.Struct("<HI16s")
+VALUE_HEADER = struct.Struct("<HI16s")
 
 
-class Damaged(Exception):
-    """A file does not hold what was written to it; one line."""
+class CorruptDataError(Exception):
+    """Stored or shuffled data is missing or corrupt."""
 
 
-class Content(NamedTuple):
-    """A value of a slot: a key that tells it from every other one, and itself as data."""
+class SerializedValue(NamedTuple):
+    """A slot value in serialized form, with its 128-bit content key."""
 
     slot: Slot
     key: bytes
     data: bytes
 
 
-def to_data(value: Value) -> bytes:
+def serialize_value(value: Value) -> bytes:
     """Return JSON in which each list begins with its type. Raises ModelError if that is lossy."""
-    with suppress(TypeError, Damaged):
-        data = json.dumps(parts_of(value), separators=(",", ":")).encode()
-        if is_same(from_data(data), value):
+    with suppress(TypeError, CorruptDataError):
+        data = json.dumps(to_tagged_json(value), separators=(",", ":")).encode()
+        if is_same(deserialize_value(data), value):
             return data
     raise ModelError(
         f"{value!r} cannot be sent to Spark executors; use None, numbers, strings, tuples,"
@@ -52,168 +52,170 @@ def to_data(value: Value) -> bytes:
     )
 
 
-def from_data(data: bytes) -> Value:
-    """The value.  Raises Damaged."""
+def deserialize_value(data: bytes) -> Value:
+    """Invert `serialize_value`. Raises CorruptDataError."""
     try:
-        value: Value = made_of(json.loads(data))
+        value: Value = from_tagged_json(json.loads(data))
         return value
-    except Exception as error:  # whatever comes of octets that nobody wrote
-        raise Damaged(f"a value cannot be read: {error}") from None
+    except Exception as error:  # corrupt bytes can raise anything
+        raise CorruptDataError(f"a value cannot be read: {error}") from None
 
 
-def parts_of(value: Any) -> Any:
-    """What JSON can hold."""
-    kind = type(value)
-    name = f"{kind.__module__}:{kind.__qualname__}"
-    if issubclass(kind, Enum):
+def to_tagged_json(value: Any) -> Any:
+    """Convert a value to JSON data in which each list starts with a type name."""
+    cls = type(value)
+    name = f"{cls.__module__}:{cls.__qualname__}"
+    if issubclass(cls, Enum):
         return [name, value.name]
-    if value is None or issubclass(kind, str | int | float):
+    if value is None or issubclass(cls, str | int | float):
         return value
-    if issubclass(kind, tuple | frozenset):
-        return [name, *map(parts_of, value)]
-    return [name, *(parts_of(getattr(value, field.name)) for field in fields(value))]
+    if issubclass(cls, tuple | frozenset):
+        return [name, *map(to_tagged_json, value)]
+    return [name, *(to_tagged_json(getattr(value, field.name)) for field in fields(value))]
 
 
-def made_of(parts: Any) -> Any:
-    """The value, made without a call of what its type defines.  Raises whatever does not fit."""
+def from_tagged_json(parts: Any) -> Any:
+    """Rebuild a value without calling user-defined constructors. Bad data may raise anything."""
     if not isinstance(parts, list | dict):
         return parts
-    kind = kind_of(parts[0])
-    if issubclass(kind, Enum):
-        return kind[parts[1]]
-    inside = [made_of(part) for part in parts[1:]]
-    if issubclass(kind, tuple):
-        return tuple.__new__(kind, inside)
-    if issubclass(kind, frozenset):
-        return frozenset.__new__(kind, inside)
-    made = object.__new__(kind)
-    for field, part in zip(fields(kind), inside, strict=True):
-        object.__setattr__(made, field.name, part)
-    return made
+    cls = resolve_type(parts[0])
+    if issubclass(cls, Enum):
+        return cls[parts[1]]
+    items = [from_tagged_json(part) for part in parts[1:]]
+    if issubclass(cls, tuple):
+        return tuple.__new__(cls, items)
+    if issubclass(cls, frozenset):
+        return frozenset.__new__(cls, items)
+    instance = object.__new__(cls)
+    for field, part in zip(fields(cls), items, strict=True):
+        object.__setattr__(instance, field.name, part)
+    return instance
 
 
 @cache
-def kind_of(name: str) -> Any:
-    """A type of values that the model has brought along.  Raises Damaged."""
+def resolve_type(name: str) -> Any:
+    """Look up `module:qualname` among the imported state value types. Raises CorruptDataError."""
     module, _, path = name.partition(":")
-    found: Any = sys.modules.get(module)
+    target: Any = sys.modules.get(module)
     for part in path.split("."):
-        found = getattr(found, part, None)
-    if isinstance(found, type) and (
-        is_dataclass(found) or issubclass(found, Enum | frozenset | tuple)
+        target = getattr(target, part, None)
+    if isinstance(target, type) and (
+        is_dataclass(target) or issubclass(target, Enum | frozenset | tuple)
     ):
-        return found
-    raise Damaged(f"{name} is no value of a state")
+        return target
+    raise CorruptDataError(f"{name} is no value of a state")
 
 
-def joined(contents: Iterable[Content]) -> bytes:
-    """Contents as octets."""
-    return b"".join(HEAD.pack(one.slot, len(one.data), one.key) + one.data for one in contents)
+def pack_values(values: Iterable[SerializedValue]) -> bytes:
+    """Concatenate values, each preceded by its slot, length and key."""
+    return b"".join(
+        VALUE_HEADER.pack(value.slot, len(value.data), value.key) + value.data for value in values
+    )
 
 
-def parted(octets: bytes) -> list[Content]:
-    """Contents of octets.  Raises Damaged."""
-    found, at = [], 0
+def unpack_values(data: bytes) -> list[SerializedValue]:
+    """Invert `pack_values`. Raises CorruptDataError."""
+    values, offset = [], 0
     try:
-        while at < len(octets):
-            slot, length, key = HEAD.unpack_from(octets, at)
-            at += HEAD.size + length
-            found.append(Content(slot, key, octets[at - length : at]))
+        while offset < len(data):
+            slot, length, key = VALUE_HEADER.unpack_from(data, offset)
+            offset += VALUE_HEADER.size + length
+            values.append(SerializedValue(slot, key, data[offset - length : offset]))
     except struct.error:
-        raise Damaged("the values of a block end too early") from None
-    return found
+        raise CorruptDataError("the values of a block end too early") from None
+    return values
 
 
-class Shared:
-    """The shared numbers, as the driver gives them out."""
+class SharedValues:
+    """The driver's registry of the values that have shared IDs."""
 
     def __init__(self, slots: int) -> None:
-        self.known: list[set[bytes]] = [set() for _ in range(slots)]
+        self.keys_by_slot: list[set[bytes]] = [set() for _ in range(slots)]
 
     @property
     def counts(self) -> list[int]:
-        """By slot, how many values it has."""
-        return [len(some) for some in self.known]
+        """The number of shared values per slot."""
+        return [len(slot_keys) for slot_keys in self.keys_by_slot]
 
-    def add(self, contents: Iterable[Content]) -> list[Content]:
-        """Those that are new, in the order of their shared numbers, which
-        depends on nothing but what was there.
-        """
-        new: list[Content] = []
-        for one in sorted(contents, key=lambda one: (one.slot, one.key)):
-            if one.key not in self.known[one.slot]:
-                self.known[one.slot].add(one.key)
-                new.append(one)
+    def add(self, values: Iterable[SerializedValue]) -> list[SerializedValue]:
+        """Register values and return the new ones by shared ID. The input order has no effect."""
+        new: list[SerializedValue] = []
+        for value in sorted(values, key=lambda value: (value.slot, value.key)):
+            if value.key not in self.keys_by_slot[value.slot]:
+                self.keys_by_slot[value.slot].add(value.key)
+                new.append(value)
         return new
 
 
-class Translation:
-    """Between the shared numbers and those of this process's tables."""
+class ValueIdMap:
+    """Maps between shared value IDs and this process's local IDs."""
 
     def __init__(self, tables: Tables) -> None:
         self.tables = tables
-        self.own: list[list[int]] = [[] for _ in tables.numbers]  # by slot and shared number
-        self._shared = np.full(1 << 10, -1, np.int32)  # by own number
+        self.local_ids: list[list[int]] = [[] for _ in tables.numbers]  # [slot][shared ID]
+        self._shared_ids = np.full(1 << 10, -1, np.int32)  # [local ID]
 
-    def learn(self, contents: Iterable[Content]) -> None:
-        """The values with the shared numbers that follow.  Raises Damaged."""
-        for one in contents:
-            number = self.own_number(one)
-            self.own[one.slot].append(number)
-            self.shared[number] = len(self.own[one.slot]) - 1
+    def add_shared(self, values: Iterable[SerializedValue]) -> None:
+        """Register `values` under the next shared IDs. Raises CorruptDataError."""
+        for value in values:
+            local_id = self.intern(value)
+            self.local_ids[value.slot].append(local_id)
+            self.shared_ids[local_id] = len(self.local_ids[value.slot]) - 1
 
-    def own_number(self, one: Content) -> int:
-        """Of a value of another process.  Raises Damaged."""
-        return self.tables.number(one.slot, from_data(one.data))
+    def intern(self, value: SerializedValue) -> int:
+        """Return the local ID of a value from another process. Raises CorruptDataError."""
+        return self.tables.number(value.slot, deserialize_value(value.data))
 
     @property
-    def shared(self) -> Any:
-        """By own number, the shared one or -1."""
-        more = len(self.tables.values) - len(self._shared)
-        if more > 0:
-            self._shared = np.concatenate(
-                [self._shared, np.full(max(more, len(self._shared)), -1, np.int32)]
+    def shared_ids(self) -> Any:
+        """The shared ID for each local ID, or -1 if it has none."""
+        missing = len(self.tables.values) - len(self._shared_ids)
+        if missing > 0:
+            self._shared_ids = np.concatenate(
+                [self._shared_ids, np.full(max(missing, len(self._shared_ids)), -1, np.int32)]
             )
-        return self._shared
+        return self._shared_ids
 
-    def content(self, number: int) -> Content:
-        """The value with an own number."""
-        slot, value = self.tables.slots[number], self.tables.values[number]
-        return Content(
+    def serialize(self, local_id: int) -> SerializedValue:
+        slot, value = self.tables.slots[local_id], self.tables.values[local_id]
+        return SerializedValue(
             slot,
             struct.pack("<QQ", *keys(self.tables.model.layout.slots[slot].name, value)),
-            to_data(value),
+            serialize_value(value),
         )
 
-    def numbering(self, base: Sequence[int], marks: Any) -> tuple[Any, list[int], list[Content]]:
-        """Numbers for the values that are marked: by own number; how many each slot has;
-        and what is not among the first `base` of them.
+    def encoding_table(
+        self, shared_counts: Sequence[int], is_used: Any
+    ) -> tuple[Any, list[int], list[SerializedValue]]:
+        """Assign block IDs to the values marked in `is_used`.
+
+        Returns the block ID for each local ID, the number of IDs per slot, and the values that the
+        block must carry because `shared_counts` does not cover them.
         """
-        number = self.shared[: len(self.tables.values)].copy()
-        base_of = np.array(base, np.int32)[self.tables.slots]
+        block_ids = self.shared_ids[: len(self.tables.values)].copy()
+        limits = np.array(shared_counts, np.int32)[self.tables.slots]
         unknown = np.flatnonzero(
-            (marks[: len(number)] > 0) & ((number < 0) | (number >= base_of))
+            (is_used[: len(block_ids)] > 0) & ((block_ids < 0) | (block_ids >= limits))
         ).tolist()
-        counts, extra = list(base), []
-        for own in unknown:
-            content = self.content(own)
-            number[own] = counts[content.slot]
-            counts[content.slot] += 1
-            extra.append(content)
-        return number, counts, extra
+        counts, extra_values = list(shared_counts), []
+        for local_id in unknown:
+            value = self.serialize(local_id)
+            block_ids[local_id] = counts[value.slot]
+            counts[value.slot] += 1
+            extra_values.append(value)
+        return block_ids, counts, extra_values
 
-    def values_of(
-        self, base: Sequence[int], extra: Iterable[Content], widths: bytes
+    def decoding_table(
+        self, shared_counts: Sequence[int], extra_values: Iterable[SerializedValue], widths: bytes
     ) -> tuple[Any, Any]:
-        """The own numbers by slot and number, one slot after the other, and where each slot begins;
-        `extra` follows on the first `base`.
+        """Return a flat table from block IDs to local IDs, and each slot's offset in it.
 
-        What the widths of the slots have room for beyond is -1.  Raises Damaged.
+        Each slot is padded with -1 to its bit width. Raises CorruptDataError.
         """
-        found = [self.own[slot][:known] for slot, known in enumerate(base)]
-        for one in extra:
-            found[one.slot].append(self.own_number(one))
-        for width, some in zip(widths, found, strict=True):
-            some.extend([-1] * ((1 << width) - len(some)))
-        begin = np.cumsum([0, *map(len, found)])[:-1].astype(np.int64)
-        return np.array([number for some in found for number in some], np.int32), begin
+        ids = [self.local_ids[slot][:count] for slot, count in enumerate(shared_counts)]
+        for value in extra_values:
+            ids[value.slot].append(self.intern(value))
+        for width, slot_ids in zip(widths, ids, strict=True):
+            slot_ids.extend([-1] * ((1 << width) - len(slot_ids)))
+        offsets = np.cumsum([0, *map(len, ids)])[:-1].astype(np.int64)
+        return np.array([local_id for slot_ids in ids for local_id in slot_ids], np.int32), offsets

@@ -1,8 +1,6 @@
-"""Spark's daemon of Python processes, with the engine loaded before it forks any of them: each then
-begins at once.
+"""A PySpark worker daemon that loads the engine before forking, saving seconds per worker.
 
-`session.py` names it where executors find roamcheck by themselves.  Spark's own imports nothing,
-so that every process takes seconds to begin.
+`roamcheck.checker.spark.session` selects it when roamcheck is installed on the executors.
 """
 
 from __future__ import annotations
@@ -10,7 +8,7 @@ from __future__ import annotations
 from contextlib import suppress
 from importlib import import_module
 
-USED = (
+PRELOADED_MODULES = (
     "pyarrow.parquet",
     "pyspark.worker",
     "pyspark.sql.conversion",
@@ -25,13 +23,13 @@ def main() -> None:
 
     # Preloading is optional: PySpark's internal modules vary between versions, and a task can
     # report a missing dependency while a dead daemon cannot.
-    for name in USED:
+    for name in PRELOADED_MODULES:
         with suppress(Exception):
             import_module(name)
     with suppress(Exception):
-        from .spark_executor import warm
+        from .spark_executor import warm_up_worker
 
-        warm()
+        warm_up_worker()
     manager()
 
 

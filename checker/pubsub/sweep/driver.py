@@ -1,6 +1,4 @@
-"""A sweep from its beginning to its end: what is explored, then what is
-searched, in chunks that someone does.
-"""
+"""Runs the two phases of a sweep, exploration and random search, and counts the outcomes."""
 
 from __future__ import annotations
 
@@ -12,127 +10,131 @@ from functools import partial
 from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.verdict import ExitCode
 
-from .folder import EXPLORE, SEARCH, Folder
-from .jobs import Budget, Job
-from .tables import read, write_chunk
-from .worker import Done, do
+from .folder import EXPLORE, SEARCH, SweepFolder
+from .jobs import Job, JobLimits
+from .tables import read_parquet, write_chunk
+from .worker import JobResult, execute_job
 
-Answer = Callable[[Job, Budget], Done]
-Tell = Callable[[str], None]  # how far it has come
-# does these chunks; raises what doing one raises, and KeyboardInterrupt
-Runner = Callable[["Work", Sequence[str], Tell], None]
+JobFunction = Callable[[Job, JobLimits], JobResult]
+ProgressCallback = Callable[[str], None]
+# Runs the named chunks. Propagates their exceptions and KeyboardInterrupt.
+ChunkRunner = Callable[["Work", Sequence[str], ProgressCallback], None]
 
 
 @dataclass(frozen=True, slots=True)
-class Work:
-    """How a chunk is done; can be sent to other processes."""
+class ChunkTask:
+    """Everything needed to run any chunk of a sweep. Picklable."""
 
-    folder: Folder
-    budget: Budget
-    answer: Answer = do
+    folder: SweepFolder
+    limits: JobLimits
+    execute: JobFunction = execute_job
 
-    def chunk(self, name: str) -> int:
-        """Do it, if it is not done, and write it; how many jobs there were.
+    def run(self, name: str) -> int:
+        """Run and write a chunk unless it is finished, and return the number of jobs run.
 
         Raises FileError, OSError, MemoryError, KeyboardInterrupt.
         """
-        if self.folder.is_done(name):  # by an attempt that was taken for dead
+        if self.folder.is_finished(name):  # by an attempt that Spark considered lost
             return 0
-        jobs = self.folder.chunk(name)
-        write_chunk(self.folder.path, name, [self.answer(job, self.budget) for job in jobs])
+        jobs = self.folder.read_chunk(name)
+        write_chunk(self.folder.path, name, [self.execute(job, self.limits) for job in jobs])
         return len(jobs)
 
 
-def in_this_process(work: Work, names: Sequence[str], tell: Tell) -> None:
-    """Do the chunks one after the other."""
+def run_in_process(task: ChunkTask, names: Sequence[str], on_progress: ProgressCallback) -> None:
+    """Run the named chunks sequentially."""
     jobs = 0
     with defer_interrupts():
         for number, name in enumerate(names):
-            tell(f"{number:,} of {len(names):,} chunks, {jobs:,} jobs")
-            jobs += work.chunk(name)
+            on_progress(f"{number:,} of {len(names):,} chunks, {jobs:,} jobs")
+            jobs += task.run(name)
             check_interrupt()
 
 
-def sweep(work: Work, jobs: Sequence[Job], run: Runner, tell: Callable[[str, str], None]) -> None:
-    """Do what is not done yet.
-
-    Raises FileError, OSError, MemoryError, KeyboardInterrupt; what is done stands.
-    """
-    do_phase(work, EXPLORE, jobs, run, tell)
-    do_phase(work, SEARCH, [*beyond(work, jobs)], run, tell)
-
-
-def do_phase(
-    work: Work, phase: str, jobs: Sequence[Job], run: Runner, tell: Callable[[str, str], None]
+def run_sweep(
+    task: ChunkTask, jobs: Sequence[Job], run: ChunkRunner, on_progress: Callable[[str, str], None]
 ) -> None:
-    """Plan these jobs, and do the chunks that are not done."""
-    names, finished = (
-        work.folder.plan(phase, jobs, work.budget) if jobs else [],
-        {*work.folder.done()},
-    )
-    left = [name for name in names if name not in finished]
-    if left:
-        run(work, left, partial(tell, phase))
+    """Run all unfinished chunks of both phases.
 
-
-def beyond(work: Work, jobs: Sequence[Job]) -> Iterator[Job]:
-    """The searches of what exploring within the budget did not come
-    to the end of, a job for each seed.
+    Raises FileError, OSError, MemoryError, KeyboardInterrupt; finished chunks are kept.
     """
-    rows = work.folder.rows("jobs", ["number", "seed", "complete", "outcome"])
+    run_phase(task, EXPLORE, jobs, run, on_progress)
+    run_phase(task, SEARCH, [*search_jobs(task, jobs)], run, on_progress)
+
+
+def run_phase(
+    task: ChunkTask,
+    phase: str,
+    jobs: Sequence[Job],
+    run: ChunkRunner,
+    on_progress: Callable[[str, str], None],
+) -> None:
+    """Write the plan of a phase and run its unfinished chunks."""
+    names, finished = (
+        task.folder.write_plan(phase, jobs, task.limits) if jobs else [],
+        {*task.folder.finished_chunks()},
+    )
+    pending = [name for name in names if name not in finished]
+    if pending:
+        run(task, pending, partial(on_progress, phase))
+
+
+def search_jobs(task: ChunkTask, jobs: Sequence[Job]) -> Iterator[Job]:
+    """Yield one random-search job per seed for each exploration that hit the state limit."""
+    rows = task.folder.rows("jobs", ["number", "seed", "complete", "outcome"])
     unfinished = [
         row["number"]
         for row in rows
         if row["seed"] is None and not row["complete"] and row["outcome"] != "error"
     ]
-    yield from (jobs[number].with_seed(seed) for number in unfinished for seed in work.budget.seeds)
+    yield from (jobs[number].with_seed(seed) for number in unfinished for seed in task.limits.seeds)
 
 
-# ---- what came of it -----------------------------------------------------------------------------
+# ---- outcomes ------------------------------------------------------------------------------------
 
 
 @dataclass(slots=True)
 class Outcomes:
-    """How many jobs came to what."""
+    """The number of jobs per outcome in each phase, and the errors."""
 
     explored: Counter[str] = field(default_factory=Counter)
     searched: Counter[str] = field(default_factory=Counter)
-    # places that hold no scenario, and why
-    refused: list[tuple[str, str]] = field(default_factory=list)
-    failed: list[tuple[str, str]] = field(default_factory=list)  # jobs in which something failed
+    # (origin, error) of each invalid scenario
+    rejected: list[tuple[str, str]] = field(default_factory=list)
+    failed: list[tuple[str, str]] = field(default_factory=list)  # (job, error)
 
     @property
     def exit_code(self) -> ExitCode:
-        """Bad input before violated before undecided before holds."""
-        both = self.explored + self.searched
-        if self.refused:
+        """The exit code, by priority: bad input, violated, undecided, holds."""
+        totals = self.explored + self.searched
+        if self.rejected:
             return ExitCode.USAGE
-        if both["violated"]:
+        if totals["violated"]:
             return ExitCode.VIOLATED
-        return ExitCode.UNDECIDED if both["undecided"] or both["error"] else ExitCode.HOLDS
+        return ExitCode.UNDECIDED if totals["undecided"] or totals["error"] else ExitCode.HOLDS
 
-    def as_record(self) -> Mapping[str, object]:
-        """Part of the object of `--json`."""
+    def to_json(self) -> Mapping[str, object]:
+        """Return the outcome keys of the `--json` output."""
         return {
             "explored": dict(sorted(self.explored.items())),
             "searched": dict(sorted(self.searched.items())),
-            "refused": [{"file": place, "error": why} for place, why in self.refused],
-            "failed": [{"job": name, "error": why} for name, why in self.failed],
+            "refused": [{"file": origin, "error": error} for origin, error in self.rejected],
+            "failed": [{"job": name, "error": error} for name, error in self.failed],
         }
 
 
-def outcomes(folder: Folder) -> Outcomes:
-    """Of all that is done.  Raises FileError."""
-    found = Outcomes()
-    for name in folder.done():
-        rows = read(
+def count_outcomes(folder: SweepFolder) -> Outcomes:
+    """Count the outcomes of all finished chunks. Raises FileError."""
+    counts = Outcomes()
+    for name in folder.finished_chunks():
+        rows = read_parquet(
             folder.path / "jobs" / f"{name}.parquet",
             ["outcome", "seed", "error", "place", "protocol", "job"],
         )
         for row in rows:
-            (found.explored if row["seed"] is None else found.searched)[row["outcome"]] += 1
+            (counts.explored if row["seed"] is None else counts.searched)[row["outcome"]] += 1
             if row["error"] is not None and row["protocol"] is None:
-                found.refused.append((row["place"], row["error"]))
+                counts.rejected.append((row["place"], row["error"]))
             elif row["error"] is not None:
-                found.failed.append((f"{row['place']} (job {row['job']})", row["error"]))
-    return found
+                counts.failed.append((f"{row['place']} (job {row['job']})", row["error"]))
+    return counts

@@ -1,15 +1,12 @@
-"""The folder of a sweep: what it asks, which chunks are done, and what another sweep
-must not touch.
+"""The output folder of a sweep.
 
-    sweep.json      what is asked, and how many jobs there are
-    plan/
-            the jobs that are explored and those that are searched, in chunks: `explore.parquet`,
-            `search.parquet`
-    jobs/           one row a job          (tables.py says what is in them)
-    violations/     one row a violation
+    sweep.json    the sweep's options and its number of configurations
+    plan/         the jobs by chunk: `explore.parquet` and `search.parquet`
+    jobs/         one row per job (see `tables` for the schemas)
+    violations/   one row per violation
 
-A chunk is done when its file is in `jobs/`.  What is in a chunk depends on what is asked alone,
-so that a second attempt, or one that was taken for dead, writes the same file again.
+A chunk is finished when its file exists in `jobs/`. Its contents depend only on the sweep's inputs,
+so a repeated or concurrent attempt writes the same results.
 """
 
 from __future__ import annotations
@@ -30,8 +27,8 @@ from roamcheck.checker.manifests import read_manifest, reject_newer, write_manif
 from roamcheck.checker.resume import has_archive, reuse_or_archive
 from roamcheck.model import formats
 
-from .jobs import Budget, Job, chunks, question_from, signature
-from .tables import read, rows_of, why, write
+from .jobs import Job, JobLimits, config_from_json, make_chunks, signature
+from .tables import os_error_text, read_chunks, read_parquet, write_parquet
 
 FORMAT = formats.SWEEP
 MANIFEST = "sweep.json"
@@ -51,26 +48,27 @@ PLAN = pa.schema(
 
 
 @dataclass(frozen=True, slots=True)
-class Folder:
-    """Of one sweep."""
+class SweepFolder:
+    """Reads and writes the manifest, plan and results of one sweep."""
 
     path: Path
 
-    def begin(self, asked: Mapping[str, Any], jobs: Sequence[Job], resume: bool) -> bool:
-        """Make it the folder of this sweep, or see that it is; whether there is
-        something to go on from.  Raises FileError.
+    def prepare(self, options: Mapping[str, Any], jobs: Sequence[Job], resume: bool) -> bool:
+        """Initialize the folder or verify that it holds this sweep; return whether to resume.
+
+        Raises FileError.
         """
         manifest = {
             "format": FORMAT,
-            "asked": dict(asked),
+            "asked": dict(options),
             "questions": len(jobs),
-            "signature": signature([job.asked for job in jobs]),
+            "signature": signature([job.config_json for job in jobs]),
         }
         stored = self.manifest()
         if stored is None:
             require_writable_folder(self.path)
-            # After `forget`, an archive and the user's own files may be left.
-            is_vacated = has_archive(self.path) and not self.done()
+            # After `discard_if_empty`, an archive and the user's own files may be left.
+            is_vacated = has_archive(self.path) and not self.finished_chunks()
             if self.path.is_dir() and any(self.path.iterdir()) and not is_vacated:
                 raise FileError(
                     f"{self.path}: not empty, and no folder of a sweep (it has no {MANIFEST}); name"
@@ -78,8 +76,8 @@ class Folder:
                 )
         elif reuse_or_archive(
             self.path,
-            inputs(stored),
-            inputs(manifest),
+            manifest_inputs(stored),
+            manifest_inputs(manifest),
             kind="sweep",
             files=(*TABLES, "traces", MANIFEST),
             resume=resume,
@@ -88,9 +86,9 @@ class Folder:
         write_manifest(self.path / MANIFEST, manifest)
         return False
 
-    def forget(self) -> None:
+    def discard_if_empty(self) -> None:
         """Remove the files of a sweep that finished no job, and the folder if it is then empty."""
-        if self.done():
+        if self.finished_chunks():
             return
         for table in TABLES:
             rmtree(self.path / table, ignore_errors=True)
@@ -108,21 +106,22 @@ class Folder:
             reject_newer(path, FORMAT, manifest["asked"].get("version"))
         return manifest
 
-    def plan(self, phase: str, jobs: Iterable[Job], budget: Budget) -> list[str]:
-        """Write the jobs of a phase in chunks; the chunks' names, costly ones first.
+    def write_plan(self, phase: str, jobs: Iterable[Job], limits: JobLimits) -> list[str]:
+        """Write a phase's jobs in chunks and return the chunk names, most expensive first.
 
         Raises FileError.
         """
-        found = chunks(jobs, budget)
-        names = [f"{phase}-{number:06}" for number in range(len(found))]
+        planned = make_chunks(jobs, limits)
+        names = [f"{phase}-{number:06}" for number in range(len(planned))]
         groups = (
-            pa.Table.from_pylist(plan_rows(*item), PLAN) for item in zip(names, found, strict=True)
+            pa.Table.from_pylist(plan_rows(*item), PLAN)
+            for item in zip(names, planned, strict=True)
         )
-        write(self.path / "plan" / f"{phase}.parquet", groups, PLAN)
+        write_parquet(self.path / "plan" / f"{phase}.parquet", groups, PLAN)
         return names
 
-    def chunk(self, name: str) -> list[Job]:
-        """The jobs of one chunk, from the plan.  Raises FileError."""
+    def read_chunk(self, name: str) -> list[Job]:
+        """Return the planned jobs of one chunk. Raises FileError."""
         phase, _, number = name.partition("-")
         path = self.path / "plan" / f"{phase}.parquet"
         try:
@@ -130,32 +129,32 @@ class Folder:
                 rows = plan.read_row_group(int(number)).to_pylist()
         except (OSError, pa.ArrowException) as error:
             raise FileError(
-                f"{path}: cannot be read: {why(error)}; do all executors see this folder?"
+                f"{path}: cannot be read: {os_error_text(error)}; do all executors see this folder?"
             ) from None
-        asked = (
-            None if row["asked"] is None else question_from(json.loads(row["asked"]))
+        configs = (
+            None if row["asked"] is None else config_from_json(json.loads(row["asked"]))
             for row in rows
         )
         return [
-            Job(row["number"], row["place"], of, row["readings"], row["seed"], row["error"])
-            for row, of in zip(rows, asked, strict=True)
+            Job(row["number"], row["place"], config, row["readings"], row["seed"], row["error"])
+            for row, config in zip(rows, configs, strict=True)
         ]
 
-    def is_done(self, name: str) -> bool:
-        """The chunk is written."""
+    def is_finished(self, name: str) -> bool:
+        """Return whether the named chunk's results are written."""
         return (self.path / "jobs" / f"{name}.parquet").exists()
 
-    def done(self) -> list[str]:
-        """The chunks that are written, in order."""
+    def finished_chunks(self) -> list[str]:
+        """Return the sorted names of the chunks whose results are written."""
         return (
             sorted(path.stem for path in (self.path / "jobs").glob("[!.]*.parquet"))
             if (self.path / "jobs").is_dir()
             else []
         )
 
-    def tidy(self) -> None:
-        """Remove what a kill has left half done."""
-        finished = {*self.done()}
+    def remove_partial_files(self) -> None:
+        """Delete temporary files, and the violation files of unfinished chunks."""
+        finished = {*self.finished_chunks()}
         for path in [
             *self.path.glob("*/.*.parquet.*"),
             *(self.path / "violations").glob("*.parquet"),
@@ -163,38 +162,35 @@ class Folder:
             if path.name.startswith(".") or path.stem not in finished:
                 path.unlink(missing_ok=True)
 
-    def see(self) -> None:
-        """Read what is there, so that a damaged file is told before anything leans on it.
-
-        Raises FileError.
-        """
-        for name in self.done():
+    def verify_files(self) -> None:
+        """Raise FileError if a result file is corrupt, before resuming relies on it."""
+        for name in self.finished_chunks():
             for table in ("jobs", "violations"):
                 path = self.path / table / f"{name}.parquet"
                 if path.exists():
-                    read(path, ["job"])
+                    read_parquet(path, ["job"])
 
     def rows(self, table: str, columns: list[str] | None = None) -> list[dict[str, Any]]:
-        """All rows of a table, in the order of the jobs.  Raises FileError."""
-        return rows_of(self.path, table, self.done(), columns)
+        """Return all rows of a table in job order. Raises FileError."""
+        return read_chunks(self.path, table, self.finished_chunks(), columns)
 
 
 def plan_rows(name: str, chunk: Iterable[Job]) -> list[dict[str, Any]]:
-    """A chunk's rows of the plan."""
+    """Return the plan table's rows for one chunk."""
     return [
         {
             "chunk": name,
             "number": job.number,
-            "place": job.place,
+            "place": job.origin,
             "readings": job.readings,
             "seed": job.seed,
-            "asked": None if job.question is None else job.asked,
+            "asked": None if job.config is None else job.config_json,
             "error": job.error,
         }
         for job in chunk
     ]
 
 
-def inputs(manifest: Mapping[str, Any]) -> dict[str, object]:
+def manifest_inputs(manifest: Mapping[str, Any]) -> dict[str, object]:
     """Return everything in a manifest that the results depend on."""
     return {**manifest["asked"], "checksum of the scenarios": manifest.get("signature")}

@@ -1,6 +1,4 @@
-"""The jobs of a sweep: scenarios × protocols × readings × assumptions, and ×
-seeds where exploring does not come to its end.
-"""
+"""Plans the jobs of a sweep (scenarios × protocols × readings × assumptions) and their chunks."""
 
 from __future__ import annotations
 
@@ -22,21 +20,21 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.readings import PRINTED, Readings
 
-OWN = "file"  # the label of what a scenario's file chooses itself
+FILE_READINGS = "file"  # label for the readings that the scenario file selects
 
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """A scenario and where it comes from; or why there is none."""
+    """A scenario and its origin, or the error that prevented loading it."""
 
-    place: str  # a file, a bundled name, "enumerated", "generated"
+    origin: str  # a file, a bundled name, "enumerated", "generated"
     scenario: Scenario | None
     error: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Radio:
-    """How messages may be lost, and how many."""
+    """A message-loss model and the maximum number of losses."""
 
     kind: str  # a value of the assumption `radio`
     losses: int
@@ -45,11 +43,11 @@ class Radio:
         return self.kind if self.kind == "reliable" else f"{self.kind}:{self.losses}"
 
 
-def to_radio(text: str) -> Radio:
-    """From "reliable", "detected:1", "silent:2".  Raises UsageError."""
+def parse_radio(text: str) -> Radio:
+    """Parse "reliable", "detected:N" or "silent:N". Raises UsageError."""
     kind, colon, number = text.partition(":")
-    fits = number.isdecimal() and 0 < int(number) <= 1000 if colon else kind == "reliable"
-    if kind not in ASSUMPTIONS["radio"] or not fits or (kind == "reliable" and colon):
+    is_valid = number.isdecimal() and 0 < int(number) <= 1000 if colon else kind == "reliable"
+    if kind not in ASSUMPTIONS["radio"] or not is_valid or (kind == "reliable" and colon):
         raise UsageError(
             f"--radio {text!r}: write reliable, detected:N or silent:N, N messages lost at most (1"
             " to 1000)"
@@ -59,7 +57,7 @@ def to_radio(text: str) -> Radio:
 
 @dataclass(frozen=True, slots=True)
 class Axes:
-    """What each scenario is asked under; None is what its file chooses."""
+    """The values to combine for each scenario. None keeps the scenario file's setting."""
 
     protocols: tuple[str | None, ...] = (None,)
     readings: tuple[str | None, ...] = (None,)  # named sets
@@ -69,85 +67,83 @@ class Axes:
     bounce: tuple[str | None, ...] = (None,)
     client_links: tuple[str | None, ...] = (None,)
     radios: tuple[Radio | None, ...] = (None,)
-    properties: tuple[str, ...] = ()  # none: all
+    properties: tuple[str, ...] = ()  # empty: all properties
 
 
 @dataclass(frozen=True, slots=True)
-class Budget:
-    """How far a job goes: so many states, and beyond them runs, for each seed so many."""
+class JobLimits:
+    """The state limit of an exploration, and the settings of the random searches after it."""
 
     max_states: int = 100_000
     strategy: str = "swarm"
     seeds: tuple[int, ...] = (0,)
-    examples: int = 200  # runs of a seed
-    longest: int = 200  # steps of a run
+    examples: int = 200  # runs per seed
+    max_steps: int = 200  # per run
 
 
 @dataclass(frozen=True)
 class Job:
-    """One question.  Without a seed it is explored; with one, runs are searched."""
+    """One configuration to check: exhaustively without a seed, by random search with one."""
 
-    number: int  # its place among the questions of the sweep, from 0
-    place: str
-    question: ScenarioConfig | None  # None: there is no scenario, and `error` says why
-    readings: str = OWN  # the label of the set
+    number: int  # zero-based index of the configuration in the sweep
+    origin: str
+    config: ScenarioConfig | None  # None if the scenario is invalid; see `error`
+    readings: str = FILE_READINGS  # name of the set of readings
     seed: int | None = None
     error: str | None = None
 
     @cached_property
-    def asked(self) -> str:
-        """The question as JSON: equal questions are equal texts."""
+    def config_json(self) -> str:
+        """The configuration as canonical JSON."""
         return json.dumps(
-            question_data(self.question) if self.question is not None else [self.place, self.error],
+            config_to_json(self.config) if self.config is not None else [self.origin, self.error],
             ensure_ascii=False,
             sort_keys=True,
         )
 
-    def name(self, budget: Budget) -> str:
-        """A name that depends on nothing but what is asked and how far
-        the job goes; 16 hexadecimal digits.
-        """
-        about = (
-            (__version__, budget.max_states)
+    def name(self, limits: JobLimits) -> str:
+        """Return the job's ID: a hash of its configuration, its limits and the version."""
+        settings = (
+            (__version__, limits.max_states)
             if self.seed is None
-            else (__version__, budget.strategy, budget.examples, budget.longest, self.seed)
+            else (__version__, limits.strategy, limits.examples, limits.max_steps, self.seed)
         )
-        return signature(self.asked, *about)
+        return signature(self.config_json, *settings)
 
     def with_seed(self, seed: int) -> Job:
-        """The search of runs with that seed."""
+        """Return the random-search job for this configuration and `seed`."""
         return replace(self, seed=seed)
 
 
 def signature(*parts: object) -> str:
-    """16 hexadecimal digits."""
+    """Return the first 16 hexadecimal digits of the SHA-256 of `parts` as JSON."""
     return sha256(json.dumps(parts, ensure_ascii=False).encode()).hexdigest()[:16]
 
 
-# ---- all of them ---------------------------------------------------------------------------------
+# ---- job generation ------------------------------------------------------------------------------
 
 
-def questions(sources: Iterable[Source], axes: Axes) -> Iterator[Job]:
-    """Each question once, in order.
+def make_jobs(sources: Iterable[Source], axes: Axes) -> Iterator[Job]:
+    """Yield one numbered job per distinct configuration.
 
-    A scenario that fixes its losses is asked under those alone, whatever the radios are.
+    A scenario that sets its own losses ignores `axes.radios`.
     """
     seen: set[str] = set()
     for source in sources:
-        for job in jobs_of(source, axes):
-            key = signature(job.asked)
+        for job in scenario_jobs(source, axes):
+            key = signature(job.config_json)
             if key not in seen:
                 yield replace(job, number=len(seen))
                 seen.add(key)
 
 
-def jobs_of(source: Source, axes: Axes) -> Iterator[Job]:
-    """Those of one scenario, numbered later.  Raises UsageError."""
+def scenario_jobs(source: Source, axes: Axes) -> Iterator[Job]:
+    """Yield the unnumbered jobs of one scenario. Raises UsageError."""
     scenario = source.scenario
     if scenario is None:
-        yield Job(0, source.place, None, error=source.error)
+        yield Job(0, source.origin, None, error=source.error)
         return
-    radios = (None,) if fixes_losses(scenario) else axes.radios
+    radios = (None,) if has_own_losses(scenario) else axes.radios
     for protocol, readings, world, in_flight, bounce, client_links, radio in product(
         axes.protocols,
         axes.readings,
@@ -157,46 +153,46 @@ def jobs_of(source: Source, axes: Axes) -> Iterator[Job]:
         axes.client_links,
         radios,
     ):
-        given = {
+        overrides = {
             "in-flight": in_flight,
             "bounce": bounce,
             "client-links": client_links,
             "radio": None if radio is None else radio.kind,
         }
-        asked = make_config(
+        config = make_config(
             scenario,
             protocol=protocol,
             readings=readings,
             reading=dict(axes.reading),
-            assumptions={name: value for name, value in given.items() if value is not None},
+            assumptions={name: value for name, value in overrides.items() if value is not None},
             world=world,
             losses=None if radio is None else radio.losses,
             properties=axes.properties,
         )
-        yield Job(0, source.place, asked, readings or OWN)
+        yield Job(0, source.origin, config, readings or FILE_READINGS)
 
 
-def fixes_losses(scenario: Scenario) -> bool:
-    """The scenario says itself what is lost."""
+def has_own_losses(scenario: Scenario) -> bool:
+    """Return whether the scenario file configures message loss."""
     return scenario.assume.radio != "reliable" or scenario.free.losses > 0
 
 
-# ---- as data -------------------------------------------------------------------------------------
+# ---- serialization -------------------------------------------------------------------------------
 
 
-def question_data(asked: ScenarioConfig) -> dict[str, Any]:
-    """All that a verdict depends on."""
+def config_to_json(config: ScenarioConfig) -> dict[str, Any]:
+    """Return everything that a verdict depends on, as JSON data."""
     return {
-        "scenario": as_data(asked.scenario),
-        "protocol": asked.protocol,
-        "readings": asked.reading_values(include_unused=True),
-        "assumptions": header_assumptions(asked.assume),
-        "properties": list(asked.properties),
+        "scenario": as_data(config.scenario),
+        "protocol": config.protocol,
+        "readings": config.reading_values(include_unused=True),
+        "assumptions": header_assumptions(config.assume),
+        "properties": list(config.properties),
     }
 
 
-def question_from(data: Mapping[str, Any]) -> ScenarioConfig:
-    """From what `question_data` gives."""
+def config_from_json(data: Mapping[str, Any]) -> ScenarioConfig:
+    """Invert `config_to_json`."""
     values = {
         name.replace("-", "_"): data["assumptions"][name]
         for name in ASSUMPTIONS
@@ -211,25 +207,23 @@ def question_from(data: Mapping[str, Any]) -> ScenarioConfig:
     return ScenarioConfig(scenario, data["protocol"], readings, assume, properties)
 
 
-# ---- in chunks -----------------------------------------------------------------------------------
+# ---- chunking ------------------------------------------------------------------------------------
 
-STARTING = 0.01  # seconds that any job takes
-A_STATE = 3e-5  # and each state of it
-SMALLEST, LARGEST = 0.3, 4.0  # seconds of work that a chunk is to be
-SHARE = 24  # a chunk is that part of what is left, so that those at the end are small
-MOST = 256  # jobs of a chunk
+SECONDS_PER_JOB = 0.01
+SECONDS_PER_STATE = 3e-5
+MIN_CHUNK_SECONDS, MAX_CHUNK_SECONDS = 0.3, 4.0
+REMAINING_WORK_DIVISOR = 24  # a chunk targets the remaining work divided by this
+MAX_CHUNK_JOBS = 256
 
 
-def cost(job: Job, budget: Budget) -> float:
-    """About how many seconds it takes; off by a factor of five as often as not,
-    which is enough to do the long ones first.
-    """
-    asked = job.question
-    if asked is None or asked.why_not_applicable() is not None:
-        return STARTING / 10
-    s, free = asked.scenario, asked.scenario.free
+def estimate_seconds(job: Job, limits: JobLimits) -> float:
+    """Estimate a job's duration. Often off by a factor of five, which suffices for ordering."""
+    config = job.config
+    if config is None or config.why_not_applicable() is not None:
+        return SECONDS_PER_JOB / 10
+    scenario, free = config.scenario, config.scenario.free
     if job.seed is not None:
-        return STARTING + budget.examples * budget.longest * 1e-5
+        return SECONDS_PER_JOB + limits.examples * limits.max_steps * 1e-5
     moves = (
         free.publish
         + 2 * (free.client_moves + free.broker_moves)
@@ -238,21 +232,32 @@ def cost(job: Job, budget: Budget) -> float:
         + free.crashes
         + free.volatile_crashes
     )
-    asking = 0 if s.settled else sum(len(subscriber.filters) for subscriber in s.subscribers)
-    lossy = 0.5 * free.losses if asked.assume.radio != "reliable" else 0.0
-    states: float = 10.0 ** min(
-        9.0, 0.1 + 0.4 * len(s.moves) + 0.55 * moves + 0.15 * len(s.brokers) + 0.4 * asking + lossy
+    subscriptions = (
+        0
+        if scenario.settled
+        else sum(len(subscriber.filters) for subscriber in scenario.subscribers)
     )
-    return STARTING + A_STATE * min(states, budget.max_states)
+    lossy = 0.5 * free.losses if config.assume.radio != "reliable" else 0.0
+    states: float = 10.0 ** min(
+        9.0,
+        0.1
+        + 0.4 * len(scenario.moves)
+        + 0.55 * moves
+        + 0.15 * len(scenario.brokers)
+        + 0.4 * subscriptions
+        + lossy,
+    )
+    return SECONDS_PER_JOB + SECONDS_PER_STATE * min(states, limits.max_states)
 
 
-def chunks(jobs: Iterable[Job], budget: Budget) -> list[tuple[Job, ...]]:
-    """The jobs, the costly ones first, in pieces that are done and written
-    whole; the same pieces wherever they are done.
+def make_chunks(jobs: Iterable[Job], limits: JobLimits) -> list[tuple[Job, ...]]:
+    """Group jobs into deterministic chunks, longest job first.
+
+    Chunks shrink with the remaining work (guided self-scheduling), so workers finish together.
     """
-    costs = [(cost(job, budget), job) for job in jobs]
+    costs = [(estimate_seconds(job, limits), job) for job in jobs]
     ordered = sorted(costs, key=lambda item: (-item[0], item[1].number, item[1].seed or 0))
-    left, found, chunk, of_chunk = (
+    remaining, result, chunk, chunk_seconds = (
         sum(seconds for seconds, _ in ordered),
         list[tuple[Job, ...]](),
         list[Job](),
@@ -260,8 +265,12 @@ def chunks(jobs: Iterable[Job], budget: Budget) -> list[tuple[Job, ...]]:
     )
     for seconds, job in ordered:
         chunk.append(job)
-        of_chunk += seconds
-        if of_chunk >= min(LARGEST, max(SMALLEST, left / SHARE)) or len(chunk) == MOST:
-            found.append(tuple(chunk))
-            left, chunk, of_chunk = left - of_chunk, [], 0.0
-    return [*found, tuple(chunk)] if chunk else found
+        chunk_seconds += seconds
+        if (
+            chunk_seconds
+            >= min(MAX_CHUNK_SECONDS, max(MIN_CHUNK_SECONDS, remaining / REMAINING_WORK_DIVISOR))
+            or len(chunk) == MAX_CHUNK_JOBS
+        ):
+            result.append(tuple(chunk))
+            remaining, chunk, chunk_seconds = remaining - chunk_seconds, [], 0.0
+    return [*result, tuple(chunk)] if chunk else result

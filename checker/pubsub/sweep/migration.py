@@ -12,11 +12,11 @@ from collections.abc import Iterator
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Assumptions
 from roamcheck.model.scenario.data import BROKERS_APART
 
-from .folder import EXPLORE, Folder
-from .tables import JOBS, VIOLATIONS, queried_columns, read
+from .folder import EXPLORE, SweepFolder
+from .tables import JOBS, VIOLATIONS, queried_columns, read_parquet
 
 
-def view_queries(folder: Folder) -> Iterator[tuple[str, str]]:
+def view_queries(folder: SweepFolder) -> Iterator[tuple[str, str]]:
     """Yield the name and query of `jobs` and `violations`, as views over `stored_NAME`."""
     derived = {"bounce": _bounce_sql(), "world": _world_sql(folder)}
     for table, schema in (("jobs", JOBS), ("violations", VIOLATIONS)):
@@ -34,7 +34,7 @@ def _bounce_sql() -> str:
     return f"CASE {' '.join(cases)} END"
 
 
-def _world_sql(folder: Folder) -> str:
+def _world_sql(folder: SweepFolder) -> str:
     numbers = ", ".join(map(str, _legacy_apart_jobs(folder)))
     conditions = {BROKERS_APART: f"number IN ({numbers or -1})", "together": "TRUE"}
     cases = (
@@ -46,14 +46,14 @@ def _world_sql(folder: Folder) -> str:
     return f"CASE {' '.join(cases)} END"
 
 
-def _legacy_apart_jobs(folder: Folder) -> list[int]:
+def _legacy_apart_jobs(folder: SweepFolder) -> list[int]:
     """Return the e5db5db jobs with `notice = apart`, which only the plan records."""
     manifest, plan = folder.manifest(), folder.path / "plan" / f"{EXPLORE}.parquet"
     if manifest is None or "worlds" in manifest["asked"] or not plan.exists():
         return []
     return [
         int(row["number"])
-        for row in read(plan, ["number", "asked"])
+        for row in read_parquet(plan, ["number", "asked"])
         if row["asked"] is not None
         and json.loads(row["asked"])["scenario"].get("assume", {}).get("notice") == "apart"
     ]

@@ -1,6 +1,4 @@
-"""Where a sweep's scenarios come from: files, folders of them, bundled
-names, and scenarios drawn by Hypothesis.
-"""
+"""Loads a sweep's scenarios from files, folders and bundled names, or generates them."""
 
 from __future__ import annotations
 
@@ -20,45 +18,44 @@ from .jobs import Source
 BUNDLED = "bundled"
 
 
-def named(places: Sequence[str]) -> Iterator[Source]:
-    """The scenarios of files, of all `.toml` files below folders, and of bundled names (`bundled`:
-    all of those); a bad file is told in its place.
+def load_sources(targets: Sequence[str]) -> Iterator[Source]:
+    """Yield the scenarios of files, folders (recursively) and bundled names; `bundled` means all.
 
-    Raises FileError for a place that is not there.
+    An invalid file yields a Source with an error. Raises FileError if a target does not exist.
     """
-    for place in places:
-        if Path(place).is_dir():
-            files = sorted(str(path) for path in Path(place).rglob("*.toml"))
+    for target in targets:
+        if Path(target).is_dir():
+            files = sorted(str(path) for path in Path(target).rglob("*.toml"))
             if not files:
                 raise FileError(
-                    f"{place}: no .toml file is in this folder or below it; name a folder of"
+                    f"{target}: no .toml file is in this folder or below it; name a folder of"
                     " scenarios"
                 )
-            yield from map(loaded, files)
-        elif place == BUNDLED and not Path(place).exists():
-            yield from map(loaded, bundled_scenarios())
+            yield from map(load_source, files)
+        elif target == BUNDLED and not Path(target).exists():
+            yield from map(load_source, bundled_scenarios())
         else:
-            if not Path(place).exists():
-                load_scenario(place)  # which tells a slip of the pen before the work begins
-            yield loaded(place)
+            if not Path(target).exists():
+                load_scenario(target)  # reports a misspelt name before any work starts
+            yield load_source(target)
 
 
-def loaded(place: str) -> Source:
-    """The scenario, or why there is none."""
+def load_source(target: str) -> Source:
+    """Load one scenario, recording a failure in `Source.error`."""
     try:
-        return Source(place, load_scenario(place))
+        return Source(target, load_scenario(target))
     except (FileError, ScenarioError) as error:
-        return Source(place, None, str(error))
+        return Source(target, None, str(error))
 
 
-def generated(bounds: Bounds, seed: int, protocols: Sequence[str]) -> Iterator[Source]:
-    """Scenarios drawn by Hypothesis, whose moves each of the protocols knows.
+def generate_sources(bounds: Bounds, seed: int, protocols: Sequence[str]) -> Iterator[Source]:
+    """Yield scenarios drawn by Hypothesis, with moves that all `protocols` support.
 
     Raises EngineSetupError.
     """
-    fewest = min(protocols, key=lambda name: len(KNOWN_PROTOCOLS[name].moves))
-    found: list[Scenario] = import_hypothesis_guide().drawn(
-        lambda choose: draw_scenario(choose, bounds, fewest), bounds.scenarios, seed
+    most_restrictive = min(protocols, key=lambda name: len(KNOWN_PROTOCOLS[name].moves))
+    scenarios: list[Scenario] = import_hypothesis_guide().drawn(
+        lambda choose: draw_scenario(choose, bounds, most_restrictive), bounds.scenarios, seed
     )
-    for number, scenario in enumerate(found, 1):
+    for number, scenario in enumerate(scenarios, 1):
         yield Source("generated", replace(scenario, name=f"generated-{number:06}"))

@@ -1,6 +1,4 @@
-"""Does the chunks of a sweep on Spark: a task for each, the costly ones
-first, so that whoever is free takes the next.
-"""
+"""Runs a sweep on Spark: one task per chunk, most expensive first."""
 
 from __future__ import annotations
 
@@ -12,121 +10,133 @@ from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.engines.compiled.warmup import load
 from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
-from roamcheck.checker.spark.failures import agree, failure, versions
+from roamcheck.checker.spark.failures import (
+    package_versions,
+    require_same_versions,
+    translate_spark_error,
+)
 
-from .driver import Runner, Tell, Work
-from .worker import known
+from .driver import ChunkRunner, ChunkTask, ProgressCallback
+from .worker import worker_caches
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
-# of a session in which queries are so small that to plan and compile them takes longer than to
-# answer them
+# The queries are so small that optimizing and compiling them costs more than running them.
 SETTINGS = {
     "spark.sql.adaptive.enabled": "false",
     "spark.sql.codegen.wholeStage": "false",
     "spark.sql.codegen.factoryMode": "NO_CODEGEN",
 }
-RESULT = "chunk string, jobs long"
-GROUP = "roamcheck-sweep"
-OFTEN = 0.2  # seconds between two looks at how far Spark has come
-PATIENCE = 15  # seconds that tasks have to end when they are told to
+RESULT_DDL = "chunk string, jobs long"
+JOB_GROUP = "roamcheck-sweep"
+POLL_SECONDS = 0.2
+CANCEL_TIMEOUT = 15  # seconds
 
 
 @cache
-def warm() -> None:
-    """Load what tasks need, once in a process and those that it forks.
+def warm_up_worker() -> None:
+    """Load the caches and kernels once for this process and its forks.
 
-    Spark collects garbage after every task, and is to pass over this.
+    Freezes them, because Spark runs the garbage collector after every task.
     """
-    known()
+    worker_caches()
     load()
     gc.collect()
     gc.freeze()
 
 
-def prepare(session: SparkSession) -> None:
-    """Have Python processes begin while Java is still loading what it plans a query with."""
+def prestart_workers(session: SparkSession) -> None:
+    """Start the Python workers while the JVM is still loading its query planner."""
     from pyspark import InheritableThread
 
     context = session.sparkContext
 
-    def begin() -> None:
+    def start() -> None:
         cores = context.defaultParallelism
-        with suppress(Exception):  # the first chunks tell what is wrong
-            context.parallelize(range(cores), cores).foreachPartition(lambda _: warm())
+        with suppress(Exception):  # the first chunks will report any problem
+            context.parallelize(range(cores), cores).foreachPartition(lambda _: warm_up_worker())
 
-    InheritableThread(target=begin, session=session, daemon=True).start()
+    InheritableThread(target=start, session=session, daemon=True).start()
 
 
-def on_spark(session: SparkSession) -> Runner:
-    """Runs chunks there.  Raises EngineSetupError, SparkFailed, KeyboardInterrupt."""
-    prepare(session)
+def spark_runner(session: SparkSession) -> ChunkRunner:
+    """Return a function that runs chunks on `session`.
 
-    def run(work: Work, names: Sequence[str], tell: Tell) -> None:
-        driver = dict(versions())
+    That function raises EngineSetupError, SparkJobError, KeyboardInterrupt.
+    """
+    prestart_workers(session)
+
+    def run(chunk_task: ChunkTask, names: Sequence[str], on_progress: ProgressCallback) -> None:
+        driver_versions = dict(package_versions())
 
         def task(batches: Iterator[Any]) -> Iterator[Any]:
             import pyarrow as pa
 
-            agree(driver)
-            warm()
+            require_same_versions(driver_versions)
+            warm_up_worker()
             for batch in batches:
                 for number in batch.column(0).to_pylist():
                     name = names[number]
-                    yield pa.RecordBatch.from_pydict({"chunk": [name], "jobs": [work.chunk(name)]})
+                    yield pa.RecordBatch.from_pydict(
+                        {"chunk": [name], "jobs": [chunk_task.run(name)]}
+                    )
 
-        frame = session.range(0, len(names), 1, numPartitions=len(names)).mapInArrow(task, RESULT)
-        wait(session, f"{GROUP}-{names[0]}", frame.collect, tell)
+        frame = session.range(0, len(names), 1, numPartitions=len(names)).mapInArrow(
+            task, RESULT_DDL
+        )
+        run_with_progress(session, f"{JOB_GROUP}-{names[0]}", frame.collect, on_progress)
 
     return run
 
 
-def wait(session: SparkSession, group: str, action: Any, tell: Tell) -> None:
-    """Have Spark do it, and tell how far it has come; at Ctrl-C it is told to stop.
+def run_with_progress(
+    session: SparkSession, group: str, action: Any, on_progress: ProgressCallback
+) -> None:
+    """Run a Spark action in a thread, report its progress, and cancel it on Ctrl-C.
 
-    Raises EngineSetupError, SparkFailed, KeyboardInterrupt.
+    Raises EngineSetupError, SparkJobError, KeyboardInterrupt.
     """
     from pyspark import InheritableThread
 
     raised: list[BaseException] = []
 
-    def act() -> None:
+    def run_action() -> None:
         session.sparkContext.setJobGroup(group, "the chunks of a sweep", interruptOnCancel=True)
         try:
             action()
-        except BaseException as error:  # of another thread: raised in ours below
+        except BaseException as error:  # re-raised in the calling thread
             raised.append(error)
 
-    thread = InheritableThread(target=act, session=session, daemon=True)
+    thread = InheritableThread(target=run_action, session=session, daemon=True)
     thread.start()
     try:
-        with defer_interrupts():  # what speaks to Java tells of an interrupt by a page of its own
+        with defer_interrupts():  # Py4J prints a long traceback if interrupted
             while thread.is_alive():
-                thread.join(OFTEN)
-                with suppress(Exception):  # Java may be gone, which the thread tells
-                    tell(progress(session, group))
+                thread.join(POLL_SECONDS)
+                with suppress(Exception):  # if the JVM has exited, the thread reports it
+                    on_progress(format_progress(session, group))
                 check_interrupt()
     except KeyboardInterrupt:
         with suppress(Exception):
             session.sparkContext.cancelAllJobs()
-        thread.join(PATIENCE)
+        thread.join(CANCEL_TIMEOUT)
         raise
     if raised:
-        raise failure(raised[0]) from None
+        raise translate_spark_error(raised[0]) from None
 
 
-def progress(session: SparkSession, group: str) -> str:
-    """What Spark's own status says."""
+def format_progress(session: SparkSession, group: str) -> str:
+    """Return a progress line for a job group, from Spark's status tracker."""
     tracker = session.sparkContext.statusTracker()
     done = running = failed = tasks = 0
     for job in tracker.getJobIdsForGroup(group):
         info = tracker.getJobInfo(job)
         for stage in info.stageIds if info is not None else ():
-            found = tracker.getStageInfo(stage)
-            if found is not None:
-                tasks, done = tasks + found.numTasks, done + found.numCompletedTasks
-                running, failed = running + found.numActiveTasks, failed + found.numFailedTasks
+            status = tracker.getStageInfo(stage)
+            if status is not None:
+                tasks, done = tasks + status.numTasks, done + status.numCompletedTasks
+                running, failed = running + status.numActiveTasks, failed + status.numFailedTasks
     return f"{done:,} of {tasks:,} chunks, {running:,} running" + (
         f", {failed:,} failed and tried again" if failed else ""
     )

@@ -1,6 +1,4 @@
-"""What the rows of a sweep come to, by SQL over its Parquet files: nothing here holds more than the
-answers.
-"""
+"""Aggregates a sweep's results with SQL, keeping only the aggregates in memory."""
 
 from __future__ import annotations
 
@@ -12,16 +10,16 @@ from typing import TYPE_CHECKING, Any
 from roamcheck.checker.files import FileError
 from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
 
-from .folder import Folder
-from .sql import WITHIN, InSqlite, OnSpark
+from .folder import SweepFolder
+from .sql import GROUP_COLUMNS, SparkBackend, SqliteBackend
 from .worker import Row
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
-Z = 1.959964  # standard deviations that 95 % of a normal distribution are within
-SLOWEST = 10
-ERRORS = 100  # of jobs that failed, in the answer
+Z_95 = 1.959964  # z-score of a two-sided 95% confidence interval
+MAX_SLOWEST_JOBS = 10
+MAX_ERRORS = 100
 
 TOTALS = """
     SELECT seed IS NOT NULL AS searched, outcome, count(*) AS jobs,
@@ -29,19 +27,19 @@ TOTALS = """
            sum(coalesce(runs, 0)) AS runs, sum(seconds) AS seconds
     FROM jobs GROUP BY seed IS NOT NULL, outcome ORDER BY searched, outcome"""
 VERDICTS = f"""
-    SELECT {WITHIN}, property, count(*) AS jobs,
+    SELECT {GROUP_COLUMNS}, property, count(*) AS jobs,
            count(*) FILTER (WHERE verdict = 'violated') AS violated,
            count(*) FILTER (WHERE verdict = 'holds') AS holds,
            count(*) FILTER (WHERE verdict IN ('holds-within', 'unknown')) AS undecided,
            count(*) FILTER (WHERE verdict = 'not-applicable') AS not_applicable,
            min(length) AS shortest
     FROM verdicts WHERE seed IS NULL
-    GROUP BY {WITHIN}, property ORDER BY {WITHIN}, property"""
+    GROUP BY {GROUP_COLUMNS}, property ORDER BY {GROUP_COLUMNS}, property"""
 RATES = f"""
-    SELECT engine, {WITHIN}, property, count(*) AS searches,
+    SELECT engine, {GROUP_COLUMNS}, property, count(*) AS searches,
            count(*) FILTER (WHERE verdict = 'violated') AS violated, min(length) AS shortest
     FROM verdicts WHERE seed IS NOT NULL AND verdict <> 'not-applicable'
-    GROUP BY engine, {WITHIN}, property ORDER BY engine, {WITHIN}, property"""
+    GROUP BY engine, {GROUP_COLUMNS}, property ORDER BY engine, {GROUP_COLUMNS}, property"""
 CAUSES = """
     SELECT found.*, scenario, readings, radio, job, cause_lines, trace
     FROM (SELECT cause, property, protocol, promised, conjunct, count(*) AS violations,
@@ -53,23 +51,20 @@ CAUSES = """
           FROM violations) AS smallest
     ON same = cause AND place = 1
     ORDER BY promised DESC, questions DESC, length, cause"""
-SLOW = f"""
+SLOWEST_JOBS = f"""
     SELECT job, scenario, protocol, readings, radio, engine, seed, states, seconds
-    FROM jobs ORDER BY seconds DESC, job LIMIT {SLOWEST}"""
-PASSED = "SELECT DISTINCT protocol, line FROM passed"
-FAILED = f"""
+    FROM jobs ORDER BY seconds DESC, job LIMIT {MAX_SLOWEST_JOBS}"""
+COVERED_LINES = "SELECT DISTINCT protocol, line FROM passed"
+FAILED_JOBS = f"""
     SELECT place, scenario, protocol, readings, radio, seed, job, error
-    FROM jobs WHERE error IS NOT NULL ORDER BY number, seed LIMIT {ERRORS}"""
+    FROM jobs WHERE error IS NOT NULL ORDER BY number, seed LIMIT {MAX_ERRORS}"""
 
 
 class Summary:
-    """Of the folder of a sweep, finished or not."""
+    """The report queries over a finished or partial sweep."""
 
-    def __init__(self, session: SparkSession | None, folder: Folder) -> None:
-        """Asks Spark, or where there is no session SQLite.
-
-        Raises FileError for a folder that is none of a sweep.
-        """
+    def __init__(self, session: SparkSession | None, folder: SweepFolder) -> None:
+        """Use Spark, or SQLite without a session. Raises FileError if there is no sweep."""
         manifest = folder.manifest()
         if manifest is None:
             raise FileError(
@@ -77,56 +72,56 @@ class Summary:
                 " given to sweep as --out"
             )
         self.manifest = manifest
-        self.tables = InSqlite(folder) if session is None else OnSpark(session, folder)
+        self.backend = SqliteBackend(folder) if session is None else SparkBackend(session, folder)
 
-    def all(self) -> dict[str, Any]:
-        """Everything but the causes.
+    def aggregate(self) -> dict[str, Any]:
+        """Return every section of the report except the causes.
 
-        Raises FileError, EngineSetupError, SparkFailed, KeyboardInterrupt.
+        Raises FileError, EngineSetupError, SparkJobError, KeyboardInterrupt.
         """
-        ask = self.tables.rows
-        totals = ask(TOTALS)
+        query = self.backend.rows
+        totals = query(TOTALS)
         return {
             "questions": self.manifest["questions"],
             "explored": sum(row["jobs"] for row in totals if not row["searched"]),
             "asked": self.manifest["asked"],
             "totals": totals,
-            "verdicts": ask(VERDICTS),
-            "rates": [with_rate(row) for row in ask(RATES)],
-            "slowest": ask(SLOW),
-            "coverage": coverage(ask(PASSED)),
-            "errors": ask(FAILED),
+            "verdicts": query(VERDICTS),
+            "rates": [with_rate(row) for row in query(RATES)],
+            "slowest": query(SLOWEST_JOBS),
+            "coverage": coverage(query(COVERED_LINES)),
+            "errors": query(FAILED_JOBS),
         }
 
     def causes(self) -> Iterator[Row]:
-        """One after the other, those of the properties that the papers promise first, and of these
-        the commonest; each with its smallest trace.
+        """Yield each distinct cause of a violation with its shortest trace.
 
-        Raises FileError, EngineSetupError, SparkFailed, KeyboardInterrupt.
+        Properties that the papers claim come first, then the most frequent causes. Raises
+        FileError, EngineSetupError, SparkJobError, KeyboardInterrupt.
         """
-        return self.tables.each(CAUSES)
+        return self.backend.iter_rows(CAUSES)
 
 
 def with_rate(row: Row) -> Row:
-    """The part of the searches that violates the property, and its 95 % interval (Wilson)."""
+    """Return `row` with its violation rate and the 95% Wilson confidence interval."""
     searches = row["searches"]
     rate = row["violated"] / searches
-    centre = rate + Z * Z / 2 / searches
-    half = Z * sqrt(rate * (1 - rate) / searches + Z * Z / 4 / searches**2)
-    scale = 1 + Z * Z / searches
+    centre = rate + Z_95 * Z_95 / 2 / searches
+    half = Z_95 * sqrt(rate * (1 - rate) / searches + Z_95 * Z_95 / 4 / searches**2)
+    scale = 1 + Z_95 * Z_95 / searches
     low, high = max(0.0, (centre - half) / scale), min(1.0, (centre + half) / scale)
     return {**row, "rate": rate, "low": low, "high": high}
 
 
-def coverage(passed: list[Row]) -> list[Row]:
-    """By protocol: how many of its printed lines some job has passed, and which none has."""
+def coverage(covered: list[Row]) -> list[Row]:
+    """Return, per protocol, how many pseudocode lines were covered and which were not."""
     by_protocol: dict[str, set[str]] = {}
-    for row in passed:
+    for row in covered:
         by_protocol.setdefault(row["protocol"], set()).add(row["line"])
-    found = []
+    result = []
     for protocol, lines in sorted(by_protocol.items()):
         printed = printed_lines(protocol)
-        found.append(
+        result.append(
             {
                 "protocol": protocol,
                 "lines": len(printed),
@@ -134,9 +129,9 @@ def coverage(passed: list[Row]) -> list[Row]:
                 "never": [line for line in printed if line not in lines],
             }
         )
-    return found
+    return result
 
 
 def trace_path(folder: Path, cause: Mapping[str, Any]) -> Path:
-    """Where the smallest trace of a cause goes."""
+    """Return the path for the shortest trace of a cause."""
     return folder / f"{cause['protocol']}.{cause['property']}.{cause['cause']}.jsonl"

@@ -1,9 +1,7 @@
-"""The Parquet files of a sweep: what is in a row, and how a chunk of jobs is written whole or not
-at all.
+"""The Parquet schemas of a sweep, and atomic writing of its files.
 
-`jobs/` has one row a job, `violations/` one row a violation.  A chunk is one file in each, of
-one name; the violations are written first, so that a file of jobs is there only when all that
-belongs to it is.
+A chunk has one file in `jobs/` and, if it found any, one of the same name in `violations/`. The
+violations are written first, so the jobs file marks the chunk as finished.
 """
 
 from __future__ import annotations
@@ -19,7 +17,7 @@ import pyarrow.parquet as pq
 
 from roamcheck.checker.files import FileError
 
-from .worker import Done, Row
+from .worker import JobResult, Row
 
 _VERDICT = pa.struct(
     [
@@ -30,7 +28,7 @@ _VERDICT = pa.struct(
         ("why", pa.string()),
     ]
 )
-_ABOUT = [
+_COMMON_COLUMNS = [
     ("job", pa.string()),
     ("number", pa.int64()),
     ("place", pa.string()),
@@ -48,7 +46,7 @@ _ABOUT = [
 ]
 JOBS = pa.schema(
     [
-        *_ABOUT,
+        *_COMMON_COLUMNS,
         ("reading_values", pa.map_(pa.string(), pa.string())),
         ("outcome", pa.string()),
         ("complete", pa.bool_()),
@@ -69,7 +67,7 @@ JOBS = pa.schema(
 )
 VIOLATIONS = pa.schema(
     [
-        *_ABOUT,
+        *_COMMON_COLUMNS,
         ("property", pa.string()),
         ("promised", pa.bool_()),
         ("length", pa.int32()),
@@ -83,7 +81,7 @@ VIOLATIONS = pa.schema(
 )
 OPTIONAL_COLUMNS = frozenset({"world", "bounce"})  # each is absent in one earlier release
 DAMAGE_HINT = "restore it, or move it out of the folder and run sweep --resume to redo its jobs"
-EMPTY: Mapping[str, Any] = {
+JOB_DEFAULTS: Mapping[str, Any] = {
     "complete": False,
     "violations": 0,
     "verdicts": [],
@@ -98,38 +96,36 @@ def queried_columns(schema: Any) -> list[str]:
     return [field.name for field in schema if not pa.types.is_map(field.type)]
 
 
-def write_chunk(folder: Path, name: str, done: Sequence[Done]) -> None:
-    """The rows of a chunk.
-
-    Raises FileError; then there is no file of jobs by that name, or the one that there was.
-    """
-    violations = [row for one in done for row in one.violations]
+def write_chunk(folder: Path, name: str, results: Sequence[JobResult]) -> None:
+    """Write a chunk's results. On FileError, its jobs file is absent or unchanged."""
+    violations = [row for result in results for row in result.violations]
     if violations:
-        write(
+        write_parquet(
             folder / "violations" / f"{name}.parquet",
-            [pa.Table.from_pylist([as_cells(row) for row in violations], VIOLATIONS)],
+            [pa.Table.from_pylist([to_arrow_row(row) for row in violations], VIOLATIONS)],
             VIOLATIONS,
         )
-    write(
+    write_parquet(
         folder / "jobs" / f"{name}.parquet",
-        [pa.Table.from_pylist([as_cells({**EMPTY, **one.job}) for one in done], JOBS)],
+        [
+            pa.Table.from_pylist(
+                [to_arrow_row({**JOB_DEFAULTS, **result.job}) for result in results], JOBS
+            )
+        ],
         JOBS,
     )
 
 
-def as_cells(row: Row) -> Row:
-    """Arrow takes a map as pairs."""
+def to_arrow_row(row: Row) -> Row:
+    """Convert dict values to lists of pairs, as Arrow requires for maps."""
     return {
         key: [*value.items()] if isinstance(value, dict) else value for key, value in row.items()
     }
 
 
-def write(path: Path, groups: Iterable[Any], schema: Any) -> None:
-    """Write the file whole, each table a group of rows, or leave what was there.
-
-    Raises FileError.
-    """
-    # Spark and we pass over names with a dot
+def write_parquet(path: Path, groups: Iterable[Any], schema: Any) -> None:
+    """Write a file atomically, one row group per table. Raises FileError."""
+    # Spark and SweepFolder both ignore names that start with a dot.
     temporary = path.with_name(f".{path.name}.{os.getpid()}")
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -142,16 +138,16 @@ def write(path: Path, groups: Iterable[Any], schema: Any) -> None:
             temporary.unlink(missing_ok=True)
             raise
     except (OSError, pa.ArrowException) as error:
-        raise FileError(f"{path}: cannot be written: {why(error)}") from None
+        raise FileError(f"{path}: cannot be written: {os_error_text(error)}") from None
 
 
-def why(error: Exception) -> str:
-    """Arrow gives the system's reason within a sentence of its own."""
-    said = re.search(r".*\[errno \d+\] (.*)", str(error), re.IGNORECASE | re.DOTALL)
-    return said[1] if said is not None else getattr(error, "strerror", None) or str(error)
+def os_error_text(error: Exception) -> str:
+    """Extract the operating system's message from an Arrow error or an OSError."""
+    match = re.search(r".*\[errno \d+\] (.*)", str(error), re.IGNORECASE | re.DOTALL)
+    return match[1] if match is not None else getattr(error, "strerror", None) or str(error)
 
 
-def read(path: Path, columns: list[str] | None = None) -> list[Row]:
+def read_parquet(path: Path, columns: list[str] | None = None) -> list[Row]:
     """Return the rows of a file, without the optional columns that it lacks. Raises FileError."""
     try:
         if columns is not None and not OPTIONAL_COLUMNS.isdisjoint(columns):
@@ -167,13 +163,16 @@ def read(path: Path, columns: list[str] | None = None) -> list[Row]:
     return rows
 
 
-def rows_of(
+def read_chunks(
     folder: Path, table: str, names: Iterable[str], columns: list[str] | None = None
 ) -> list[Row]:
-    """The rows of these chunks, in the order of their jobs.  Raises FileError."""
+    """Return the rows of the named chunks in job order. Raises FileError."""
     paths = (folder / table / f"{name}.parquet" for name in names)
     rows = [
-        row for path in paths if table == "jobs" or path.exists() for row in read(path, columns)
+        row
+        for path in paths
+        if table == "jobs" or path.exists()
+        for row in read_parquet(path, columns)
     ]
     return sorted(
         rows,

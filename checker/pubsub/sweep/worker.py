@@ -1,7 +1,6 @@
-"""One job: explored to its end or within its budget, or searched by the runs of one seed; and the
-rows that say what came of it.
+"""Runs one sweep job and converts its result to table rows.
 
-A row is the same wherever and however often its job is done, but for `seconds`.
+The rows are deterministic except for `seconds`.
 """
 
 from __future__ import annotations
@@ -28,72 +27,70 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
-from .jobs import Budget, Job, Radio, signature
+from .jobs import Job, JobLimits, Radio, signature
 
 Row = dict[str, Any]
-OUTCOMES = ("error", "violated", "undecided", "holds", "not-applicable")  # the first that is so
+OUTCOMES = ("error", "violated", "undecided", "holds", "not-applicable")  # by priority
 
 
 @dataclass(frozen=True, slots=True)
-class Done:
-    """What came of a job: its row, and one for each violation."""
+class JobResult:
+    """A job's row in the `jobs` table and its rows in the `violations` table."""
 
     job: Row
     violations: tuple[Row, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
-class Known:
-    """What a process keeps between jobs to be quick; no row depends on it."""
+class WorkerCaches:
+    """Caches that a process keeps between jobs. They never affect results."""
 
     causes: CauseFinder
     lines: LineCoverage
 
 
 @cache
-def known() -> Known:
-    """Of this process."""
-    return Known(CauseFinder(), LineCoverage())
+def worker_caches() -> WorkerCaches:
+    return WorkerCaches(CauseFinder(), LineCoverage())
 
 
-def do(job: Job, budget: Budget) -> Done:
-    """Answer one question.  What fails in the model, or in roamcheck itself, is an error of the
-    job; what the machine lacks is raised.
+def execute_job(job: Job, limits: JobLimits) -> JobResult:
+    """Run and time a job. A bug in the model or in roamcheck becomes an error row.
 
-    Raises OSError, MemoryError, EngineSetupError, KeyboardInterrupt.
+    Problems with the machine propagate: OSError, MemoryError, EngineSetupError, KeyboardInterrupt.
     """
-    began = monotonic()
+    start_time = monotonic()
     try:
-        done = run_job(job, budget)
+        result = run_job(job, limits)
     except (OSError, MemoryError, EngineSetupError):
         raise
-    except Exception as error:  # a defect: it would come again wherever the job is tried
-        done = Done(
+    except Exception as error:  # deterministic, so a retry would not help
+        result = JobResult(
             {
-                **about(job, budget),
+                **identity_columns(job, limits),
                 "outcome": "error",
                 "error": f"roamcheck failed: {type(error).__name__}: {error}",
             }
         )
-    done.job["seconds"] = monotonic() - began
-    return done
+    result.job["seconds"] = monotonic() - start_time
+    return result
 
 
-def run_job(job: Job, budget: Budget) -> Done:
-    """Check the job's scenario within the budget or, if the job has a seed, search it."""
-    config, row = job.question, about(job, budget)
+def run_job(job: Job, limits: JobLimits) -> JobResult:
+    """Check the job's scenario up to the state limit or, given a seed, search it randomly."""
+    config, row = job.config, identity_columns(job, limits)
     if config is None:
-        return Done({**row, "outcome": "error", "error": job.error})
-    lines = known().lines
+        return JobResult({**row, "outcome": "error", "error": job.error})
+    lines = worker_caches().lines
     lines.clear()
     system = scenario_system(config, algorithms=lines.algorithms)
     if job.seed is None:
-        result = check_system(system, options=EngineOptions(budget.max_states))
+        result = check_system(system, options=EngineOptions(limits.max_states))
     else:
         options = SamplingOptions(
-            budget.strategy,
-            examples=budget.examples,
-            max_steps=budget.longest,
+            limits.strategy,
+            examples=limits.examples,
+            max_steps=limits.max_steps,
             seed=job.seed,
             compare=0,
         )
@@ -103,14 +100,14 @@ def run_job(job: Job, budget: Budget) -> Done:
         raise KeyboardInterrupt
     properties = {name: result[name] for name in config.properties}
     verdicts = [verdict_row(name, prop) for name, prop in properties.items()]
-    if (why := system.why_not_applicable()) is not None:
-        return Done(
+    if (reason := system.why_not_applicable()) is not None:
+        return JobResult(
             row
             | {
                 "complete": True,
                 "outcome": "not-applicable",
                 "verdicts": verdicts,
-                "warnings": [why],
+                "warnings": [reason],
             }
         )
     common = {key: value for key, value in row.items() if key != "reading_values"}
@@ -129,48 +126,48 @@ def run_job(job: Job, budget: Budget) -> Done:
         "states": stats.states,
         "depth": stats.depth,
         "error": error or None,
-        "outcome": "error" if error else outcome(result.verdicts),
+        "outcome": "error" if error else overall_outcome(result.verdicts),
         "verdicts": verdicts,
         "violations": len(violations),
         "warnings": list(result.warnings),
         "lines": list(lines.printed(KNOWN_PROTOCOLS[config.protocol])),
     }
-    return Done(row, tuple(violations))
+    return JobResult(row, tuple(violations))
 
 
 # ---- rows ----------------------------------------------------------------------------------------
 
 
-def about(job: Job, budget: Budget) -> Row:
-    """What the rows of a job begin with."""
-    asked, engine = job.question, "tabled" if job.seed is None else budget.strategy
+def identity_columns(job: Job, limits: JobLimits) -> Row:
+    """Return the columns that identify a job and its configuration."""
+    config, engine = job.config, "tabled" if job.seed is None else limits.strategy
     row: Row = {
-        "job": job.name(budget),
+        "job": job.name(limits),
         "number": job.number,
-        "place": job.place,
+        "place": job.origin,
         "engine": engine,
         "seed": job.seed,
         "version": __version__,
     }
-    if asked is None:
+    if config is None:
         return row
-    assume, losses = asked.assume, asked.scenario.free.losses
+    assume, losses = config.assume, config.scenario.free.losses
     return {
         **row,
-        "scenario": asked.scenario.name,
-        "protocol": asked.protocol,
+        "scenario": config.scenario.name,
+        "protocol": config.protocol,
         "readings": job.readings,
         "world": assume.world_text(),
         "in_flight": assume.in_flight,
         "bounce": assume.bounce,
         "client_links": assume.client_links,
         "radio": str(Radio(assume.radio, losses if assume.radio != "reliable" else 0)),
-        "reading_values": asked.reading_values(include_unused=True),
+        "reading_values": config.reading_values(include_unused=True),
     }
 
 
-def outcome(verdicts: Mapping[str, Verdict]) -> str:
-    """What the verdicts on the properties that the papers promise come to."""
+def overall_outcome(verdicts: Mapping[str, Verdict]) -> str:
+    """Combine the verdicts of the required properties, or of all if none is required."""
     counted = [verdict for name, verdict in verdicts.items() if PROPERTIES[name].decisive] or list(
         verdicts.values()
     )
@@ -191,17 +188,17 @@ def verdict_row(name: str, prop: PropertyResult) -> Row:
 
 
 def violation_row(config: ScenarioConfig, name: str, prop: PropertyResult) -> Row:
-    """Return the violation, the printed lines that cause it, and its trace."""
+    """Return the violation, the pseudocode lines that cause it, and its trace."""
     assert isinstance(prop.verdict, Violated)
     assert prop.trace is not None
-    found = prop.verdict.counterexample
-    cause = known().causes.cause(config, prop.trace.model, name, found)
+    counterexample = prop.verdict.counterexample
+    cause = worker_caches().causes.cause(config, prop.trace.model, name, counterexample)
     return {
         "property": name,
         "promised": PROPERTIES[name].decisive,
-        "length": found.length,
-        "conjunct": found.violation.conjunct,
-        "values": dict(found.violation.values),
+        "length": counterexample.length,
+        "conjunct": counterexample.violation.conjunct,
+        "values": dict(counterexample.violation.values),
         "cause": signature(
             cause.protocol, cause.property, cause.conjunct, [str(lines) for lines in cause.lines]
         ),

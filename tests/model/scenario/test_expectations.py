@@ -1,6 +1,4 @@
-"""What a scenario file expects is read as it is meant, written back,
-and refused where it makes no sense.
-"""
+"""Parsing, serialization and validation of a scenario's `[expect]` tables."""
 
 import json
 
@@ -17,7 +15,7 @@ from roamcheck.model.scenario import (
     to_toml,
 )
 
-HEAD = """\
+HEADER = """\
 format = "roamcheck-scenario/1"
 name = "alone"
 network.leaders = ["b"]
@@ -25,12 +23,12 @@ network.leaders = ["b"]
 PROTOCOLS = ("modular", "mft-pubsub")
 
 
-def parsed(text: str) -> Scenario:
-    return parse_scenario(HEAD + text, where="x.toml", known_protocols=PROTOCOLS)
+def parse(text: str) -> Scenario:
+    return parse_scenario(HEADER + text, where="x.toml", known_protocols=PROTOCOLS)
 
 
-def test_one_table_speaks_of_the_files_own_protocol() -> None:
-    scenario = parsed(
+def test_single_expect_table_applies_to_default_protocol() -> None:
+    scenario = parse(
         '[expect]\nno-duplicate = "violated"\ndelivered = { violated-within = 12 }\nwell-formed ='
         ' "holds"\n'
     )
@@ -42,8 +40,8 @@ def test_one_table_speaks_of_the_files_own_protocol() -> None:
     assert scenario.expect == (Expectation(None, None, expected),)
 
 
-def test_several_tables_speak_of_a_protocol_and_readings_each() -> None:
-    scenario = parsed(
+def test_each_expect_table_selects_protocol_and_readings() -> None:
+    scenario = parse(
         '[[expect]]\ndelivered = "violated"\n[[expect]]\nprotocol = "modular"\nreadings ='
         ' "amended"\n'
     )
@@ -62,8 +60,8 @@ def test_several_tables_speak_of_a_protocol_and_readings_each() -> None:
         "[[expect]]",
     ],
 )
-def test_it_survives_a_round_trip(text: str) -> None:
-    scenario = parsed(text)
+def test_expectations_round_trip(text: str) -> None:
+    scenario = parse(text)
     assert parse_scenario(to_toml(scenario), where="x.toml") == scenario
     assert (
         from_data(json.loads(json.dumps(as_data(scenario), sort_keys=True)), "x.jsonl") == scenario
@@ -129,7 +127,7 @@ def test_it_survives_a_round_trip(text: str) -> None:
         ),
     ],
 )
-def test_what_is_wrong_is_refused_in_one_line(text: str, message: str) -> None:
+def test_invalid_expectation_is_rejected_in_one_line(text: str, message: str) -> None:
     with pytest.raises(ScenarioError) as caught:
-        parsed(text)
+        parse(text)
     assert str(caught.value).startswith(f"x.toml:{message}")

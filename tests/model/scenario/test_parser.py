@@ -1,6 +1,4 @@
-"""Scenarios: what is written is what is read, and whatever is wrong is refused in
-one line that says where and what would be right.
-"""
+"""The scenario parser: round trips, error messages and fuzzing."""
 
 import json
 import pickle
@@ -60,7 +58,7 @@ WITHOUT_WARNINGS = (
     "shared-filter-unsubscribe",
     "two-subscribers-one-filter",
 )
-EXPECTED: dict[str, tuple[str, ...]] = dict.fromkeys(WITHOUT_WARNINGS, ()) | {
+EXPECTED_WARNINGS: dict[str, tuple[str, ...]] = dict.fromkeys(WITHOUT_WARNINGS, ()) | {
     "figure-1b-settled": (UNMATCHED.format("f1"),),
     "peers-b": (UNMATCHED.format("f7"),),
     "peers-c": (UNMATCHED.format("f7"),),
@@ -142,7 +140,7 @@ KNOWN: dict[str, Any] = {
 }
 
 
-def test_the_example_is_read_as_it_is_meant() -> None:
+def test_example_parses_to_expected_scenario() -> None:
     assert parse_scenario(EXAMPLE, where="x.toml", **KNOWN) == Scenario(
         name="two-brokers-move",
         title="two brokers move while an event is published",
@@ -197,12 +195,12 @@ def assert_round_trips(scenario: Scenario) -> None:
 def test_bundled_scenarios_load_and_survive_a_round_trip(name: str) -> None:
     scenario = parse_scenario((BUNDLED / f"{name}.toml").read_text(encoding="utf-8"), where=name)
     assert scenario.name == name
-    assert warnings(scenario) == EXPECTED.get(name, ())
+    assert warnings(scenario) == EXPECTED_WARNINGS.get(name, ())
     assert_round_trips(scenario)
 
 
-def test_odd_scenarios_survive_a_round_trip() -> None:
-    odd = {
+def test_unusual_names_and_values_round_trip() -> None:
+    data = {
         "format": FORMAT,
         "name": "odd.one",
         "title": 'quoted "ü" \\ = # [x]',
@@ -265,22 +263,22 @@ def test_odd_scenarios_survive_a_round_trip() -> None:
         },
         "readings": {"any": "thing at all"},
     }
-    scenario = from_data(odd, "x.jsonl")
+    scenario = from_data(data, "x.jsonl")
     assert {move.do for move in scenario.moves} == set(MOVES) - {"link-up"}
     assert scenario.free == Free(0, 1, 2, 3, 0, 4, 5, 1000, 0)
     assert scenario.assume == Assumptions("lost", "later", "instant", "detected", MESSAGE_KINDS)
     assert_round_trips(scenario)
 
 
-# ---- what is refused -----------------------------------------------------------------------------
+# ---- invalid scenarios ---------------------------------------------------------------------------
 
 NAMES = "a name is 1 to 64 letters, digits, '_', '.' or '-', the first a letter or a digit"
 TOML = "see https://toml.io/en/v1.0.0"
 KINDS = "SUB, UNS, PUB, MIG, REP, FILTERS, BMIG, BTAB, FMIG, BQUERY, BSUB, TURN, ACK, GOT, DONE"
 BROKERS = "brokers are b1, b2, b3, c1, c2"
 LINKS = '[["b1","b2"], ["b1","b3"], ["c1","c2"]]'
-# of the example: this, replaced by that, gives this message, after the name of the file
-REFUSED: list[tuple[str, str, str]] = [
+# (text in EXAMPLE, its replacement, expected message after the file name)
+INVALID_EDITS: list[tuple[str, str, str]] = [
     # the file
     (
         'format = "roamcheck-scenario/1"\n',
@@ -714,18 +712,15 @@ REFUSED: list[tuple[str, str, str]] = [
 ]
 
 
-@pytest.mark.parametrize(("old", "new", "message"), REFUSED)
-def test_what_is_wrong_is_refused_in_one_line(old: str, new: str, message: str) -> None:
+@pytest.mark.parametrize(("old", "new", "message"), INVALID_EDITS)
+def test_invalid_scenario_is_rejected_in_one_line(old: str, new: str, message: str) -> None:
     assert old in EXAMPLE
     with pytest.raises(ScenarioError) as caught:
         parse_scenario(EXAMPLE.replace(old, new, 1), where="x.toml", **KNOWN)
     assert str(caught.value).removeprefix("x.toml:").lstrip() == message
 
 
-def test_a_crash_of_names_and_a_lone_client_are_allowed() -> None:
-    """Filters, events and moves have names of their own, apart
-    from those of brokers and clients.
-    """
+def test_filters_events_and_moves_may_reuse_node_names() -> None:
     text = EXAMPLE.replace("e1", "b1").replace('"tell"', '"b1"').replace("hot", "s6")
     assert len(parse_scenario(text, where="x.toml").events) == 2
 
@@ -740,7 +735,7 @@ def test_a_byte_order_mark_and_windows_line_ends_are_allowed() -> None:
         )
 
 
-def test_the_line_is_found_past_strings_and_lists_of_several_lines() -> None:
+def test_error_line_is_correct_after_multiline_strings_and_lists() -> None:
     text = EXAMPLE.replace(
         LINKS, '[\n  ["b1", "b2"], # ]\n  ["b1", "b3"],\n  ["c1", "c2"]\n]'
     ).replace('at = "b2"', 'at = "b9"')
@@ -755,7 +750,7 @@ def test_the_line_is_found_past_strings_and_lists_of_several_lines() -> None:
     assert caught.value.line == 20
 
 
-def test_no_line_is_better_than_an_exception() -> None:
+def test_error_location_falls_back_for_inline_tables_and_json() -> None:
     with pytest.raises(ScenarioError) as caught:
         parse_scenario(
             f'"format" = "{FORMAT}"\nname = "x"\nmoves = [{{ id = "a" }}, {{}}]\nnetwork.leaders ='
@@ -777,11 +772,11 @@ def test_an_error_names_its_file_in_plain_text_and_can_be_pickled() -> None:
         str(caught.value)
         == 'a\\n\\x1b[31m.toml: format: missing; this version reads format = "roamcheck-scenario/1"'
     )
-    again = pickle.loads(pickle.dumps(caught.value))
-    assert str(again) == str(caught.value)
+    restored = pickle.loads(pickle.dumps(caught.value))
+    assert str(restored) == str(caught.value)
 
 
-# ---- whatever the text ---------------------------------------------------------------------------
+# ---- fuzzing -------------------------------------------------------------------------------------
 
 
 def assert_one_line(error: ScenarioError, text: str) -> None:
@@ -790,10 +785,9 @@ def assert_one_line(error: ScenarioError, text: str) -> None:
     assert error.line is None or 1 <= error.line <= text.count("\n") + 1
 
 
-def read(text: str) -> Scenario | None:
-    """A scenario that survives round trips, or None for one that was refused in one line.
-
-    Nothing else may come of any text.
+def parse_or_reject(text: str) -> Scenario | None:
+    """Assert that `text` either round-trips or gets a one-line error; return the scenario or
+    None.
     """
     try:
         scenario = parse_scenario(text, where="x.toml", **KNOWN)
@@ -805,7 +799,7 @@ def read(text: str) -> Scenario | None:
     return scenario
 
 
-ODD_VALUES = [
+EDGE_CASE_VALUES = [
     *(
         "1",
         "-0.0",
@@ -843,25 +837,25 @@ LINE = st.integers(0, len(EXAMPLE_LINES) - 1)
 def mutated(draw: st.DrawFn) -> str:
     """The example with some lines deleted, doubled, moved or altered."""
     lines = list(EXAMPLE_LINES)
-    for how in draw(
+    for mutation in draw(
         st.lists(
             st.sampled_from(["delete", "double", "move", "value", "key", "character"]),
             min_size=1,
             max_size=3,
         )
     ):
-        at = draw(LINE) % len(lines)
-        key, equals, _ = lines[at].partition("=")
-        if how == "delete" and len(lines) > 1:
-            del lines[at]
-        elif how == "double":
-            lines.insert(draw(LINE), lines[at])
-        elif how == "move":
-            lines.insert(draw(LINE), lines.pop(at))
-        elif how == "value" and equals:
-            lines[at] = f"{key}= {draw(st.sampled_from(ODD_VALUES))}"
-        elif how == "key":
-            lines[at] = draw(
+        index = draw(LINE) % len(lines)
+        key, equals, _ = lines[index].partition("=")
+        if mutation == "delete" and len(lines) > 1:
+            del lines[index]
+        elif mutation == "double":
+            lines.insert(draw(LINE), lines[index])
+        elif mutation == "move":
+            lines.insert(draw(LINE), lines.pop(index))
+        elif mutation == "value" and equals:
+            lines[index] = f"{key}= {draw(st.sampled_from(EDGE_CASE_VALUES))}"
+        elif mutation == "key":
+            lines[index] = draw(
                 st.sampled_from(
                     [
                         *EXAMPLE_LINES,
@@ -875,33 +869,33 @@ def mutated(draw: st.DrawFn) -> str:
                 )
             )
         else:
-            place = draw(st.integers(0, len(lines[at])))
-            lines[at] = (
-                lines[at][:place]
+            column = draw(st.integers(0, len(lines[index])))
+            lines[index] = (
+                lines[index][:column]
                 + draw(st.text(max_size=2))
-                + lines[at][place + draw(st.integers(0, 2)) :]
+                + lines[index][column + draw(st.integers(0, 2)) :]
             )
     return "\n".join(lines)
 
 
 @given(mutated())
 @examples(300)
-def test_a_damaged_scenario_is_read_or_refused(text: str) -> None:
-    read(text)
+def test_mutated_scenario_is_parsed_or_rejected_cleanly(text: str) -> None:
+    parse_or_reject(text)
 
 
-def test_damage_is_seen_to_be_read_and_to_be_refused() -> None:
-    assert read(EXAMPLE.replace("losses = 1\n", ""))
-    assert not read(EXAMPLE.replace("losses = 1\n", "losses\n"))
+def test_fuzzing_helper_distinguishes_valid_from_invalid() -> None:
+    assert parse_or_reject(EXAMPLE.replace("losses = 1\n", ""))
+    assert not parse_or_reject(EXAMPLE.replace("losses = 1\n", "losses\n"))
 
 
 @given(
     st.text()
-    | st.binary().map(lambda some: some.decode("latin-1"))
-    | st.binary().map(lambda some: f"{EXAMPLE}x = '{some.decode('latin-1')}'")
+    | st.binary().map(lambda raw: raw.decode("latin-1"))
+    | st.binary().map(lambda raw: f"{EXAMPLE}x = '{raw.decode('latin-1')}'")
 )
-def test_any_text_is_refused(text: str) -> None:
-    assert read(text) is None or "x =" in text
+def test_arbitrary_text_is_rejected_cleanly(text: str) -> None:
+    assert parse_or_reject(text) is None or "x =" in text
 
 
 ATOMS = (
@@ -924,7 +918,7 @@ ANYTHING = st.recursive(
 
 @st.composite
 def mutated_data(draw: st.DrawFn) -> object:
-    """The example's tables, with anything at all in the place of one value or two."""
+    """Draw the example's JSON data with one or two values replaced arbitrarily."""
     data: Any = as_data(parse_scenario(EXAMPLE, where="x.toml"))
     for _ in range(draw(st.integers(1, 2))):
         table = data
@@ -949,7 +943,7 @@ def mutated_data(draw: st.DrawFn) -> object:
 
 @given(ANYTHING | mutated_data() | st.dictionaries(ATOMS, ATOMS))
 @examples(300)
-def test_any_json_is_read_or_refused(data: object) -> None:
+def test_arbitrary_json_is_parsed_or_rejected_cleanly(data: object) -> None:
     try:
         assert_round_trips(from_data(data, "x.jsonl", **KNOWN))
     except ScenarioError as error:

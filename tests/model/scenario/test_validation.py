@@ -1,13 +1,11 @@
-"""What is allowed in a scenario and yet probably not meant is
-named; so is a budget that explodes.
-"""
+"""Warnings about valid but suspicious scenarios, including very large budgets."""
 
 import math
 
 import pytest
 
 from roamcheck.model.scenario import Free, Move, Scenario, parse_scenario, warnings
-from roamcheck.model.scenario.validation import interleavings
+from roamcheck.model.scenario.validation import log10_interleavings
 
 EXAMPLE = """\
 format = "roamcheck-scenario/1"
@@ -29,7 +27,7 @@ moves = [
     { id = "leave", do = "detach", subscriber = "s6" },
 ]
 """
-EXPLODES = (
+SIZE_WARNING = (
     "about {} interleavings of moves and free choices, before those of the messages: exploring them"
     " all may take too long"
 )
@@ -86,17 +84,17 @@ EXPLODES = (
                 " repeated"
             ),
         ),
-        ("losses = 1", "losses = 20", EXPLODES.format("6,400,000")),
-        ("publish = 1, losses = 1", "publish = 9, losses = 900", EXPLODES.format("10^35")),
+        ("losses = 1", "losses = 20", SIZE_WARNING.format("6,400,000")),
+        ("publish = 1, losses = 1", "publish = 9, losses = 900", SIZE_WARNING.format("10^35")),
     ],
 )
-def test_what_is_odd_is_named(old: str, new: str, warning: str | None) -> None:
+def test_suspicious_setting_gets_a_warning(old: str, new: str, warning: str | None) -> None:
     assert old in EXAMPLE
     scenario = parse_scenario(EXAMPLE.replace(old, new, 1), where="x.toml")
     assert warnings(scenario) == ((warning,) if warning else ())
 
 
-def test_a_link_that_free_moves_may_make_is_not_odd() -> None:
+def test_no_warning_for_link_that_free_moves_can_create() -> None:
     text = EXAMPLE.replace('["b3", "b1"]', '["b3", "c1"]').replace(
         "losses = 1", "losses = 1, merges = 1"
     )
@@ -109,7 +107,7 @@ def test_interleavings_are_counted() -> None:
             Move(str(number), "crash", broker="b", state="durable", after=tuple(map(str, waits)))
             for number, waits in enumerate(after)
         )
-        return 10 ** interleavings(
+        return 10 ** log10_interleavings(
             Scenario(
                 name="x", brokers=("a", "b", "c"), leaders=("a",), moves=moves, free=Free(**free)
             )

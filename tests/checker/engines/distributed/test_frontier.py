@@ -1,6 +1,4 @@
-"""The distributed search is held to the reference explorer; here
-without Spark, its tasks one after the other.
-"""
+"""Validates the distributed search against the other engines, in-process and without Spark."""
 
 from __future__ import annotations
 
@@ -21,27 +19,29 @@ from hypothesis import strategies as st
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled.manifest import CheckpointError
-from roamcheck.checker.engines.distributed import files as frontier_files
-from roamcheck.checker.engines.distributed import frontier
-from roamcheck.checker.engines.distributed import tasks as frontier_tasks
+from roamcheck.checker.engines.distributed import files, frontier, tasks
 from roamcheck.checker.engines.distributed.blocks import (
     Block,
-    block_of,
-    decode,
-    encode,
-    packing,
-    unified,
+    block_from_columns,
+    concatenate_blocks,
+    decode_block,
+    encode_block,
+    packing_for,
 )
-from roamcheck.checker.engines.distributed.cycles import may_return
-from roamcheck.checker.engines.distributed.expander import Expander, name_of
-from roamcheck.checker.engines.distributed.values import Damaged, from_data, to_data
+from roamcheck.checker.engines.distributed.cycles import reversible_changes
+from roamcheck.checker.engines.distributed.expander import Expander, change_id
+from roamcheck.checker.engines.distributed.values import (
+    CorruptDataError,
+    deserialize_value,
+    serialize_value,
+)
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration, HoldsWithin, Unknown, Violated
 from roamcheck.model.interface import Layout, Model, Predicate, Property, PropertyKind, SlotSpec
 from roamcheck.spec.violation import Violation
 from support import random_models
 from support.ideal_world import ideal_config
-from support.local_cluster import PlainCluster, explore
+from support.local_cluster import LocalCluster, explore
 from support.profiles import examples
 from support.toys import (
     Edge,
@@ -57,28 +57,32 @@ from support.toys import (
 
 pytestmark = pytest.mark.integration
 
-ENDLESS = replace(never("endless", 0, lambda value: False, PropertyKind.RUN), predicates=())
+TERMINATION = replace(never("endless", 0, lambda value: False, PropertyKind.RUN), predicates=())
 RAISED = dict.fromkeys(range(3), frozenset({1, 2}))
 
-TABLE = json.loads((Path(__file__).parents[3] / "agreement" / "ideal.json").read_text())
+AGREEMENT_TABLE = json.loads((Path(__file__).parents[3] / "agreement" / "ideal.json").read_text())
 TOYS = {
     "two-phase": TwoPhase(4).model(
         never("uncommitted", 4, lambda value: value.value == "committed")
     ),
-    "counter": counter(30, never("below", 0, lambda value: value > 7), ENDLESS),
+    "counter": counter(30, never("below", 0, lambda value: value > 7), TERMINATION),
     "failing": counter(30, never("below", 0, lambda value: value > 2), fails_at=9),
-    "ping-pong": ping_pong(ENDLESS),
-    "whistle": ping_pong(ENDLESS, whistle=True),
-    "closing": ping_pong(ENDLESS, whistle=True, closing=True),
-    "lossy": lossy_channel(4, 2, arrived(4, PropertyKind.QUIESCENT), ENDLESS),
+    "ping-pong": ping_pong(TERMINATION),
+    "whistle": ping_pong(TERMINATION, whistle=True),
+    "closing": ping_pong(TERMINATION, whistle=True, closing=True),
+    "lossy": lossy_channel(4, 2, arrived(4, PropertyKind.QUIESCENT), TERMINATION),
     "crane": crane(never("heap", 3, lambda value: len(value) > 2)),
     "starts": digraph(
         [(0, 1), (0, 3)], never("not three", 0, lambda node: node == 3), initial=(0, 0, 3)
     ),
-    "loop": digraph([(0, 1), (1, 1)], ENDLESS),
-    "two loops": digraph([Edge(0, 1, 1), (1, 0), Edge(0, 2, 2), (2, 0)], ENDLESS, raised=RAISED),
-    "late loop": digraph([(0, 1), (1, 2), (2, 3), (3, 0), (1, 4), (4, 5), (5, 4)], ENDLESS),
-    "budget": digraph([(0, 1), (1, 0), (0, 2), (2, 3), (3, 0)], ENDLESS, unspent=frozenset({1})),
+    "loop": digraph([(0, 1), (1, 1)], TERMINATION),
+    "two loops": digraph(
+        [Edge(0, 1, 1), (1, 0), Edge(0, 2, 2), (2, 0)], TERMINATION, raised=RAISED
+    ),
+    "late loop": digraph([(0, 1), (1, 2), (2, 3), (3, 0), (1, 4), (4, 5), (5, 4)], TERMINATION),
+    "budget": digraph(
+        [(0, 1), (1, 0), (0, 2), (2, 3), (3, 0)], TERMINATION, unspent=frozenset({1})
+    ),
 }
 
 
@@ -86,56 +90,67 @@ def scenario(name: str, protocol: str = "mft-pubsub") -> Model:
     return ideal_config(load_scenario(name), protocol=protocol).model()
 
 
-def told(found: Exploration) -> tuple[Any, ...]:
-    """All of an exploration but its time and what only one engine knows."""
-    return found.counts, found.verdicts, found.complete, found.steps_by_action, found.unfired
+def comparable(result: Exploration) -> tuple[Any, ...]:
+    """Return the fields of an exploration on which all engines must agree."""
+    return result.counts, result.verdicts, result.complete, result.steps_by_action, result.unfired
 
 
-# ---- the same answers ----------------------------------------------------------------------------
+# ---- agreement with other engines ----------------------------------------------------------------
 
 
-@pytest.mark.parametrize("parts", [1, 3])
+@pytest.mark.parametrize("partitions", [1, 3])
 @pytest.mark.parametrize("name", TOYS)
-def test_toys(name: str, parts: int, tmp_path: Path) -> None:
-    found, want = explore(TOYS[name], tmp_path, parts), reference.explore(TOYS[name])
-    if want.failed is None:
-        assert told(found) == told(want)
+def test_toy_models_match_reference(name: str, partitions: int, tmp_path: Path) -> None:
+    result, expected = explore(TOYS[name], tmp_path, partitions), reference.explore(TOYS[name])
+    if expected.failed is None:
+        assert comparable(result) == comparable(expected)
         return
-    assert found.failed is not None
-    run = (want.failed.index, want.failed.initial, want.failed.steps, str(want.failed))
-    assert (found.failed.index, found.failed.initial, found.failed.steps, str(found.failed)) == run
-    assert found.verdicts == want.verdicts
-    assert any(isinstance(verdict, Violated) for verdict in found.verdicts.values())
+    assert result.failed is not None
+    run = (
+        expected.failed.index,
+        expected.failed.initial,
+        expected.failed.steps,
+        str(expected.failed),
+    )
+    assert (
+        result.failed.index,
+        result.failed.initial,
+        result.failed.steps,
+        str(result.failed),
+    ) == run
+    assert result.verdicts == expected.verdicts
+    assert any(isinstance(verdict, Violated) for verdict in result.verdicts.values())
 
 
-def broken(found: Exploration) -> dict[str, Any]:
-    """The verdicts with a counterexample."""
+def violated_verdicts(result: Exploration) -> dict[str, Any]:
     return {
-        name: verdict for name, verdict in found.verdicts.items() if isinstance(verdict, Violated)
+        name: verdict for name, verdict in result.verdicts.items() if isinstance(verdict, Violated)
     }
 
 
 @examples(25)
 @given(random_models.models(), st.none() | st.integers(0, 6), st.integers(1, 3))
-def test_random_models(model: Model, max_depth: int | None, parts: int) -> None:
+def test_random_models_match_reference(
+    model: Model, max_depth: int | None, partitions: int
+) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        found, want = (
-            explore(model, Path(folder), parts, max_depth=max_depth),
+        result, expected = (
+            explore(model, Path(folder), partitions, max_depth=max_depth),
             reference.explore(model, max_depth=max_depth),
         )
-    assert broken(found) == broken(want)
-    assert told(found) == told(want) or (found.failed and want.failed)
+    assert violated_verdicts(result) == violated_verdicts(expected)
+    assert comparable(result) == comparable(expected) or (result.failed and expected.failed)
 
 
 @examples(25)
 @given(random_models.models())
-def test_the_first_breach_of_random_models(model: Model) -> None:
+def test_first_violation_of_random_models_matches_reference(model: Model) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        found = explore(model, Path(folder), 2, first=True)
-    assert broken(found) == broken(reference.explore(model, first=True))
+        result = explore(model, Path(folder), 2, first=True)
+    assert violated_verdicts(result) == violated_verdicts(reference.explore(model, first=True))
 
 
-def test_of_two_breaches_in_an_initial_state_the_property_listed_first_ends_the_search(
+def test_first_listed_property_wins_when_initial_state_violates_two(
     tmp_path: Path,
 ) -> None:
     wrong = Predicate((0,), lambda values: Violation("wrong") if values[0] else None)
@@ -151,16 +166,16 @@ def test_of_two_breaches_in_an_initial_state_the_property_listed_first_ends_the_
         properties,
         lambda slot, value: True,
     )
-    found, want = explore(model, tmp_path, 2, first=True), reference.explore(model, first=True)
-    assert broken(found) == broken(want)
-    assert [*broken(found)] == ["quiet"]
+    result, expected = explore(model, tmp_path, 2, first=True), reference.explore(model, first=True)
+    assert violated_verdicts(result) == violated_verdicts(expected)
+    assert [*violated_verdicts(result)] == ["quiet"]
 
 
 @examples(25)
 @given(random_models.digraphs())
-def test_random_graphs(model: Model) -> None:
+def test_random_graphs_match_reference(model: Model) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        assert told(explore(model, Path(folder), 2)) == told(reference.explore(model))
+        assert comparable(explore(model, Path(folder), 2)) == comparable(reference.explore(model))
 
 
 @pytest.mark.parametrize(
@@ -178,153 +193,152 @@ def test_random_graphs(model: Model) -> None:
         ("figure-1b", "modular"),
     ],
 )
-def test_scenarios(name: str, protocol: str, tmp_path: Path) -> None:
+def test_scenarios_match_compiled_engine(name: str, protocol: str, tmp_path: Path) -> None:
     model = scenario(name, protocol)
-    assert told(explore(model, tmp_path)) == told(compiled.explore(model))
+    assert comparable(explore(model, tmp_path)) == comparable(compiled.explore(model))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "key", [key for key, row in sorted(TABLE.items()) if row["states"] <= 100_000]
+    "key", [key for key, row in sorted(AGREEMENT_TABLE.items()) if row["states"] <= 100_000]
 )
-def test_the_table(key: str, tmp_path: Path) -> None:
+def test_agreement_table_scenarios_match_compiled_engine(key: str, tmp_path: Path) -> None:
     name, protocol, readings = key.split()
     model = ideal_config(load_scenario(name), protocol=protocol, readings=readings).model()
-    assert told(explore(model, tmp_path, 2)) == told(compiled.explore(model))
+    assert comparable(explore(model, tmp_path, 2)) == comparable(compiled.explore(model))
 
 
-def test_blocks_of_many_states(tmp_path: Path) -> None:
+def test_large_scenario_matches_compiled_engine(tmp_path: Path) -> None:
     model = scenario("peers-c")
-    found = explore(model, tmp_path, 2)
-    assert told(found) == told(compiled.explore(model))
-    assert found.counts.unfair_cycles == 1269
+    result = explore(model, tmp_path, 2)
+    assert comparable(result) == comparable(compiled.explore(model))
+    assert result.counts.unfair_cycles == 1269
 
 
 def test_labels_are_replaced_by_ranks_before_they_overflow(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     deep = counter(150, never("below", 0, lambda value: value > 145))
-    assert told(explore(deep, tmp_path / "deep")) == told(reference.explore(deep))
-    monkeypatch.setattr(frontier, "MOST", 1)  # at each level
+    assert comparable(explore(deep, tmp_path / "deep")) == comparable(reference.explore(deep))
+    monkeypatch.setattr(frontier, "LABEL_LIMIT", 1)  # at each level
     model = scenario("hunt-child-above-parent")
-    assert told(explore(model, tmp_path / "shallow")) == told(compiled.explore(model))
+    assert comparable(explore(model, tmp_path / "shallow")) == comparable(compiled.explore(model))
 
 
-def test_the_number_of_partitions_and_other_numbers_of_values_change_nothing(
+def test_result_is_independent_of_partition_count(
     tmp_path: Path,
 ) -> None:
     model = scenario("free-fork-4")
-    one, other = explore(model, tmp_path / "one", 1), explore(model, tmp_path / "other", 7)
-    assert told(one) == told(other)
+    single, partitioned = explore(model, tmp_path / "one", 1), explore(model, tmp_path / "other", 7)
+    assert comparable(single) == comparable(partitioned)
 
 
 # ---- limits --------------------------------------------------------------------------------------
 
 
-def test_a_limit_on_states_ends_the_search_between_two_levels(tmp_path: Path) -> None:
+def test_max_states_stops_search_between_levels(tmp_path: Path) -> None:
     model = scenario("free-star")
-    found = explore(model, tmp_path, max_states=300)
-    assert found.counts.states > 300
-    assert told(found) == told(reference.explore(model, max_depth=found.counts.depth))
-    assert HoldsWithin in map(type, found.verdicts.values())
+    result = explore(model, tmp_path, max_states=300)
+    assert result.counts.states > 300
+    assert comparable(result) == comparable(reference.explore(model, max_depth=result.counts.depth))
+    assert HoldsWithin in map(type, result.verdicts.values())
 
 
-def test_the_first_breach_ends_it(tmp_path: Path) -> None:
+def test_first_violation_stops_search(tmp_path: Path) -> None:
     model = scenario("child-above-parent")
-    found, want = explore(model, tmp_path, first=True), reference.explore(model, first=True)
-    assert broken(found) == broken(want)
-    assert found.counts.depth == max(
-        verdict.counterexample.length for verdict in broken(want).values()
+    result, expected = explore(model, tmp_path, first=True), reference.explore(model, first=True)
+    assert violated_verdicts(result) == violated_verdicts(expected)
+    assert result.counts.depth == max(
+        verdict.counterexample.length for verdict in violated_verdicts(expected).values()
     )
 
 
 # ---- interrupts, failures, checkpoints -----------------------------------------------------------
 
 
-class Stopping(PlainCluster):
-    """Raises before the level of a depth, once."""
+class FailingCluster(LocalCluster):
+    """Raises `error` once, before expanding the given depth."""
 
-    def __init__(self, depth: int, what: BaseException) -> None:
-        self.at: int | None = depth
-        self.what = what
+    def __init__(self, depth: int, error: BaseException) -> None:
+        self.fail_depth: int | None = depth
+        self.error = error
         super().__init__(3, self.stop)
 
     def stop(self, job: Any) -> None:
-        if job.depth == self.at:
-            self.at = None
-            raise self.what
+        if job.depth == self.fail_depth:
+            self.fail_depth = None
+            raise self.error
 
 
-def test_what_was_found_stands_after_an_interrupt_and_the_search_goes_on_later(
+def test_interrupted_search_keeps_results_and_resumes(
     tmp_path: Path,
 ) -> None:
     model = scenario("free-star")
-    found = explore(model, tmp_path, cluster=Stopping(6, KeyboardInterrupt()))
-    assert (found.interrupted, found.complete, found.counts.depth) == (True, False, 6)
-    assert told(found)[0] == reference.explore(model, max_depth=6).counts
-    assert told(explore(model, tmp_path, resume=True)) == told(compiled.explore(model))
-    assert told(explore(model, tmp_path, resume=True)) == told(compiled.explore(model)), (
-        "a search that has ended is not repeated"
-    )
+    result = explore(model, tmp_path, cluster=FailingCluster(6, KeyboardInterrupt()))
+    assert (result.interrupted, result.complete, result.counts.depth) == (True, False, 6)
+    assert comparable(result)[0] == reference.explore(model, max_depth=6).counts
+    assert comparable(explore(model, tmp_path, resume=True)) == comparable(compiled.explore(model))
+    assert comparable(explore(model, tmp_path, resume=True)) == comparable(
+        compiled.explore(model)
+    ), "a search that has ended is not repeated"
 
 
-def test_a_process_that_ends_at_any_level_costs_no_more_than_that_level(tmp_path: Path) -> None:
+def test_resume_after_crash_repeats_only_the_current_level(tmp_path: Path) -> None:
     model = scenario("child-above-parent")
-    want = told(compiled.explore(model))
+    expected = comparable(compiled.explore(model))
     for depth in (0, 4, 9):
         with pytest.raises(MemoryError):
-            explore(model, tmp_path / str(depth), cluster=Stopping(depth, MemoryError()))
+            explore(model, tmp_path / str(depth), cluster=FailingCluster(depth, MemoryError()))
         depths: list[int] = []
-        again = PlainCluster(3, lambda job, depths=depths: depths.append(job.depth))
-        assert told(explore(model, tmp_path / str(depth), resume=True, cluster=again)) == want
+        recording = LocalCluster(3, lambda job, depths=depths: depths.append(job.depth))
+        assert (
+            comparable(explore(model, tmp_path / str(depth), resume=True, cluster=recording))
+            == expected
+        )
         assert depths[0] == depth
 
 
-def test_a_full_disk_is_told_and_nothing_is_lost(
+def test_full_disk_is_reported_and_search_resumes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    model, real = scenario("child-above-parent"), frontier_files.pq.write_table
+    model, write_table = scenario("child-above-parent"), files.pq.write_table
 
-    def full(table: Any, file: Any, **options: Any) -> None:
+    def write_or_fail(table: Any, file: Any, **options: Any) -> None:
         if "frontier/00005" in file.name:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-        real(table, file, **options)
+        write_table(table, file, **options)
 
-    monkeypatch.setattr(frontier_files.pq, "write_table", full)
-    found = explore(model, tmp_path)
-    assert found.stopped == f"{tmp_path}: No space left on device"
-    assert (found.complete, found.counts.depth) == (False, 4)
-    assert Unknown in map(type, found.verdicts.values())
+    monkeypatch.setattr(files.pq, "write_table", write_or_fail)
+    result = explore(model, tmp_path)
+    assert result.stopped == f"{tmp_path}: No space left on device"
+    assert (result.complete, result.counts.depth) == (False, 4)
+    assert Unknown in map(type, result.verdicts.values())
     monkeypatch.undo()
-    assert told(explore(model, tmp_path, resume=True)) == told(compiled.explore(model))
+    assert comparable(explore(model, tmp_path, resume=True)) == comparable(compiled.explore(model))
 
 
-def test_files_of_attempts_that_came_to_nothing_are_not_taken_for_true(tmp_path: Path) -> None:
+def test_files_of_abandoned_task_attempts_are_ignored(tmp_path: Path) -> None:
     model = scenario("child-above-parent")
 
-    def twice(job: Any) -> None:
-        for part in range(3):
+    def run_abandoned_attempt(job: Any) -> None:
+        for partition in range(3):
             list(
-                frontier_tasks.merge(
+                tasks.merge(
                     job,
-                    list(
-                        frontier_tasks.expand(job, [frontier_files.pa.record_batch({"id": [part]})])
-                    ),
+                    list(tasks.expand(job, [files.pa.record_batch({"id": [partition]})])),
                 )
             )
 
-    assert told(explore(model, tmp_path, cluster=PlainCluster(3, twice))) == told(
-        compiled.explore(model)
-    )
-    files = {
-        path.name for folder in frontier_files.FOLDERS for path in (tmp_path / folder).iterdir()
-    }
-    assert len([name for name in files if name.startswith("00004-001")]) <= 2, (
-        "a frontier, and perhaps a run"
+    assert comparable(
+        explore(model, tmp_path, cluster=LocalCluster(3, run_abandoned_attempt))
+    ) == comparable(compiled.explore(model))
+    names = {path.name for folder in files.FOLDERS for path in (tmp_path / folder).iterdir()}
+    assert len([name for name in names if name.startswith("00004-001")]) <= 2, (
+        "expected one frontier file and at most one visited file"
     )
 
 
-def test_a_checkpoint_of_something_else_is_refused(tmp_path: Path) -> None:
+def test_mismatched_checkpoint_is_rejected(tmp_path: Path) -> None:
     explore(TOYS["counter"], tmp_path)
     with pytest.raises(CheckpointError, match="holds this checkpoint already; pass --resume"):
         explore(TOYS["counter"], tmp_path)
@@ -341,10 +355,10 @@ def test_a_checkpoint_of_something_else_is_refused(tmp_path: Path) -> None:
         explore(TOYS["counter"], tmp_path, resume=True)
 
 
-@pytest.mark.parametrize("harm", ["gone", "short", "changed"])
+@pytest.mark.parametrize("damage", ["gone", "short", "changed"])
 @pytest.mark.parametrize("folder", ["frontier", "visited", "tables"])
-def test_a_damaged_file_is_refused(folder: str, harm: str, tmp_path: Path) -> None:
-    explore(scenario("free-star"), tmp_path, cluster=Stopping(6, KeyboardInterrupt()))
+def test_corrupt_checkpoint_file_is_rejected(folder: str, damage: str, tmp_path: Path) -> None:
+    explore(scenario("free-star"), tmp_path, cluster=FailingCluster(6, KeyboardInterrupt()))
     path = max((tmp_path / folder).glob("00006-*"))
     content = path.read_bytes()
     middle = len(content) // 3
@@ -353,9 +367,9 @@ def test_a_damaged_file_is_refused(folder: str, harm: str, tmp_path: Path) -> No
             "gone": b"",
             "short": content[:-1],
             "changed": content[:middle] + bytes([content[middle] ^ 1]) + content[middle + 1 :],
-        }[harm]
+        }[damage]
     )
-    if harm == "gone":
+    if damage == "gone":
         path.unlink()
     with pytest.raises(CheckpointError, match=f"{path.name}: .*; begin anew in another folder"):
         explore(scenario("free-star"), tmp_path, resume=True)
@@ -364,24 +378,24 @@ def test_a_damaged_file_is_refused(folder: str, harm: str, tmp_path: Path) -> No
 # ---- blocks and values ---------------------------------------------------------------------------
 
 
-def blocks_of(model: Model, states: list[tuple[Any, ...]]) -> tuple[Expander, Block]:
+def encode_states(model: Model, states: list[tuple[Any, ...]]) -> tuple[Expander, Block]:
     expander = Expander(model)
     rows = np.array([expander.tables.row(state) for state in states], np.uint16)
-    prints, labels = (
+    fingerprints, labels = (
         expander.tables.key.array[rows, 0].sum(axis=1),
         np.arange(len(rows), dtype=np.uint64),
     )
-    return expander, encode(
+    return expander, encode_block(
         rows,
-        prints,
+        fingerprints,
         labels,
         np.zeros(len(rows), np.uint8),
         [0] * len(model.layout.slots),
-        expander.known,
+        expander.value_ids,
     )
 
 
-def test_blocks_of_processes_that_number_values_otherwise_become_one() -> None:
+def test_blocks_with_different_value_ids_concatenate() -> None:
     model = lossy_channel(4, 2)
     states: list[tuple[Any, ...]] = [
         ((1, 2), (0,), 3, 0),
@@ -389,61 +403,63 @@ def test_blocks_of_processes_that_number_values_otherwise_become_one() -> None:
         ((3,), (), 4, 2),
         ((1, 2), (), 3, 1),
     ]
-    one, other = blocks_of(model, states)[1], blocks_of(model, states[::-1])[1]
-    assert one.extra != other.extra
-    both = unified([block_of(block.cells()) for block in (one, other)])
+    forward, backward = encode_states(model, states)[1], encode_states(model, states[::-1])[1]
+    assert forward.extra_values != backward.extra_values
+    both = concatenate_blocks(
+        [block_from_columns(block.to_columns()) for block in (forward, backward)]
+    )
     reader = Expander(model)
-    rows = decode(both, reader.known)
+    rows = decode_block(both, reader.value_ids)
     assert [reader.tables.state(row) for row in rows.tolist()] == [*states, *states[::-1]]
 
 
 def test_slots_are_packed_without_overlap() -> None:
     widths = bytes([0, 30, 34, 1, 63, 8, 0, 8])
-    where = packing(widths)
-    places = zip(widths, where.word.tolist(), where.shift.tolist(), strict=True)
-    bits = [word * 64 + shift + bit for width, word, shift in places for bit in range(width)]
+    layout = packing_for(widths)
+    positions = zip(widths, layout.word.tolist(), layout.shift.tolist(), strict=True)
+    bits = [word * 64 + shift + bit for width, word, shift in positions for bit in range(width)]
     assert len({*bits}) == len(bits) == sum(widths)
-    assert where.words == 3
+    assert layout.words == 3
 
 
-def test_values_are_data_and_no_more() -> None:
+def test_values_round_trip_and_deserialization_runs_no_code() -> None:
     model = scenario("free-crash")
     for value in model.initial_states[0]:
-        assert from_data(to_data(value)) == value
+        assert deserialize_value(serialize_value(value)) == value
 
-    for octets, why in {
+    for data, message in {
         b'["os:getcwd"]': "getcwd is no value of a state",
         b'["io:StringIO"]': "StringIO is no value of a state",
         b'["roamcheck.spec.messages:Sub"]': "",  # without its fields
         b'{"__class__": 1}': "",
         pickle.dumps(1): "",
     }.items():
-        with pytest.raises(Damaged, match=f"a value cannot be read: .*{why}"):
-            from_data(octets)
+        with pytest.raises(CorruptDataError, match=f"a value cannot be read: .*{message}"):
+            deserialize_value(data)
 
 
-# ---- what may lie on a cycle ---------------------------------------------------------------------
+# ---- cycle candidates ----------------------------------------------------------------------------
 
 
-def test_changes_that_nothing_leads_back_from_lie_on_no_cycle() -> None:
-    to, fro, on, off = [(0, 1, 2)], [(0, 2, 1)], [(0, 2, 3), (1, 8, 9)], [(1, 9, 8)]
-    assert name_of(to) != name_of(fro), "though they do the same to a fingerprint"
-    assert may_return([to, fro, on, off]) == [to, fro], "of off, since on is none"
-    assert may_return([to, on, off]) == []
-    assert may_return([to, on, [(0, 3, 1)], off]) == [to, on, [(0, 3, 1)], off]
-    assert may_return([to, []]) == [[]], "what changes nothing does so for ever"
-    assert may_return([]) == []
+def test_irreversible_changes_are_not_cycle_candidates() -> None:
+    forth, back, on, off = [(0, 1, 2)], [(0, 2, 1)], [(0, 2, 3), (1, 8, 9)], [(1, 9, 8)]
+    assert change_id(forth) != change_id(back), "though they do the same to a fingerprint"
+    assert reversible_changes([forth, back, on, off]) == [forth, back], "only `on` undoes `off`"
+    assert reversible_changes([forth, on, off]) == []
+    assert reversible_changes([forth, on, [(0, 3, 1)], off]) == [forth, on, [(0, 3, 1)], off]
+    assert reversible_changes([forth, []]) == [[]], "an empty change is a self-loop"
+    assert reversible_changes([]) == []
 
 
-def test_few_edges_are_looked_at(tmp_path: Path) -> None:
+def test_cycle_scan_keeps_a_small_fraction_of_edges(tmp_path: Path) -> None:
     seen: list[int] = []
 
-    class Counting(PlainCluster):
+    class Counting(LocalCluster):
         def scan(self, task: Any) -> list[Any]:
             reports = super().scan(task)
             seen.append(sum(report["count"] for report in reports))
             return reports
 
-    found = explore(scenario("peers-b"), tmp_path, cluster=Counting(2))
-    assert found.counts.unfair_cycles > 0
-    assert seen == [1658], "of 98,439"
+    result = explore(scenario("peers-b"), tmp_path, cluster=Counting(2))
+    assert result.counts.unfair_cycles > 0
+    assert seen == [1658], "out of 98,439 edges"

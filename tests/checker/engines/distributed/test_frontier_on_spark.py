@@ -1,6 +1,4 @@
-"""The distributed search on Spark: the reference explorer's answers, whatever
-happens to a task, an executor or the driver.
-"""
+"""The distributed search on real Spark, including task, executor and driver failures."""
 
 from __future__ import annotations
 
@@ -21,37 +19,35 @@ from roamcheck.app.cli import main
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.dispatch import executor_model
-from roamcheck.checker.engines.distributed import cycles as frontier_cycles
-from roamcheck.checker.engines.distributed import engine as spark
+from roamcheck.checker.engines.distributed import cycles, engine
 from roamcheck.checker.engines.distributed.jobs import Cluster
-from roamcheck.checker.spark.session import GATEWAY, spark_session
+from roamcheck.checker.spark.session import GATEWAY_VARIABLES, spark_session
 from roamcheck.checker.verdict import Exploration
 from roamcheck.model.interface import Model
-from support.spark_cluster import SMALL, cluster
-from support.spark_cluster import Cluster as Standalone
+from support.spark_cluster import SMALL_EXECUTORS, StandaloneCluster, standalone_cluster
 
 pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("spark")]
 
-TABLE = json.loads((Path(__file__).parents[3] / "agreement" / "ideal.json").read_text())
-TWO = spark.Where(partitions=2)
+AGREEMENT_TABLE = json.loads((Path(__file__).parents[3] / "agreement" / "ideal.json").read_text())
+TWO_PARTITIONS = engine.SparkOptions(partitions=2)
 
 
-def recipe(
+def factory_for(
     name: str, protocol: str = "mft-pubsub", readings: str | None = None
 ) -> Callable[[], Model]:
     # Load on each call: a system that has compiled its model cannot be sent to an executor.
     return lambda: executor_model(load(name, protocol=protocol, readings=readings, world="ideal"))
 
 
-def told(found: Exploration) -> tuple[Any, ...]:
-    """All of an exploration but its time and what only one engine knows."""
-    return found.counts, found.verdicts, found.complete, found.steps_by_action, found.unfired
+def comparable(result: Exploration) -> tuple[Any, ...]:
+    """Return the fields of an exploration on which all engines must agree."""
+    return result.counts, result.verdicts, result.complete, result.steps_by_action, result.unfired
 
 
 @pytest.fixture(scope="module")
 def session() -> Iterator[Any]:
-    with spark_session("local[2]", quick=True) as found:
-        yield found
+    with spark_session("local[2]", fast_start=True) as started:
+        yield started
 
 
 @pytest.mark.parametrize(
@@ -62,105 +58,122 @@ def session() -> Iterator[Any]:
         pytest.param("figure-1b", "modular", marks=pytest.mark.slow),
     ],
 )
-def test_scenarios(name: str, protocol: str, session: Any) -> None:
-    made = recipe(name, protocol)
-    assert told(spark.explore(made(), recipe=made, session=session, where=TWO)) == told(
-        reference.explore(made())
-    )
+def test_scenarios_match_reference(name: str, protocol: str, session: Any) -> None:
+    make_model = factory_for(name, protocol)
+    assert comparable(
+        engine.explore(
+            make_model(), model_factory=make_model, session=session, options=TWO_PARTITIONS
+        )
+    ) == comparable(reference.explore(make_model()))
 
 
 @pytest.mark.slow
 def test_many_edges_are_trimmed_by_spark(session: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    made = recipe("child-above-parent")
-    monkeypatch.setattr(frontier_cycles, "ON_DRIVER", 1)
-    monkeypatch.setattr(frontier_cycles, "may_return", list)  # all that happens
+    make_model = factory_for("child-above-parent")
+    monkeypatch.setattr(cycles, "MAX_DRIVER_EDGES", 1)
+    monkeypatch.setattr(cycles, "reversible_changes", list)  # keep every change
     kept: list[int] = []
-    trimmed = Cluster.trimmed
+    trimmed = Cluster.trim_edges
 
-    def counted(*given: Any) -> Any:
-        table = trimmed(*given)
+    def counted(*args: Any) -> Any:
+        table = trimmed(*args)
         kept.append(table.num_rows)
         return table
 
-    monkeypatch.setattr(Cluster, "trimmed", counted)
-    assert told(spark.explore(made(), recipe=made, session=session, where=TWO)) == told(
-        reference.explore(made())
-    )
+    monkeypatch.setattr(Cluster, "trim_edges", counted)
+    assert comparable(
+        engine.explore(
+            make_model(), model_factory=make_model, session=session, options=TWO_PARTITIONS
+        )
+    ) == comparable(reference.explore(make_model()))
     assert 2 <= kept[0] < 92, "of 92 protocol steps"
 
 
-def test_more_partitions_than_cores(session: Any) -> None:
-    made = recipe("client-there-and-back")
-    assert told(
-        spark.explore(made(), recipe=made, session=session, where=spark.Where(partitions=5))
-    ) == told(reference.explore(made()))
+def test_more_partitions_than_cores_match_reference(session: Any) -> None:
+    make_model = factory_for("client-there-and-back")
+    assert comparable(
+        engine.explore(
+            make_model(),
+            model_factory=make_model,
+            session=session,
+            options=engine.SparkOptions(partitions=5),
+        )
+    ) == comparable(reference.explore(make_model()))
 
 
-@pytest.mark.parametrize("event", ["raises", "ends"])
-def test_a_task_that_fails_once_is_done_again(event: str, session: Any, tmp_path: Path) -> None:
-    made, marker = recipe("crash-durable"), tmp_path / "marker"
+@pytest.mark.parametrize("event", ["raises", "exits"])
+def test_failed_task_is_retried(event: str, session: Any, tmp_path: Path) -> None:
+    make_model, marker = factory_for("crash-durable"), tmp_path / "marker"
 
-    # nested, so that it travels by its code: executors do not have this file
+    # Nested so that it is pickled by value: executors cannot import this file.
     def fails_once() -> Model:
         if not marker.exists():
             marker.touch()
-            if event == "ends":
+            if event == "exits":
                 os._exit(1)
             raise OSError("a cable was pulled")
-        return made()
+        return make_model()
 
-    assert told(spark.explore(made(), recipe=fails_once, session=session, where=TWO)) == told(
-        reference.explore(made())
-    )
+    assert comparable(
+        engine.explore(
+            make_model(), model_factory=fails_once, session=session, options=TWO_PARTITIONS
+        )
+    ) == comparable(reference.explore(make_model()))
     assert marker.exists()
 
 
-def test_a_task_that_always_fails_is_told_in_one_line(session: Any) -> None:
+def test_persistent_task_failure_is_reported_in_one_line(session: Any) -> None:
     def fails() -> Model:
         raise OSError("a cable was pulled")
 
-    found = spark.explore(recipe("crash-durable")(), recipe=fails, session=session, where=TWO)
-    assert found.stopped == "Spark: OSError: a cable was pulled"
-    assert not found.complete
+    result = engine.explore(
+        factory_for("crash-durable")(), model_factory=fails, session=session, options=TWO_PARTITIONS
+    )
+    assert result.stopped == "Spark: OSError: a cable was pulled"
+    assert not result.complete
 
 
-def test_an_interrupt_keeps_what_is_finished(session: Any, tmp_path: Path) -> None:
-    made, want, sent = recipe("free-crash"), compiled.explore(recipe("free-crash")()), []
+def test_interrupted_search_resumes_from_last_level(session: Any, tmp_path: Path) -> None:
+    make_model, expected, sent = (
+        factory_for("free-crash"),
+        compiled.explore(factory_for("free-crash")()),
+        [],
+    )
 
     def interrupt(progress: Any) -> None:
         if progress.depth >= 4 and not sent:
             sent.append(progress.depth)
             signal.raise_signal(signal.SIGINT)
 
-    found = spark.explore(
-        made(),
-        recipe=made,
+    result = engine.explore(
+        make_model(),
+        model_factory=make_model,
         session=session,
         observe=interrupt,
-        where=spark.Where(partitions=2, folder=tmp_path),
+        options=engine.SparkOptions(partitions=2, folder=tmp_path),
     )
-    assert (found.interrupted, found.complete) == (True, False)
-    assert sent[0] <= found.counts.depth < want.counts.depth
+    assert (result.interrupted, result.complete) == (True, False)
+    assert sent[0] <= result.counts.depth < expected.counts.depth
     depths: list[int] = []
-    again = spark.explore(
-        made(),
-        recipe=made,
+    resumed = engine.explore(
+        make_model(),
+        model_factory=make_model,
         session=session,
         observe=lambda progress: depths.append(progress.depth),
-        where=spark.Where(partitions=2, folder=tmp_path, resume=True),
+        options=engine.SparkOptions(partitions=2, folder=tmp_path, resume=True),
     )
-    assert told(again) == told(want)
-    assert {*depths} == {*range(found.counts.depth, want.counts.depth + 1)}, (
-        "progress is told of every level, however short"
+    assert comparable(resumed) == comparable(expected)
+    assert {*depths} == {*range(result.counts.depth, expected.counts.depth + 1)}, (
+        "progress is reported for every level, however short"
     )
 
 
-def test_a_process_begun_meanwhile_begins_a_spark_of_its_own(session: Any) -> None:
-    assert not {*GATEWAY} & {*os.environ}
+def test_gateway_variables_do_not_leak_to_subprocesses(session: Any) -> None:
+    assert not {*GATEWAY_VARIABLES} & {*os.environ}
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("args", "message"),
     [
         (["--debug"], "--debug is an option of --engine tabled"),
         (["--workers", "2"], "--workers is an option of --engine tabled"),
@@ -169,31 +182,34 @@ def test_a_process_begun_meanwhile_begins_a_spark_of_its_own(session: Any) -> No
         (["--conf", "spark.memory"], "--conf 'spark.memory': expected NAME=VALUE"),
     ],
 )
-def test_options_that_make_no_sense(
-    words: list[str], said: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+def test_spark_engine_rejects_invalid_options(
+    args: list[str],
+    message: str,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
 ) -> None:
     monkeypatch.setattr(
-        sys, "argv", ["roamcheck", "check", "figure-1a", "--engine", "spark", "--json", "-", *words]
+        sys, "argv", ["roamcheck", "check", "figure-1a", "--engine", "spark", "--json", "-", *args]
     )
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as caught:
         main()
-    assert ended.value.code == 2
-    assert said in capsys.readouterr().err
+    assert caught.value.code == 2
+    assert message in capsys.readouterr().err
 
 
-def test_options_of_spark_are_none_of_other_engines(
+def test_other_engines_reject_spark_options(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(sys, "argv", ["roamcheck", "check", "figure-1a", "--partitions", "3"])
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as caught:
         main()
     assert (
-        ended.value.code,
+        caught.value.code,
         "--partitions is an option of --engine spark" in capsys.readouterr().err,
     ) == (2, True)
 
 
-# ---- all of them, and with processes of their own ------------------------------------------------
+# ---- slow tests: the agreement table and subprocesses --------------------------------------------
 
 
 @pytest.mark.slow
@@ -201,15 +217,17 @@ def test_options_of_spark_are_none_of_other_engines(
     "key",
     [
         key
-        for key, row in sorted(TABLE.items())
+        for key, row in sorted(AGREEMENT_TABLE.items())
         if row["states"] <= 100_000 and key.endswith(" mft-pubsub printed")
     ],
 )
-def test_the_table(key: str, session: Any) -> None:
+def test_counts_match_agreement_table(key: str, session: Any) -> None:
     name, protocol, readings = key.split()
-    made, row = recipe(name, protocol, readings), TABLE[key]
-    found = spark.explore(made(), recipe=made, session=session, where=TWO)
-    counts = found.counts
+    make_model, row = factory_for(name, protocol, readings), AGREEMENT_TABLE[key]
+    result = engine.explore(
+        make_model(), model_factory=make_model, session=session, options=TWO_PARTITIONS
+    )
+    counts = result.counts
     assert [
         counts.states,
         counts.transitions,
@@ -223,10 +241,10 @@ def test_the_table(key: str, session: Any) -> None:
         row["quiescent"],
         row["unfair_cycles"],
     ]
-    assert found.verdicts == compiled.explore(made()).verdicts
+    assert result.verdicts == compiled.explore(make_model()).verdicts
 
 
-ASKED = (
+CHECK_ARGS = (
     "check",
     "free-crash",
     "--engine",
@@ -238,12 +256,12 @@ ASKED = (
     "--checkpoint",
     "search.d",
 )
-HERE = ("--master", "local[2]")
+LOCAL_MASTER = ("--master", "local[2]")
 
 
-def begun(*words: str, cwd: Path) -> subprocess.Popen[str]:
+def start_command(*args: str, cwd: Path) -> subprocess.Popen[str]:
     return subprocess.Popen(
-        [sys.executable, "-m", "roamcheck", *words],
+        [sys.executable, "-m", "roamcheck", *args],
         cwd=cwd,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -252,28 +270,28 @@ def begun(*words: str, cwd: Path) -> subprocess.Popen[str]:
     )
 
 
-def ended(process: subprocess.Popen[str]) -> dict[str, Any]:
+def wait_for_result(process: subprocess.Popen[str]) -> dict[str, Any]:
     out, error = process.communicate(timeout=300)
     assert process.returncode == 1, error
-    found: dict[str, Any] = json.loads(out)
-    return {name: value for name, value in found.items() if name not in ("seconds", "engine")}
+    result: dict[str, Any] = json.loads(out)
+    return {name: value for name, value in result.items() if name not in ("seconds", "engine")}
 
 
-def wait_for(depth: int, folder: Path, process: subprocess.Popen[str]) -> None:
-    until = time.monotonic() + 200
+def wait_for_depth(depth: int, folder: Path, process: subprocess.Popen[str]) -> None:
+    deadline = time.monotonic() + 200
     while (
         not [*(folder / "frontier").glob(f"{depth:05}-*")]
         and process.poll() is None
-        and time.monotonic() < until
+        and time.monotonic() < deadline
     ):
         time.sleep(0.05)
     assert process.poll() is None, process.communicate()
 
 
 @pytest.fixture(scope="module")
-def plain(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
-    return ended(
-        begun(
+def local_result(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
+    return wait_for_result(
+        start_command(
             "check",
             "free-crash",
             "--no-reduction",
@@ -285,43 +303,50 @@ def plain(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
 
 
 @pytest.fixture(scope="module")
-def standalone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Standalone]:
-    with cluster(tmp_path_factory.mktemp("cluster")) as found:
-        yield found
+def standalone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StandaloneCluster]:
+    with standalone_cluster(tmp_path_factory.mktemp("cluster")) as running:
+        yield running
 
 
 @pytest.mark.slow
-def test_with_a_driver_killed_and_resumed(plain: dict[str, Any], tmp_path: Path) -> None:
-    process = begun(*ASKED, *HERE, cwd=tmp_path)
-    wait_for(5, tmp_path / "search.d", process)
+def test_search_resumes_after_driver_is_killed(
+    local_result: dict[str, Any], tmp_path: Path
+) -> None:
+    process = start_command(*CHECK_ARGS, *LOCAL_MASTER, cwd=tmp_path)
+    wait_for_depth(5, tmp_path / "search.d", process)
     process.send_signal(signal.SIGKILL)
     process.communicate()
-    assert ended(begun(*ASKED, *HERE, "--resume", cwd=tmp_path)) == plain
+    assert (
+        wait_for_result(start_command(*CHECK_ARGS, *LOCAL_MASTER, "--resume", cwd=tmp_path))
+        == local_result
+    )
     assert [path.name for path in tmp_path.iterdir()] == ["search.d"]
 
 
 @pytest.mark.slow
-def test_with_an_executor_killed(
-    standalone: Standalone, plain: dict[str, Any], tmp_path: Path
+def test_search_survives_killed_executor(
+    standalone: StandaloneCluster, local_result: dict[str, Any], tmp_path: Path
 ) -> None:
-    process = begun(*ASKED, "--master", standalone.master, *SMALL, cwd=tmp_path)
-    wait_for(5, tmp_path / "search.d", process)
+    process = start_command(
+        *CHECK_ARGS, "--master", standalone.master, *SMALL_EXECUTORS, cwd=tmp_path
+    )
+    wait_for_depth(5, tmp_path / "search.d", process)
     executors = standalone.executors()
     assert executors
     os.kill(executors[0], signal.SIGKILL)
-    assert ended(process) == plain
+    assert wait_for_result(process) == local_result
 
 
 @pytest.mark.slow
-def test_a_cluster_needs_a_folder_that_all_see(standalone: Standalone, tmp_path: Path) -> None:
-    process = begun(
+def test_cluster_requires_a_shared_folder(standalone: StandaloneCluster, tmp_path: Path) -> None:
+    process = start_command(
         "check",
         "figure-1a",
         "--engine",
         "spark",
         "--master",
         standalone.master,
-        *SMALL,
+        *SMALL_EXECUTORS,
         cwd=tmp_path,
     )
     _, error = process.communicate(timeout=300)

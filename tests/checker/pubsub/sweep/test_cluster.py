@@ -1,6 +1,4 @@
-"""Sweeps on a standalone cluster, with a lost executor and a lost driver; under
-spark-submit with the wheel alone.  Slow: four Java processes.
-"""
+"""Sweeps on a standalone cluster: killed processes and spark-submit. Slow: starts four JVMs."""
 
 from __future__ import annotations
 
@@ -14,17 +12,17 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.pubsub.sweep.folder import Folder
+from roamcheck.checker.pubsub.sweep.folder import SweepFolder
 from roamcheck.checker.spark.gateway import find_java
-from support.spark_cluster import SMALL, Cluster, cluster
-from support.sweeps import rows
+from support.spark_cluster import SMALL_EXECUTORS, StandaloneCluster, standalone_cluster
+from support.sweeps import stable_rows
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="processes are found in /proc"),
 ]
 ROOT = Path(__file__).parents[4]
-ASKED = (
+SWEEP_ARGS = (
     "sweep",
     "bundled",
     "--protocol",
@@ -44,9 +42,9 @@ ASKED = (
 )
 
 
-def begun(*words: str, cwd: Path) -> subprocess.Popen[str]:
+def start_command(*args: str, cwd: Path) -> subprocess.Popen[str]:
     return subprocess.Popen(
-        [sys.executable, "-m", "roamcheck", *words],
+        [sys.executable, "-m", "roamcheck", *args],
         cwd=cwd,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -55,100 +53,122 @@ def begun(*words: str, cwd: Path) -> subprocess.Popen[str]:
     )
 
 
-def ended(process: subprocess.Popen[str]) -> tuple[int, str]:
-    _, told = process.communicate(timeout=400)
-    return process.returncode, told
+def wait_for_exit(process: subprocess.Popen[str]) -> tuple[int, str]:
+    _, stderr = process.communicate(timeout=400)
+    return process.returncode, stderr
 
 
-def wait_for(folder: Folder, chunks: int, process: subprocess.Popen[str]) -> None:
-    until = time.monotonic() + 200
-    while len(folder.done()) < chunks and process.poll() is None and time.monotonic() < until:
+def wait_for_chunks(folder: SweepFolder, chunks: int, process: subprocess.Popen[str]) -> None:
+    deadline = time.monotonic() + 200
+    while (
+        len(folder.finished_chunks()) < chunks
+        and process.poll() is None
+        and time.monotonic() < deadline
+    ):
         time.sleep(0.05)
     assert process.poll() is None, process.communicate()
 
 
 @pytest.fixture(scope="module")
-def plain(tmp_path_factory: pytest.TempPathFactory) -> Folder:
+def baseline(tmp_path_factory: pytest.TempPathFactory) -> SweepFolder:
     path = tmp_path_factory.mktemp("plain")
-    code, told = ended(begun(*ASKED, "--out", "out", "--master", "none", cwd=path))
-    assert code == 1, told
-    return Folder(path / "out")
+    code, stderr = wait_for_exit(
+        start_command(*SWEEP_ARGS, "--out", "out", "--master", "none", cwd=path)
+    )
+    assert code == 1, stderr
+    return SweepFolder(path / "out")
 
 
 @pytest.fixture(scope="module")
-def standalone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with cluster(tmp_path_factory.mktemp("cluster")) as found:
-        yield found
+def standalone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StandaloneCluster]:
+    with standalone_cluster(tmp_path_factory.mktemp("cluster")) as running:
+        yield running
 
 
-def test_with_an_executor_killed_in_the_middle(
-    standalone: Cluster, plain: Folder, tmp_path: Path
+def test_sweep_survives_killed_executor(
+    standalone: StandaloneCluster, baseline: SweepFolder, tmp_path: Path
 ) -> None:
     process, folder = (
-        begun(*ASKED, "--out", "out", "--master", standalone.master, *SMALL, cwd=tmp_path),
-        Folder(tmp_path / "out"),
+        start_command(
+            *SWEEP_ARGS,
+            "--out",
+            "out",
+            "--master",
+            standalone.master,
+            *SMALL_EXECUTORS,
+            cwd=tmp_path,
+        ),
+        SweepFolder(tmp_path / "out"),
     )
-    wait_for(folder, 3, process)
+    wait_for_chunks(folder, 3, process)
     executors = standalone.executors()
     assert executors
     os.kill(executors[0], signal.SIGKILL)
-    code, told = ended(process)
-    assert code == 1, told
-    assert told == ""
-    assert rows(folder) == rows(plain)
+    code, stderr = wait_for_exit(process)
+    assert code == 1, stderr
+    assert stderr == ""
+    assert stable_rows(folder) == stable_rows(baseline)
     assert [path.name for path in tmp_path.iterdir()] == ["out"]
 
 
 @pytest.mark.parametrize("local", [True, False])
-def test_with_a_driver_killed_and_resumed(
-    local: bool, standalone: Cluster, plain: Folder, tmp_path: Path
+def test_sweep_resumes_after_driver_is_killed(
+    local: bool, standalone: StandaloneCluster, baseline: SweepFolder, tmp_path: Path
 ) -> None:
-    where = ("--master", "local[2]") if local else ("--master", standalone.master, *SMALL)
-    process, folder = begun(*ASKED, "--out", "out", *where, cwd=tmp_path), Folder(tmp_path / "out")
-    wait_for(folder, 3, process)
+    master_args = (
+        ("--master", "local[2]") if local else ("--master", standalone.master, *SMALL_EXECUTORS)
+    )
+    process, folder = (
+        start_command(*SWEEP_ARGS, "--out", "out", *master_args, cwd=tmp_path),
+        SweepFolder(tmp_path / "out"),
+    )
+    wait_for_chunks(folder, 3, process)
     process.send_signal(signal.SIGKILL)
     process.communicate()
-    kept = {
+    mtimes = {
         name: (folder.path / "jobs" / f"{name}.parquet").stat().st_mtime_ns
-        for name in folder.done()[:3]
+        for name in folder.finished_chunks()[:3]
     }
-    code, told = ended(begun(*ASKED, "--out", "out", *where, "--resume", cwd=tmp_path))
-    assert code == 1, told
-    assert {
-        name: (folder.path / "jobs" / f"{name}.parquet").stat().st_mtime_ns for name in kept
-    } == kept
-    assert rows(folder) == rows(plain)
-
-
-def test_an_interrupt_keeps_what_is_finished(plain: Folder, tmp_path: Path) -> None:
-    process, folder = (
-        begun(*ASKED, "--out", "out", "--master", "local[2]", cwd=tmp_path),
-        Folder(tmp_path / "out"),
+    code, stderr = wait_for_exit(
+        start_command(*SWEEP_ARGS, "--out", "out", *master_args, "--resume", cwd=tmp_path)
     )
-    wait_for(folder, 2, process)
+    assert code == 1, stderr
+    assert {
+        name: (folder.path / "jobs" / f"{name}.parquet").stat().st_mtime_ns for name in mtimes
+    } == mtimes
+    assert stable_rows(folder) == stable_rows(baseline)
+
+
+def test_interrupt_keeps_finished_chunks(baseline: SweepFolder, tmp_path: Path) -> None:
+    process, folder = (
+        start_command(*SWEEP_ARGS, "--out", "out", "--master", "local[2]", cwd=tmp_path),
+        SweepFolder(tmp_path / "out"),
+    )
+    wait_for_chunks(folder, 2, process)
     process.send_signal(signal.SIGINT)
-    code, told = ended(process)
-    assert (code, told) == (
+    code, stderr = wait_for_exit(process)
+    assert (code, stderr) == (
         130,
         "roamcheck: interrupted; what is finished is kept, and --resume goes on from there\n",
     )
-    assert folder.done()
+    assert folder.finished_chunks()
     assert not list(folder.path.glob("*/.*"))
     assert (
-        ended(begun(*ASKED, "--out", "out", "--master", "none", "--resume", cwd=tmp_path))[0] == 1
+        wait_for_exit(
+            start_command(*SWEEP_ARGS, "--out", "out", "--master", "none", "--resume", cwd=tmp_path)
+        )[0]
+        == 1
     )
-    assert rows(folder) == rows(plain)
+    assert stable_rows(folder) == stable_rows(baseline)
 
 
-def test_under_spark_submit_with_the_wheel_alone(
-    standalone: Cluster, plain: Folder, tmp_path: Path
+def test_sweep_runs_under_spark_submit_from_a_wheel(
+    standalone: StandaloneCluster, baseline: SweepFolder, tmp_path: Path
 ) -> None:
-    """Run by a Python that finds everything but roamcheck, which comes from
-    the wheel to driver and executors alike.
-    """
+    """The installed roamcheck is hidden, so driver and executors must import the wheel."""
     import pyspark
 
-    ran = subprocess.run(
+    process = subprocess.run(
         [
             sys.executable,
             "-m",
@@ -165,23 +185,23 @@ def test_under_spark_submit_with_the_wheel_alone(
         text=True,
         check=False,
     )
-    assert ran.returncode == 0, ran.stderr
+    assert process.returncode == 0, process.stderr
     (wheel,) = tmp_path.glob("*.whl")
     (tmp_path / "run.py").write_text(
         "import roamcheck\nprint(roamcheck.__file__, flush=True)\nfrom roamcheck.app.cli import"
         " main\nmain()\n"
     )
-    (tmp_path / "blind").mkdir()
-    (tmp_path / "blind" / "sitecustomize.py").write_text(BLIND)
+    (tmp_path / "site").mkdir()
+    (tmp_path / "site" / "sitecustomize.py").write_text(HIDE_EDITABLE_INSTALL)
     environment = {
         **os.environ,
         "JAVA_HOME": str(Path(find_java()).resolve().parent.parent),
-        "PYTHONPATH": str(tmp_path / "blind"),
+        "PYTHONPATH": str(tmp_path / "site"),
         "PYSPARK_PYTHON": sys.executable,
         "PYSPARK_DRIVER_PYTHON": sys.executable,
         "SPARK_LOCAL_IP": "127.0.0.1",
     }
-    ran = subprocess.run(
+    process = subprocess.run(
         [
             "bash",
             str(Path(pyspark.__file__).parent / "bin" / "spark-submit"),
@@ -194,9 +214,9 @@ def test_under_spark_submit_with_the_wheel_alone(
             "--conf",
             "spark.executor.memory=512m",
             "--conf",
-            f"spark.executorEnv.PYTHONPATH={tmp_path / 'blind'}",
+            f"spark.executorEnv.PYTHONPATH={tmp_path / 'site'}",
             str(tmp_path / "run.py"),
-            *ASKED,
+            *SWEEP_ARGS,
             "--out",
             str(tmp_path / "out"),
         ],
@@ -207,13 +227,13 @@ def test_under_spark_submit_with_the_wheel_alone(
         check=False,
         timeout=500,
     )
-    assert f"{wheel.name}/roamcheck/__init__.py" in ran.stdout, ran.stderr[-3000:]
-    assert ran.returncode == 1, ran.stderr[-3000:]
-    assert rows(Folder(tmp_path / "out")) == rows(plain)
+    assert f"{wheel.name}/roamcheck/__init__.py" in process.stdout, process.stderr[-3000:]
+    assert process.returncode == 1, process.stderr[-3000:]
+    assert stable_rows(SweepFolder(tmp_path / "out")) == stable_rows(baseline)
 
 
-BLIND = """
+HIDE_EDITABLE_INSTALL = """
 import sys
 
-sys.path[:] = [place for place in sys.path if "editable" not in place]
+sys.path[:] = [entry for entry in sys.path if "editable" not in entry]
 """

@@ -1,4 +1,4 @@
-"""Sweeps without Spark: which jobs there are, what their rows say, and what a folder allows."""
+"""Sweeps without Spark: job planning, result rows, the output folder and the commands."""
 
 from __future__ import annotations
 
@@ -19,37 +19,37 @@ import pytest
 
 from roamcheck import check
 from roamcheck.app.cli import main
-from roamcheck.app.commands.sweep_report import tell_verdicts
+from roamcheck.app.commands.sweep_report import print_verdicts
 from roamcheck.checker.files import FileError
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.random_scenarios import Bounds
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.pubsub.sweep import jobs as planning
-from roamcheck.checker.pubsub.sweep.driver import outcomes
-from roamcheck.checker.pubsub.sweep.folder import Folder
+from roamcheck.checker.pubsub.sweep.driver import count_outcomes
+from roamcheck.checker.pubsub.sweep.folder import SweepFolder
 from roamcheck.checker.pubsub.sweep.jobs import (
     Axes,
-    Budget,
     Job,
+    JobLimits,
     Radio,
     Source,
-    chunks,
-    question_data,
-    question_from,
-    questions,
-    to_radio,
+    config_from_json,
+    config_to_json,
+    make_chunks,
+    make_jobs,
+    parse_radio,
 )
-from roamcheck.checker.pubsub.sweep.sources import generated, named
-from roamcheck.checker.pubsub.sweep.worker import Done, do
+from roamcheck.checker.pubsub.sweep.sources import generate_sources, load_sources
+from roamcheck.checker.pubsub.sweep.worker import JobResult, execute_job
 from roamcheck.checker.pubsub.trace_format import loads
 from roamcheck.spec.errors import (
     UsageError,
 )
 from support.ideal_world import ideal_config
 from support.recordings import replay_parsed
-from support.sweeps import AXES, BUDGET, rows, small_jobs, swept
+from support.sweeps import AXES, LIMITS, small_jobs, stable_rows, sweep_into
 
-NAMES = (
+SWEEP_ARGS = (
     "figure-1b",
     "child-above-parent",
     "--readings",
@@ -63,78 +63,76 @@ NAMES = (
 )
 
 
-def roamcheck(*words: str, cwd: Path, **more: object) -> subprocess.CompletedProcess[str]:
+def run_subprocess(*args: str, cwd: Path, **options: object) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, "-m", "roamcheck", *words],
+        [sys.executable, "-m", "roamcheck", *args],
         capture_output=True,
         text=True,
         cwd=cwd,
         check=False,
-        **more,
+        **options,
     )  # type: ignore[call-overload,no-any-return]
 
 
-Here = Callable[..., tuple[int, str, str]]
+RunCli = Callable[..., tuple[int, str, str]]
 
 
 @pytest.fixture
-def here(
+def cli(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> Here:
-    """Calls the program in this process, in a folder of its own: exit
-    code, standard output and standard error.
-    """
+) -> RunCli:
+    """Return a function that runs the CLI in `tmp_path` and returns (code, stdout, stderr)."""
     monkeypatch.chdir(tmp_path)
 
-    def call(*words: str) -> tuple[int, str, str]:
-        monkeypatch.setattr(sys, "argv", ["roamcheck", *words])
-        with pytest.raises(SystemExit) as done:
+    def call(*args: str) -> tuple[int, str, str]:
+        monkeypatch.setattr(sys, "argv", ["roamcheck", *args])
+        with pytest.raises(SystemExit) as caught:
             main()
-        told = capsys.readouterr()
-        return int(done.value.code or 0), told.out, told.err
+        output = capsys.readouterr()
+        return int(caught.value.code or 0), output.out, output.err
 
     return call
 
 
 @pytest.fixture(scope="module")
-def folder(tmp_path_factory: pytest.TempPathFactory) -> Folder:
-    """A small sweep, done."""
-    return swept(tmp_path_factory.mktemp("sweep") / "out", small_jobs())
+def folder(tmp_path_factory: pytest.TempPathFactory) -> SweepFolder:
+    """The folder of a small finished sweep."""
+    return sweep_into(tmp_path_factory.mktemp("sweep") / "out", small_jobs())
 
 
-# ---- which jobs there are ------------------------------------------------------------------------
+# ---- job planning --------------------------------------------------------------------------------
 
 
 def test_each_combination_is_a_job() -> None:
-    found = list(questions(named(["figure-1b"]), AXES))
-    assert [job.number for job in found] == list(range(8))
-    asked = [
+    jobs = list(make_jobs(load_sources(["figure-1b"]), AXES))
+    assert [job.number for job in jobs] == list(range(8))
+    combinations = [
         (
-            job.question.protocol,
+            job.config.protocol,
             job.readings,
-            job.question.assume.radio,
-            job.question.scenario.free.losses,
+            job.config.assume.radio,
+            job.config.scenario.free.losses,
         )
-        for job in found
-        if job.question
+        for job in jobs
+        if job.config
     ]
-    assert len({*asked}) == 8
-    assert ("phoenix", "amended", "silent", 1) in asked
+    assert len({*combinations}) == 8
+    assert ("phoenix", "amended", "silent", 1) in combinations
 
 
-def test_the_same_question_is_asked_once() -> None:
-    twice = [*named(["figure-1b"]), *named(["figure-1b"])]
-    assert len(list(questions(twice, Axes(readings=(None, "printed"))))) == 1
-    assert len(list(questions(twice, Axes(readings=(None, "amended"))))) == 2
+def test_duplicate_configurations_become_one_job() -> None:
+    twice = [*load_sources(["figure-1b"]), *load_sources(["figure-1b"])]
+    assert len(list(make_jobs(twice, Axes(readings=(None, "printed"))))) == 1
+    assert len(list(make_jobs(twice, Axes(readings=(None, "amended"))))) == 2
 
 
-def test_a_file_that_fixes_its_losses_is_asked_under_those_alone() -> None:
-    (only,) = questions(
-        named(["loss-detected"]), Axes(radios=(Radio("reliable", 0), Radio("silent", 2)))
+def test_scenario_with_own_losses_ignores_radio_axis() -> None:
+    (job,) = make_jobs(
+        load_sources(["loss-detected"]), Axes(radios=(Radio("reliable", 0), Radio("silent", 2)))
     )
-    assert only.question is not None
-    assert only.question.assume.radio == "detected"
-    assert only.question.scenario.free.losses == load_scenario("loss-detected").free.losses
+    assert job.config is not None
+    assert job.config.assume.radio == "detected"
+    assert job.config.scenario.free.losses == load_scenario("loss-detected").free.losses
 
 
 @pytest.mark.parametrize(
@@ -145,8 +143,8 @@ def test_a_file_that_fixes_its_losses_is_asked_under_those_alone() -> None:
         ("silent:12", Radio("silent", 12)),
     ],
 )
-def test_a_radio_is_read(text: str, radio: Radio) -> None:
-    assert to_radio(text) == radio
+def test_radio_option_round_trips(text: str, radio: Radio) -> None:
+    assert parse_radio(text) == radio
     assert str(radio) == text
 
 
@@ -164,50 +162,50 @@ def test_a_radio_is_read(text: str, radio: Radio) -> None:
         "detected:²",
     ],
 )
-def test_what_is_no_radio_is_refused(text: str) -> None:
+def test_invalid_radio_option_is_rejected(text: str) -> None:
     with pytest.raises(UsageError, match=r"write reliable, detected:N or silent:N"):
-        to_radio(text)
+        parse_radio(text)
 
 
-def test_a_question_is_data_and_back() -> None:
+def test_configuration_round_trips_through_json() -> None:
     for job in small_jobs():
-        if job.question is not None:
+        if job.config is not None:
             assert (
-                question_from(json.loads(json.dumps(question_data(job.question)))) == job.question
+                config_from_json(json.loads(json.dumps(config_to_json(job.config)))) == job.config
             )
 
 
-def test_a_jobs_name_depends_on_what_is_asked_and_how_far_it_goes() -> None:
+def test_job_id_depends_only_on_configuration_and_limits() -> None:
     job, other = small_jobs()[:2]
     names = {
-        job.name(BUDGET),
-        other.name(BUDGET),
-        job.name(Budget(max_states=151)),
-        job.with_seed(0).name(BUDGET),
-        job.with_seed(1).name(BUDGET),
-        job.with_seed(0).name(Budget(examples=21)),
+        job.name(LIMITS),
+        other.name(LIMITS),
+        job.name(JobLimits(max_states=151)),
+        job.with_seed(0).name(LIMITS),
+        job.with_seed(1).name(LIMITS),
+        job.with_seed(0).name(JobLimits(examples=21)),
     }
     assert len(names) == 6
-    assert job.name(BUDGET) == Job(99, "elsewhere.toml", job.question).name(
-        Budget(max_states=150, seeds=(7,))
+    assert job.name(LIMITS) == Job(99, "elsewhere.toml", job.config).name(
+        JobLimits(max_states=150, seeds=(7,))
     )
 
 
 def test_chunks_hold_every_job_once_and_the_costly_ones_come_first() -> None:
-    jobs = list(questions(named(["bundled"]), AXES))
-    found = chunks(jobs, Budget())
-    assert Counter(job.number for chunk in found for job in chunk) == Counter(range(len(jobs)))
-    costs = [sum(planning.cost(job, Budget()) for job in chunk) for chunk in found]
-    alone = [planning.cost(chunk[0], Budget()) for chunk in found]
-    assert alone == sorted(alone, reverse=True)
-    assert len(found) > 20
-    assert max(costs[:-1]) <= planning.LARGEST + max(alone)
-    assert found == chunks(reversed(jobs), Budget())
+    jobs = list(make_jobs(load_sources(["bundled"]), AXES))
+    planned = make_chunks(jobs, JobLimits())
+    assert Counter(job.number for chunk in planned for job in chunk) == Counter(range(len(jobs)))
+    costs = [sum(planning.estimate_seconds(job, JobLimits()) for job in chunk) for chunk in planned]
+    first_job_costs = [planning.estimate_seconds(chunk[0], JobLimits()) for chunk in planned]
+    assert first_job_costs == sorted(first_job_costs, reverse=True)
+    assert len(planned) > 20
+    assert max(costs[:-1]) <= planning.MAX_CHUNK_SECONDS + max(first_job_costs)
+    assert planned == make_chunks(reversed(jobs), JobLimits())
 
 
 def test_hypothesis_draws_the_same_scenarios_for_the_same_seed() -> None:
     def drawn(seed: int) -> list[Source]:
-        return list(generated(Bounds(12), seed, ["mft-pubsub", "phoenix"]))
+        return list(generate_sources(Bounds(12), seed, ["mft-pubsub", "phoenix"]))
 
     assert drawn(3) == drawn(3)
     assert drawn(3) != drawn(4)
@@ -215,31 +213,31 @@ def test_hypothesis_draws_the_same_scenarios_for_the_same_seed() -> None:
         f"generated-{k:06}" for k in range(1, 13)
     ]
     assert all(not source.scenario.free.broker_moves for source in drawn(3) if source.scenario), (
-        "phoenix knows no moves of brokers"
+        "phoenix does not support broker moves"
     )
 
 
-# ---- what the rows say ---------------------------------------------------------------------------
+# ---- result rows ---------------------------------------------------------------------------------
 
 
-def test_rows_say_what_check_says(folder: Folder) -> None:
+def test_rows_match_check_results(folder: SweepFolder) -> None:
     jobs = {job.number: job for job in small_jobs()}
     seen = Counter[str]()
-    for row in rows(folder)["jobs"]:
-        asked = jobs[row["number"]].question
-        if row["seed"] is not None or asked is None or not row["complete"]:
+    for row in stable_rows(folder)["jobs"]:
+        config = jobs[row["number"]].config
+        if row["seed"] is not None or config is None or not row["complete"]:
             continue
-        given = check(scenario_system(asked), reduce=False)
+        result = check(scenario_system(config), reduce=False)
         assert [(v["property"], v["verdict"], v["length"]) for v in row["verdicts"]] == [
             (
                 name,
-                given[name].status,
+                result[name].status,
                 verdict.counterexample.length if hasattr(verdict, "counterexample") else None,
             )
-            for name, verdict in given.verdicts.items()
+            for name, verdict in result.verdicts.items()
         ]
-        if given.model is not None:
-            counts = given.stats
+        if result.model is not None:
+            counts = result.stats
             assert (row["states"], row["transitions"], row["depth"], row["quiescent"]) == (
                 counts.states,
                 counts.transitions,
@@ -250,9 +248,9 @@ def test_rows_say_what_check_says(folder: Folder) -> None:
     assert seen.keys() == {"holds", "violated", "not-applicable"}
 
 
-def test_what_exceeds_the_budget_is_searched_by_each_seed(folder: Folder) -> None:
-    explored = {row["number"]: row for row in rows(folder)["jobs"] if row["seed"] is None}
-    searched = [row for row in rows(folder)["jobs"] if row["seed"] is not None]
+def test_jobs_over_state_limit_are_searched_once_per_seed(folder: SweepFolder) -> None:
+    explored = {row["number"]: row for row in stable_rows(folder)["jobs"] if row["seed"] is None}
+    searched = [row for row in stable_rows(folder)["jobs"] if row["seed"] is not None]
     unfinished = [
         number
         for number, row in explored.items()
@@ -263,29 +261,29 @@ def test_what_exceeds_the_budget_is_searched_by_each_seed(folder: Folder) -> Non
         (number, seed) for number in unfinished for seed in (0, 1)
     ]
     assert {row["engine"] for row in searched} == {"swarm"}
-    assert all(0 < row["runs"] <= BUDGET.examples for row in searched)
-    assert all(explored[number]["states"] >= BUDGET.max_states for number in unfinished)
+    assert all(0 < row["runs"] <= LIMITS.examples for row in searched)
+    assert all(explored[number]["states"] >= LIMITS.max_states for number in unfinished)
 
 
-def test_each_violation_has_a_row_whose_trace_replays(folder: Folder) -> None:
-    found = rows(folder)
+def test_each_violation_has_a_row_whose_trace_replays(folder: SweepFolder) -> None:
+    tables = stable_rows(folder)
     expected = Counter(
-        {row["job"]: row["violations"] for row in found["jobs"] if row["violations"]}
+        {row["job"]: row["violations"] for row in tables["jobs"] if row["violations"]}
     )
-    assert Counter(row["job"] for row in found["violations"]) == expected
-    for row in found["violations"]:
-        again = replay_parsed(loads(row["trace"], "trace"))
-        assert (again.property, again.length) == (row["property"], row["length"])
-    assert {row["engine"] for row in found["violations"]} == {"tabled", "swarm"}
+    assert Counter(row["job"] for row in tables["violations"]) == expected
+    for row in tables["violations"]:
+        replayed = replay_parsed(loads(row["trace"], "trace"))
+        assert (replayed.property, replayed.length) == (row["property"], row["length"])
+    assert {row["engine"] for row in tables["violations"]} == {"tabled", "swarm"}
 
 
 @pytest.mark.integration
-def test_lines_are_those_that_the_explored_states_pass(folder: Folder) -> None:
-    for row in rows(folder)["jobs"]:
+def test_rows_list_covered_pseudocode_lines(folder: SweepFolder) -> None:
+    for row in stable_rows(folder)["jobs"]:
         assert bool(row["lines"]) == (row["states"] is not None)
     lines = {
         line
-        for row in rows(folder)["jobs"]
+        for row in stable_rows(folder)["jobs"]
         if row["protocol"] == "mft-pubsub"
         for line in row["lines"]
     }
@@ -294,149 +292,149 @@ def test_lines_are_those_that_the_explored_states_pass(folder: Folder) -> None:
     )
 
 
-def test_a_file_that_is_no_scenario_is_a_row_of_its_own(folder: Folder) -> None:
-    (row,) = (row for row in rows(folder)["jobs"] if row["place"] == "bad.toml")
+def test_invalid_scenario_file_gets_an_error_row(folder: SweepFolder) -> None:
+    (row,) = (row for row in stable_rows(folder)["jobs"] if row["place"] == "bad.toml")
     assert (row["outcome"], row["error"], row["protocol"]) == (
         "error",
         "bad.toml:1: not TOML; see there",
         None,
     )
-    assert outcomes(folder).refused == [("bad.toml", "bad.toml:1: not TOML; see there")]
+    assert count_outcomes(folder).rejected == [("bad.toml", "bad.toml:1: not TOML; see there")]
 
 
-def test_a_defect_is_an_error_of_the_job_and_the_rest_go_on(
+def test_internal_error_becomes_an_error_row(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     from roamcheck.checker.pubsub.sweep import worker
 
     def broken(*_: object, **__: object) -> None:
-        raise AssertionError("so it is")
+        raise AssertionError("injected bug")
 
     monkeypatch.setattr(worker, "check_system", broken)
-    done = do(small_jobs()[0], BUDGET)
-    assert (done.job["outcome"], done.job["error"]) == (
+    result = execute_job(small_jobs()[0], LIMITS)
+    assert (result.job["outcome"], result.job["error"]) == (
         "error",
-        "roamcheck failed: AssertionError: so it is",
+        "roamcheck failed: AssertionError: injected bug",
     )
 
 
-# ---- what a folder allows ------------------------------------------------------------------------
+# ---- the output folder ---------------------------------------------------------------------------
 
 
-def test_another_sweep_is_refused(folder: Folder) -> None:
+def test_folder_of_a_different_sweep_is_rejected(folder: SweepFolder) -> None:
     with pytest.raises(
         FileError, match=r"holds another sweep \(its test is 1, here it is 2\); name another folder"
     ):
-        folder.begin({"test": 2}, small_jobs(), True)
+        folder.prepare({"test": 2}, small_jobs(), True)
     with pytest.raises(
         FileError,
         match=r"holds another sweep \(its checksum of the scenarios is",
     ):
-        folder.begin({"test": 1}, small_jobs()[1:], True)
+        folder.prepare({"test": 1}, small_jobs()[1:], True)
     with pytest.raises(FileError, match=r"holds this sweep already; pass --resume"):
-        folder.begin({"test": 1}, small_jobs(), False)
+        folder.prepare({"test": 1}, small_jobs(), False)
 
 
-def test_a_folder_of_something_else_is_refused(tmp_path: Path) -> None:
+def test_unrelated_non_empty_folder_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "letter.txt").write_text("dear")
     with pytest.raises(FileError, match=r"not empty, and no folder of a sweep"):
-        Folder(tmp_path).begin({}, [], False)
+        SweepFolder(tmp_path).prepare({}, [], False)
     assert [path.name for path in tmp_path.iterdir()] == ["letter.txt"]
 
 
-def failing_at(count: int, error: BaseException) -> Callable[[Job, Budget], Done]:
-    left = [count]
+def failing_at(count: int, error: BaseException) -> Callable[[Job, JobLimits], JobResult]:
+    remaining = [count]
 
-    def answer(job: Job, budget: Budget) -> Done:
-        left[0] -= 1
-        if not left[0]:
+    def execute(job: Job, limits: JobLimits) -> JobResult:
+        remaining[0] -= 1
+        if not remaining[0]:
             raise error
-        return do(job, budget)
+        return execute_job(job, limits)
 
-    return answer
+    return execute
 
 
 @pytest.mark.parametrize(
     "error", [KeyboardInterrupt(), OSError(errno.ENOSPC, "No space left on device"), MemoryError()]
 )
 @pytest.mark.integration
-def test_what_is_done_is_not_done_again(
-    error: BaseException, folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_resume_skips_finished_chunks(
+    error: BaseException, folder: SweepFolder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(planning, "MOST", 2)
+    monkeypatch.setattr(planning, "MAX_CHUNK_JOBS", 2)
     with pytest.raises(type(error)):
-        swept(tmp_path / "out", small_jobs(), answer=failing_at(8, error))
-    finished = [row["job"] for row in Folder(tmp_path / "out").rows("jobs")]
-    assert len(finished) == 6, "three chunks of two jobs; what was half done has left nothing"
-    again: list[str] = []
+        sweep_into(tmp_path / "out", small_jobs(), execute=failing_at(8, error))
+    finished = [row["job"] for row in SweepFolder(tmp_path / "out").rows("jobs")]
+    assert len(finished) == 6, "three chunks of two jobs; the interrupted chunk leaves no rows"
+    executed: list[str] = []
 
-    def noted(job: Job, budget: Budget) -> Done:
-        again.append(job.name(budget))
-        return do(job, budget)
+    def record_and_execute(job: Job, limits: JobLimits) -> JobResult:
+        executed.append(job.name(limits))
+        return execute_job(job, limits)
 
-    resumed = swept(tmp_path / "out", small_jobs(), answer=noted, resume=True)
-    assert not {*finished} & {*again}
-    assert rows(resumed) == rows(folder)
+    resumed = sweep_into(tmp_path / "out", small_jobs(), execute=record_and_execute, resume=True)
+    assert not {*finished} & {*executed}
+    assert stable_rows(resumed) == stable_rows(folder)
 
 
 @pytest.mark.integration
 def test_violations_without_their_jobs_are_removed_at_resume(
-    folder: Folder, tmp_path: Path
+    folder: SweepFolder, tmp_path: Path
 ) -> None:
-    mine = swept(tmp_path / "out", small_jobs())
-    name = next(path.stem for path in sorted((mine.path / "violations").iterdir()))
-    (mine.path / "jobs" / f"{name}.parquet").unlink()
-    (mine.path / "jobs" / f".{name}.parquet.4711").write_text("half")
-    mine.tidy()
-    assert not (mine.path / "violations" / f"{name}.parquet").exists()
-    assert not list(mine.path.glob("jobs/.*"))
-    assert rows(swept(mine.path, small_jobs(), resume=True)) == rows(folder)
+    damaged = sweep_into(tmp_path / "out", small_jobs())
+    name = next(path.stem for path in sorted((damaged.path / "violations").iterdir()))
+    (damaged.path / "jobs" / f"{name}.parquet").unlink()
+    (damaged.path / "jobs" / f".{name}.parquet.4711").write_text("half")
+    damaged.remove_partial_files()
+    assert not (damaged.path / "violations" / f"{name}.parquet").exists()
+    assert not list(damaged.path.glob("jobs/.*"))
+    assert stable_rows(sweep_into(damaged.path, small_jobs(), resume=True)) == stable_rows(folder)
 
 
 # ---- the command ---------------------------------------------------------------------------------
 
 
-def test_the_command_in_one_process(tmp_path: Path, here: Here) -> None:
+def test_sweep_command_runs_and_resumes_without_spark(tmp_path: Path, cli: RunCli) -> None:
     (tmp_path / "mine").mkdir()
-    (tmp_path / "mine" / "good.toml").write_text(_text("client-there-and-back"))
+    (tmp_path / "mine" / "good.toml").write_text(bundled_text("client-there-and-back"))
     (tmp_path / "mine" / "worse.toml").write_text('format = "roamcheck-scenario/1"\nname = 3\n')
-    budget = ("--max-states", "150", "--seeds", "1", "--examples", "10")
-    words = (
+    limits = ("--max-states", "150", "--seeds", "1", "--examples", "10")
+    args = (
         "sweep",
         "mine",
-        *NAMES,
+        *SWEEP_ARGS,
         "--out",
         "out",
         "--world",
         "ideal",
         "--master",
         "none",
-        *budget,
+        *limits,
     )
-    code, told, _ = here(*words, "--json", "-")
-    assert code == 2, "a bad file comes first"
-    total = json.loads(told)
+    code, stdout, _ = cli(*args, "--json", "-")
+    assert code == 2, "bad input takes priority over violations"
+    total = json.loads(stdout)
     assert total["questions"] == 13
     assert total["complete"]
     assert total["refused"][0]["file"] == "mine/worse.toml"
     assert total["explored"] == {"error": 1, "holds": 4, "violated": 8}
     assert sorted(path.name for path in tmp_path.iterdir()) == ["mine", "out"]
-    code, _, said = here(*words)
+    code, _, stderr = cli(*args)
     assert code == 2
-    assert "out: holds this sweep already; pass --resume" in said
-    code, told, said = here(*words, "--resume")
+    assert "out: holds this sweep already; pass --resume" in stderr
+    code, stdout, stderr = cli(*args, "--resume")
     assert code == 2
-    assert "13 questions, 13 explored" in told
-    assert "mine/worse.toml:2" in said
+    assert "13 questions, 13 explored" in stdout
+    assert "mine/worse.toml:2" in stderr
     manifest = tmp_path / "out" / "sweep.json"
     manifest.write_text(re.sub(r"sources \w+", "sources 0123", manifest.read_text()))
-    code, _, said = here(*words, "--resume")
+    code, _, stderr = cli(*args, "--resume")
     assert code == 2
-    assert "its results are not reused" in said
+    assert "its results are not reused" in stderr
 
 
-def test_scenarios_are_enumerated_and_drawn(here: Here, tmp_path: Path) -> None:
-    budget = (
+def test_sweep_accepts_enumerated_and_generated_scenarios(cli: RunCli, tmp_path: Path) -> None:
+    limits = (
         "--max-states",
         "60",
         "--seeds",
@@ -462,33 +460,33 @@ def test_scenarios_are_enumerated_and_drawn(here: Here, tmp_path: Path) -> None:
         "--kinds",
         "client-move",
     )
-    code, told, _ = here("sweep", "--enumerate", *bounds, "--out", "all", *budget)
+    code, stdout, _ = cli("sweep", "--enumerate", *bounds, "--out", "all", *limits)
     assert code in (0, 1)
-    assert json.loads(told)["questions"] == len(list(enumerated_with(bounds)))
-    code, told, _ = here(
-        "sweep", "--generate", "6", "--brokers", "3", "--seed", "5", "--out", "some", *budget
+    assert json.loads(stdout)["questions"] == len(list(enumerated_with(bounds)))
+    code, stdout, _ = cli(
+        "sweep", "--generate", "6", "--brokers", "3", "--seed", "5", "--out", "some", *limits
     )
     assert code in (0, 1, 3)
-    total = json.loads(told)
+    total = json.loads(stdout)
     assert 0 < total["questions"] <= 6
-    drawn = {row["scenario"] for row in Folder(tmp_path / "some").rows("jobs")}
+    drawn = {row["scenario"] for row in SweepFolder(tmp_path / "some").rows("jobs")}
     assert {name.rpartition("-")[0] for name in drawn} == {"generated"}
 
 
 def enumerated_with(bounds: tuple[str, ...]) -> list[str]:
-    """What `scenarios --enumerate` lists."""
-    ran = roamcheck("scenarios", "--enumerate", *bounds, cwd=Path.cwd())
-    return ran.stdout.splitlines()
+    """Return the output lines of `scenarios --enumerate`."""
+    process = run_subprocess("scenarios", "--enumerate", *bounds, cwd=Path.cwd())
+    return process.stdout.splitlines()
 
 
-def _text(name: str) -> str:
+def bundled_text(name: str) -> str:
     from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 
     return bundled_scenarios()[name]
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("args", "message"),
     [
         (
             ("figure-1c", "--out", "out"),
@@ -507,53 +505,51 @@ def _text(name: str) -> str:
         (("empty", "--out", "out"), "empty: no .toml file is in this folder"),
     ],
 )
-def test_bad_input_is_one_line(
-    words: tuple[str, ...], said: str, tmp_path: Path, here: Here
+def test_bad_input_is_reported_in_one_line(
+    args: tuple[str, ...], message: str, tmp_path: Path, cli: RunCli
 ) -> None:
     (tmp_path / "empty").mkdir()
-    code, _, told = here("sweep", *words)
+    code, _, errors = cli("sweep", *args)
     assert code == 2
-    assert said in told
-    assert told.count("\n") == 1, told
+    assert message in errors
+    assert errors.count("\n") == 1, errors
 
 
-def test_a_damaged_file_is_told_and_done_again_when_it_is_deleted(
-    tmp_path: Path, here: Here
-) -> None:
-    words = ("sweep", *NAMES, "--out", "out", "--master", "none", "--resume")
-    assert here(*words)[0] == 1
-    before = rows(Folder(tmp_path / "out"))
+def test_corrupt_chunk_is_reported_and_rerun_once_deleted(tmp_path: Path, cli: RunCli) -> None:
+    args = ("sweep", *SWEEP_ARGS, "--out", "out", "--master", "none", "--resume")
+    assert cli(*args)[0] == 1
+    before = stable_rows(SweepFolder(tmp_path / "out"))
     damaged = sorted((tmp_path / "out" / "jobs").iterdir())[0]
     damaged.write_bytes(damaged.read_bytes()[:-9])
-    code, _, said = here(*words)
+    code, _, stderr = cli(*args)
     assert code == 2
-    assert f"{damaged.name}: no sound Parquet file" in said
+    assert f"{damaged.name}: no sound Parquet file" in stderr
     damaged.unlink()
-    assert here(*words)[0] == 1
-    assert rows(Folder(tmp_path / "out")) == before
+    assert cli(*args)[0] == 1
+    assert stable_rows(SweepFolder(tmp_path / "out")) == before
 
 
 @pytest.mark.integration
-def test_a_full_disk_is_told_and_nothing_is_half_written(tmp_path: Path) -> None:
-    words = ("sweep", *NAMES, "--out", "out", "--master", "none")
+def test_full_disk_is_reported_and_leaves_no_partial_files(tmp_path: Path) -> None:
+    args = ("sweep", *SWEEP_ARGS, "--out", "out", "--master", "none")
 
     def small_files() -> None:
         resource.setrlimit(resource.RLIMIT_FSIZE, (9_000, 9_000))
 
-    ran = roamcheck(*words, cwd=tmp_path, preexec_fn=small_files)
-    assert ran.returncode == 3, ran.stderr
-    assert "the sweep ended early" in ran.stderr
+    process = run_subprocess(*args, cwd=tmp_path, preexec_fn=small_files)
+    assert process.returncode == 3, process.stderr
+    assert "the sweep ended early" in process.stderr
     assert (
         "cannot be written: File too large; what is finished is kept, and --resume goes on from"
-        " there" in ran.stderr
+        " there" in process.stderr
     )
     assert not list((tmp_path / "out").glob("*/.*"))
-    assert roamcheck(*words, "--resume", cwd=tmp_path).returncode == 1
+    assert run_subprocess(*args, "--resume", cwd=tmp_path).returncode == 1
 
 
 @pytest.mark.integration
-def test_a_kill_loses_what_is_in_flight_alone(tmp_path: Path) -> None:
-    words = (
+def test_kill_loses_only_unfinished_chunks(tmp_path: Path) -> None:
+    args = (
         "sweep",
         "bundled",
         "--out",
@@ -568,60 +564,64 @@ def test_a_kill_loses_what_is_in_flight_alone(tmp_path: Path) -> None:
         "delivered",
     )
     process = subprocess.Popen(
-        [sys.executable, "-m", "roamcheck", *words],
+        [sys.executable, "-m", "roamcheck", *args],
         cwd=tmp_path,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
     )
-    folder, until = Folder(tmp_path / "out"), time.monotonic() + 300
-    while len(folder.done()) < 3 and process.poll() is None and time.monotonic() < until:
+    folder, deadline = SweepFolder(tmp_path / "out"), time.monotonic() + 300
+    while (
+        len(folder.finished_chunks()) < 3 and process.poll() is None and time.monotonic() < deadline
+    ):
         time.sleep(0.02)
     process.send_signal(signal.SIGKILL)
     process.wait()
-    finished = folder.done()
+    finished = folder.finished_chunks()
     assert finished
     stamps = {
         name: (folder.path / "jobs" / f"{name}.parquet").stat().st_mtime_ns for name in finished
     }
-    assert roamcheck(*words, "--resume", cwd=tmp_path).returncode == 1
+    assert run_subprocess(*args, "--resume", cwd=tmp_path).returncode == 1
     assert {
         name: (folder.path / "jobs" / f"{name}.parquet").stat().st_mtime_ns for name in finished
     } == stamps
-    found = folder.rows("jobs", ["number", "seed"])
-    assert [row["number"] for row in found] == list(range(len(found)))
-    assert len(found) == len(list(questions(named(["bundled"]), Axes(properties=("delivered",)))))
+    job_rows = folder.rows("jobs", ["number", "seed"])
+    assert [row["number"] for row in job_rows] == list(range(len(job_rows)))
+    assert len(job_rows) == len(
+        list(make_jobs(load_sources(["bundled"]), Axes(properties=("delivered",))))
+    )
 
 
 def test_a_report_needs_neither_java_nor_spark(
-    folder: Folder, here: Here, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    folder: SweepFolder, cli: RunCli, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("JAVA_HOME", raising=False)
     monkeypatch.setenv("PATH", "")
     monkeypatch.setitem(sys.modules, "pyspark", None)  # an import of it fails
-    words = ("report", str(folder.path), "--master", "none", "--traces", "traces")
-    code, told, wrong = here(*words)
-    assert code == 0, wrong
-    assert "violated of explored jobs (shortest)" in told
-    code, told, _ = here(*words, "--json", "-")
-    found = json.loads(told)
+    args = ("report", str(folder.path), "--master", "none", "--traces", "traces")
+    code, stdout, stderr = cli(*args)
+    assert code == 0, stderr
+    assert "violated of explored jobs (shortest)" in stdout
+    code, stdout, _ = cli(*args, "--json", "-")
+    report = json.loads(stdout)
     causes = {row["cause"] for row in folder.rows("violations")}
-    assert {row["cause"] for row in found["causes"]} == causes
+    assert {row["cause"] for row in report["causes"]} == causes
     assert len(list((tmp_path / "traces").iterdir())) == len(causes)
 
 
-def verdict(protocol: str, readings: str, radio: str, violated: int) -> dict[str, Any]:
-    """A row of Summary's."""
-    about = {"protocol": protocol, "readings": readings, "radio": radio, "property": "delivered"}
+def verdict_row(protocol: str, readings: str, radio: str, violated: int) -> dict[str, Any]:
+    """Return a row like those in the "verdicts" section of a summary."""
+    config = {"protocol": protocol, "readings": readings, "radio": radio, "property": "delivered"}
     counts = {"jobs": 7, "not_applicable": 1, "undecided": 2, "violated": violated, "shortest": 9}
-    return {**about, **counts, "world": "real", "client_links": "queued"}
+    return {**config, **counts, "world": "real", "client_links": "queued"}
 
 
-def test_a_sweep_of_one_protocol_has_its_readings_and_radios_side_by_side(
+def test_single_protocol_report_has_readings_and_radios_as_columns(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    asked = [("printed", "reliable"), ("printed", "silent:1"), ("amended", "reliable")]
-    rows = [verdict("modular", *of, number) for number, of in enumerate(asked, 1)]
-    tell_verdicts(rows)
+    configs = [("printed", "reliable"), ("printed", "silent:1"), ("amended", "reliable")]
+    rows = [verdict_row("modular", *config, number) for number, config in enumerate(configs, 1)]
+    print_verdicts(rows)
     title, _, *table = capsys.readouterr().out.strip().splitlines()
     assert title == "protocol modular, world real, client-links=queued:"
     assert [re.split("  +", line.strip()) for line in table] == [
@@ -629,14 +629,14 @@ def test_a_sweep_of_one_protocol_has_its_readings_and_radios_side_by_side(
         ["property", "reliable", "silent:1", "reliable"],
         ["delivered", "1 of 6 (9), 2?", "2 of 6 (9), 2?", "3 of 6 (9), 2?"],
     ]
-    tell_verdicts([*rows, verdict("phoenix", "printed", "reliable", 4)])
-    told = capsys.readouterr().out
-    assert told.count("violated of explored jobs") == len(asked)
-    assert "readings printed, radio=reliable, world real, client-links=queued:" in told
+    print_verdicts([*rows, verdict_row("phoenix", "printed", "reliable", 4)])
+    stdout = capsys.readouterr().out
+    assert stdout.count("violated of explored jobs") == len(configs)
+    assert "readings printed, radio=reliable, world real, client-links=queued:" in stdout
 
 
-def test_questions_of_one_property_are_those_of_check() -> None:
-    (job,) = questions(named(["child-above-parent"]), Axes(properties=("delivered",)))
-    assert job.question == ideal_config(
+def test_property_selection_gives_same_configuration_as_check() -> None:
+    (job,) = make_jobs(load_sources(["child-above-parent"]), Axes(properties=("delivered",)))
+    assert job.config == ideal_config(
         load_scenario("child-above-parent"), properties=("delivered",), world="real"
     )

@@ -1,6 +1,4 @@
-"""Sweeps on Spark in local mode: the rows of one process, whatever happens
-to a task; and what `report` says of them.
-"""
+"""Sweeps and reports on Spark in local mode, including task failures."""
 
 from __future__ import annotations
 
@@ -16,57 +14,61 @@ import pytest
 from roamcheck.checker.files import FileError
 from roamcheck.checker.pubsub.sweep import jobs as planning
 from roamcheck.checker.pubsub.sweep import summary as summaries
-from roamcheck.checker.pubsub.sweep.folder import Folder
-from roamcheck.checker.pubsub.sweep.spark_executor import on_spark
+from roamcheck.checker.pubsub.sweep.folder import SweepFolder
+from roamcheck.checker.pubsub.sweep.spark_executor import spark_runner
 from roamcheck.checker.pubsub.sweep.summary import Summary, coverage, trace_path
 from roamcheck.checker.pubsub.sweep.tables import JOBS, VIOLATIONS
-from roamcheck.checker.pubsub.sweep.worker import do
+from roamcheck.checker.pubsub.sweep.worker import execute_job
 from roamcheck.checker.pubsub.trace_format import loads
-from roamcheck.checker.spark.failures import SparkFailed
+from roamcheck.checker.spark.failures import SparkJobError
 from roamcheck.checker.spark.session import spark_session
 from roamcheck.spec.errors import (
     EngineSetupError,
 )
 from support.commands import roamcheck
 from support.recordings import replay_parsed
-from support.sweeps import rows, small_jobs, swept
+from support.sweeps import small_jobs, stable_rows, sweep_into
 
-pytestmark = pytest.mark.xdist_group("spark")  # what takes long to begin is shared by its tests
+pytestmark = pytest.mark.xdist_group("spark")  # the tests share one slow-starting session
 
 
 @pytest.fixture(scope="module")
 def session() -> Iterator[Any]:
-    with spark_session("local[2]", quick=True) as found:
-        yield found
+    with spark_session("local[2]", fast_start=True) as started:
+        yield started
 
 
 @pytest.fixture(scope="module")
-def plain(tmp_path_factory: pytest.TempPathFactory) -> Folder:
-    """A small sweep, done in this process."""
-    return swept(tmp_path_factory.mktemp("plain") / "out", small_jobs())
+def baseline(tmp_path_factory: pytest.TempPathFactory) -> SweepFolder:
+    """The folder of a small sweep that ran without Spark."""
+    return sweep_into(tmp_path_factory.mktemp("plain") / "out", small_jobs())
 
 
-def once(marker: Path, event: Callable[[], None]) -> Callable[..., Any]:
-    """Answers jobs; at the fourth question, the first time that it is asked, something happens."""
+def failing_once(marker: Path, fail: Callable[[], None]) -> Callable[..., Any]:
+    """Return a job function that calls `fail` on the first attempt at job 3."""
 
-    # nested, so that it travels by its code: executors do not have this file
-    def answer(job: Any, budget: Any) -> Any:
+    # Nested so that it is pickled by value: executors cannot import this file.
+    def execute(job: Any, limits: Any) -> Any:
         if job.number == 3 and not marker.exists():
             marker.touch()
-            event()
-        return do(job, budget)
+            fail()
+        return execute_job(job, limits)
 
-    return answer
+    return execute
 
 
-def test_the_rows_are_those_of_one_process(session: Any, plain: Folder, tmp_path: Path) -> None:
-    assert rows(swept(tmp_path / "out", small_jobs(), on_spark(session))) == rows(plain)
+def test_spark_rows_match_in_process_rows(
+    session: Any, baseline: SweepFolder, tmp_path: Path
+) -> None:
+    assert stable_rows(
+        sweep_into(tmp_path / "out", small_jobs(), spark_runner(session))
+    ) == stable_rows(baseline)
 
 
 @pytest.mark.skipif(not Path("/proc/self/cmdline").exists(), reason="processes are found in /proc")
 @pytest.mark.integration
-def test_python_processes_begin_with_the_engine_loaded(session: Any) -> None:
-    def look(_: Any) -> Iterator[tuple[str, bool, int]]:
+def test_python_workers_start_with_engine_preloaded(session: Any) -> None:
+    def inspect_worker(_: Any) -> Iterator[tuple[str, bool, int]]:
         import gc
         import os
         from pathlib import Path
@@ -76,61 +78,71 @@ def test_python_processes_begin_with_the_engine_loaded(session: Any) -> None:
         loaded = load.cache_info().currsize == 1
         yield Path(f"/proc/{os.getppid()}/cmdline").read_text(), loaded, gc.get_freeze_count()
 
-    found = session.sparkContext.parallelize(range(2), 2).mapPartitions(look).collect()
+    result = session.sparkContext.parallelize(range(2), 2).mapPartitions(inspect_worker).collect()
     assert all(
         "roamcheck.checker.pubsub.sweep.daemon" in parent and loaded and frozen > 90_000
-        for parent, loaded, frozen in found
-    ), found
+        for parent, loaded, frozen in result
+    ), result
 
 
 @pytest.mark.integration
-def test_a_task_that_raises_once_is_done_again(session: Any, plain: Folder, tmp_path: Path) -> None:
+def test_failed_task_is_retried(session: Any, baseline: SweepFolder, tmp_path: Path) -> None:
     def raise_() -> None:
         raise OSError("once")
 
-    assert rows(
-        swept(tmp_path / "out", small_jobs(), on_spark(session), once(tmp_path / "marker", raise_))
-    ) == rows(plain)
+    assert stable_rows(
+        sweep_into(
+            tmp_path / "out",
+            small_jobs(),
+            spark_runner(session),
+            failing_once(tmp_path / "marker", raise_),
+        )
+    ) == stable_rows(baseline)
     assert (tmp_path / "marker").exists()
 
 
 @pytest.mark.integration
-def test_a_python_process_that_is_killed_is_replaced(
-    session: Any, plain: Folder, tmp_path: Path
+def test_killed_python_worker_is_replaced(
+    session: Any, baseline: SweepFolder, tmp_path: Path
 ) -> None:
     def die() -> None:
         import os
 
         os.kill(os.getpid(), 9)
 
-    assert rows(
-        swept(tmp_path / "out", small_jobs(), on_spark(session), once(tmp_path / "marker", die))
-    ) == rows(plain)
+    assert stable_rows(
+        sweep_into(
+            tmp_path / "out",
+            small_jobs(),
+            spark_runner(session),
+            failing_once(tmp_path / "marker", die),
+        )
+    ) == stable_rows(baseline)
     assert (tmp_path / "marker").exists()
 
 
 @pytest.mark.integration
-def test_a_task_that_always_fails_is_told_and_what_is_done_stands(
-    session: Any, plain: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_persistent_task_failure_is_reported_and_sweep_resumes(
+    session: Any, baseline: SweepFolder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(planning, "MOST", 12)
+    monkeypatch.setattr(planning, "MAX_CHUNK_JOBS", 12)
 
-    def answer(job: Any, budget: Any) -> Any:
+    def execute(job: Any, limits: Any) -> Any:
         if job.number == 3:
             raise OSError(28, "No space left on device")
-        return do(job, budget)
+        return execute_job(job, limits)
 
-    with pytest.raises(SparkFailed, match=r"^OSError: \[Errno 28\] No space left on device$"):
-        swept(tmp_path / "out", small_jobs(), on_spark(session), answer)
-    there = Folder(tmp_path / "out").rows("jobs")
-    assert 3 not in {row["number"] for row in there}
-    assert rows(swept(tmp_path / "out", small_jobs(), on_spark(session), resume=True)) == rows(
-        plain
-    )
+    with pytest.raises(SparkJobError, match=r"^OSError: \[Errno 28\] No space left on device$"):
+        sweep_into(tmp_path / "out", small_jobs(), spark_runner(session), execute)
+    job_rows = SweepFolder(tmp_path / "out").rows("jobs")
+    assert 3 not in {row["number"] for row in job_rows}
+    assert stable_rows(
+        sweep_into(tmp_path / "out", small_jobs(), spark_runner(session), resume=True)
+    ) == stable_rows(baseline)
 
 
 @pytest.mark.parametrize(
-    ("pretence", "said"),
+    ("site_code", "message"),
     [
         (
             (
@@ -149,14 +161,14 @@ def test_a_task_that_always_fails_is_told_and_what_is_done_stands(
     ],
 )
 @pytest.mark.integration
-def test_executors_that_differ_are_told(
-    session: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pretence: str, said: str
+def test_executor_version_mismatch_is_reported(
+    session: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, site_code: str, message: str
 ) -> None:
-    (tmp_path / "sitecustomize.py").write_text(pretence)
+    (tmp_path / "sitecustomize.py").write_text(site_code)
     monkeypatch.setitem(session.sparkContext.environment, "PYTHONPATH", str(tmp_path))
-    with pytest.raises(EngineSetupError, match=said):
-        swept(tmp_path / "out", small_jobs(), on_spark(session))
-    assert not Folder(tmp_path / "out").done()
+    with pytest.raises(EngineSetupError, match=message):
+        sweep_into(tmp_path / "out", small_jobs(), spark_runner(session))
+    assert not SweepFolder(tmp_path / "out").finished_chunks()
 
 
 # ---- report --------------------------------------------------------------------------------------
@@ -172,7 +184,7 @@ def wilson(violated: int, searches: int) -> tuple[float, float]:
 
 
 @pytest.mark.integration
-def test_the_schemas_that_are_documented_are_those_of_the_files() -> None:
+def test_documented_columns_match_parquet_schemas() -> None:
     page = Path(__file__).parents[4] / "docs" / "reference" / "files.md"
     text = page.read_text(encoding="utf-8").partition("\n## Sweeps\n")[2]
     documented = [
@@ -187,12 +199,14 @@ def test_the_schemas_that_are_documented_are_those_of_the_files() -> None:
 
 
 @pytest.mark.integration
-def test_a_summary_counts_what_is_there(session: Any, plain: Folder) -> None:
-    found, jobs = Summary(session, plain).all(), rows(plain)["jobs"]
+def test_summary_counts_match_stored_rows(session: Any, baseline: SweepFolder) -> None:
+    result, jobs = Summary(session, baseline).aggregate(), stable_rows(baseline)["jobs"]
     assert (
-        found["explored"] == found["questions"] == len([row for row in jobs if row["seed"] is None])
+        result["explored"]
+        == result["questions"]
+        == len([row for row in jobs if row["seed"] is None])
     )
-    assert {(row["searched"], row["outcome"]): row["jobs"] for row in found["totals"]} == {
+    assert {(row["searched"], row["outcome"]): row["jobs"] for row in result["totals"]} == {
         (searched, outcome): len(
             [1 for row in jobs if (row["seed"] is not None, row["outcome"]) == (searched, outcome)]
         )
@@ -201,38 +215,40 @@ def test_a_summary_counts_what_is_there(session: Any, plain: Folder) -> None:
     expected: dict[tuple[str, ...], list[Any]] = {}
     for row in jobs:
         for verdict in row["verdicts"] if row["seed"] is None else ():
-            key = *(row[name] for name in summaries.WITHIN.split(", ")), verdict["property"]
+            key = *(row[name] for name in summaries.GROUP_COLUMNS.split(", ")), verdict["property"]
             expected.setdefault(key, []).append(verdict)
-    assert len(found["verdicts"]) == len(expected)
-    for row in found["verdicts"]:
-        verdicts = expected[*(row[name] for name in summaries.WITHIN.split(", ")), row["property"]]
+    assert len(result["verdicts"]) == len(expected)
+    for row in result["verdicts"]:
+        verdicts = expected[
+            *(row[name] for name in summaries.GROUP_COLUMNS.split(", ")), row["property"]
+        ]
         lengths = [verdict["length"] for verdict in verdicts if verdict["length"] is not None]
         assert (row["jobs"], row["violated"], row["shortest"]) == (
             len(verdicts),
             len(lengths),
             min(lengths, default=None),
         )
-    assert [row["place"] for row in found["errors"]] == ["bad.toml"]
-    assert [row["seconds"] for row in found["slowest"]] == sorted(
-        (row["seconds"] for row in found["slowest"]), reverse=True
+    assert [row["place"] for row in result["errors"]] == ["bad.toml"]
+    assert [row["seconds"] for row in result["slowest"]] == sorted(
+        (row["seconds"] for row in result["slowest"]), reverse=True
     )
 
 
 @pytest.mark.integration
-def test_sqlite_answers_as_spark_does(session: Any, plain: Folder) -> None:
-    by_spark, by_sqlite = Summary(session, plain), Summary(None, plain)
-    expected, found = by_spark.all(), by_sqlite.all()
-    for row in expected["totals"]:  # the order of a sum is nobody's promise
+def test_sqlite_summary_matches_spark_summary(session: Any, baseline: SweepFolder) -> None:
+    by_spark, by_sqlite = Summary(session, baseline), Summary(None, baseline)
+    expected, result = by_spark.aggregate(), by_sqlite.aggregate()
+    for row in expected["totals"]:  # floating-point sums depend on the order
         row["seconds"] = pytest.approx(row["seconds"])
-    assert found == expected
+    assert result == expected
     causes = list(by_sqlite.causes())
     assert causes == list(by_spark.causes())
     assert causes
 
 
 @pytest.mark.integration
-def test_rates_have_wilsons_intervals(session: Any, plain: Folder) -> None:
-    rates = Summary(session, plain).all()["rates"]
+def test_rates_have_wilsons_intervals(session: Any, baseline: SweepFolder) -> None:
+    rates = Summary(session, baseline).aggregate()["rates"]
     assert any(row["violated"] for row in rates)
     assert not all(row["violated"] for row in rates)
     for row in rates:
@@ -248,15 +264,18 @@ def test_rates_have_wilsons_intervals(session: Any, plain: Folder) -> None:
 
 
 @pytest.mark.integration
-def test_each_cause_has_its_smallest_trace(session: Any, plain: Folder) -> None:
-    violations, causes = rows(plain)["violations"], list(Summary(session, plain).causes())
+def test_each_cause_has_its_shortest_trace(session: Any, baseline: SweepFolder) -> None:
+    violations, causes = (
+        stable_rows(baseline)["violations"],
+        list(Summary(session, baseline).causes()),
+    )
     assert {row["cause"] for row in causes} == {row["cause"] for row in violations}
     for row in causes:
-        mine = [violation for violation in violations if violation["cause"] == row["cause"]]
-        assert row["length"] == min(violation["length"] for violation in mine)
+        matching = [violation for violation in violations if violation["cause"] == row["cause"]]
+        assert row["length"] == min(violation["length"] for violation in matching)
         assert (row["violations"], row["questions"]) == (
-            len(mine),
-            len({violation["number"] for violation in mine}),
+            len(matching),
+            len({violation["number"] for violation in matching}),
         )
         assert replay_parsed(loads(row["trace"], "trace")).length == row["length"]
         assert (
@@ -270,29 +289,29 @@ def test_each_cause_has_its_smallest_trace(session: Any, plain: Folder) -> None:
 
 @pytest.mark.integration
 def test_coverage_counts_each_line_once() -> None:
-    (found,) = coverage(
+    (result,) = coverage(
         [
             {"protocol": "phoenix", "line": line, "jobs": 1}
             for line in ("TR19 Alg. 1 l.1", "TR19 Alg. 2 l.36")
         ]
     )
-    assert found["passed"] == 2
-    assert len(found["never"]) == found["lines"] - 2
-    assert "TR19 Alg. 2 l.37" in found["never"]
+    assert result["passed"] == 2
+    assert len(result["never"]) == result["lines"] - 2
+    assert "TR19 Alg. 2 l.37" in result["never"]
 
 
 @pytest.mark.parametrize("on_spark", [True, False])
 @pytest.mark.integration
-def test_what_a_kill_left_is_passed_over_and_damage_is_told(
+def test_summary_ignores_orphan_files_and_reports_corrupt_ones(
     session: Any, tmp_path: Path, on_spark: bool
 ) -> None:
-    asked = session if on_spark else None
-    mine = swept(tmp_path / "out", small_jobs())
-    before = list(Summary(asked, mine).causes())
-    stray = next(iter(sorted((mine.path / "violations").iterdir())))
-    (mine.path / "violations" / "explore-999999.parquet").write_bytes(stray.read_bytes())
-    assert list(Summary(asked, mine).causes()) == before
-    damaged = mine.path / "jobs" / "explore-000000.parquet"
+    backend = session if on_spark else None
+    folder = sweep_into(tmp_path / "out", small_jobs())
+    before = list(Summary(backend, folder).causes())
+    orphan = next(iter(sorted((folder.path / "violations").iterdir())))
+    (folder.path / "violations" / "explore-999999.parquet").write_bytes(orphan.read_bytes())
+    assert list(Summary(backend, folder).causes()) == before
+    damaged = folder.path / "jobs" / "explore-000000.parquet"
     damaged.write_bytes(damaged.read_bytes()[:-20])
     with pytest.raises(
         FileError,
@@ -301,31 +320,31 @@ def test_what_a_kill_left_is_passed_over_and_damage_is_told(
             r" of the folder"
         ),
     ):
-        Summary(asked, mine).all()
+        Summary(backend, folder).aggregate()
 
 
 @pytest.mark.integration
-def test_the_report_of_no_sweep_is_refused(session: Any, tmp_path: Path) -> None:
+def test_summary_rejects_folder_without_sweep(session: Any, tmp_path: Path) -> None:
     with pytest.raises(FileError, match=r"holds no sweep \(it has no sweep.json\)"):
-        Summary(session, Folder(tmp_path))
+        Summary(session, SweepFolder(tmp_path))
 
 
 @pytest.mark.integration
-def test_sweep_and_report_as_commands(
+def test_sweep_and_report_commands_run_on_spark(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     session: Any,
 ) -> None:
-    def call(*words: str) -> tuple[int, str]:
-        done = roamcheck(*words)
-        assert done.stderr == ""
-        return done.returncode, done.stdout
+    def call(*args: str) -> tuple[int, str]:
+        process = roamcheck(*args)
+        assert process.stderr == ""
+        return process.returncode, process.stdout
 
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(
         "roamcheck.checker.spark.session.spark_session", lambda *_, **__: nullcontext(session)
     )
-    asked = (
+    sweep_args = (
         "child-above-parent",
         "peers-c",
         "--readings",
@@ -338,22 +357,24 @@ def test_sweep_and_report_as_commands(
         "10",
         "--out",
     )
-    assert call("sweep", *asked, "here")[0] == 1
-    assert call("sweep", *asked, "there", "--master", "none")[0] == 1
-    assert rows(Folder(tmp_path / "here")) == rows(Folder(tmp_path / "there"))
-    code, told = call("report", "here", "--figures", "figures")
+    assert call("sweep", *sweep_args, "here")[0] == 1
+    assert call("sweep", *sweep_args, "there", "--master", "none")[0] == 1
+    assert stable_rows(SweepFolder(tmp_path / "here")) == stable_rows(
+        SweepFolder(tmp_path / "there")
+    )
+    code, stdout = call("report", "here", "--figures", "figures")
     assert code == 0
-    for words in (
+    for heading in (
         "violated of explored jobs (shortest)",
         "searches by seed",
         "distinct causes",
         "slowest jobs:",
         "never passed",
     ):
-        assert words in told
-    code, told = call("report", "here", "--json", "-")
-    found = json.loads(told)
-    assert {"questions", "verdicts", "rates", "causes", "slowest", "coverage"} <= found.keys()
+        assert heading in stdout
+    code, stdout = call("report", "here", "--json", "-")
+    result = json.loads(stdout)
+    assert {"questions", "verdicts", "rates", "causes", "slowest", "coverage"} <= result.keys()
     assert sorted(path.name for path in (tmp_path / "figures").iterdir()) == [
         "rates.png",
         "rates.svg",
@@ -361,6 +382,6 @@ def test_sweep_and_report_as_commands(
         "verdicts.svg",
     ]
     traces = sorted((tmp_path / "here" / "traces").iterdir())
-    assert len(traces) == len(found["causes"])
+    assert len(traces) == len(result["causes"])
     assert call("replay", str(traces[0]))[0] == 0
     assert sorted(os.listdir(tmp_path)) == ["figures", "here", "there"]

@@ -29,17 +29,19 @@ MAX_STATES, MAX_STATES_IF_UNBOUNDED = 100_000, 10_000
 @click.command("explore", epilog="Example: roamcheck explore child-above-parent")
 @click.argument("subject", metavar="MODEL|TRACE")
 @click.option(
-    "--protocol", metavar="NAME", help="The protocol of a SCENARIO (default: the file's)."
+    "--protocol", metavar="NAME", help="Protocol for a TOML scenario (default: the file's)."
 )
 @click.option(
-    "--world", type=click.Choice(["real", "ideal"]), help="A network as it is, or an ideal one."
+    "--world",
+    type=click.Choice(["real", "ideal"]),
+    help="real: each end detects a disconnect separately. ideal: both detect it at once.",
 )
 @set_option
 @model_option
 @click.option(
-    "--port", type=click.IntRange(0, 65535), default=0, help="Where to serve (default: any)."
+    "--port", type=click.IntRange(0, 65535), default=0, help="TCP port (default: any free port)."
 )
-@click.option("--no-browser", is_flag=True, help="Only say the address.")
+@click.option("--no-browser", is_flag=True, help="Print the URL without opening a browser.")
 @common_options
 def explore(
     subject: str,
@@ -83,7 +85,7 @@ def explore(
     lines.add({"address": address})
     lines.close()
     if not lines.quiet:
-        report.say(f"{system.name}: {address}\nCtrl-C ends it.", flush=True)
+        report.say(f"{system.name}: {address}\nPress Ctrl-C to stop.", flush=True)
     if not no_browser:
         webbrowser.open(address)
     # Serve in another thread: the server would swallow a Ctrl-C that arrives during a request.

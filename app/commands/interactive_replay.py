@@ -8,6 +8,7 @@ from functools import partial
 
 from roamcheck.checker.failures import INDENT
 from roamcheck.checker.system import System
+from roamcheck.checker.traces.display import display_violation
 from roamcheck.checker.traces.replay import (
     Execution,
     build_trace,
@@ -21,8 +22,8 @@ from roamcheck.model.interface import Model, State, Step
 HELP = """n, Enter   the next step            p         the previous one
 g N        go to step N             s [NAME]  the state, or one node or channel
 e          the steps enabled here   w STEP    why STEP cannot fire here
-t STEP     take STEP instead, and go on from there: t deliver(b2, b3)
-h          this text                q         leave"""
+t STEP     take STEP instead, and continue from there: t deliver(b2, b3)
+h          this help                q         quit"""
 NUMBER = re.compile(r"[0-9]{1,9}")
 
 
@@ -57,17 +58,18 @@ class Session:
                     self.go(self.position + 1) if self.position < self.trace.length else self.end()
                 )
             case "p" | "prev" | "previous":
-                return self.go(self.position - 1) if self.position else "this is the start"
+                return (
+                    self.go(self.position - 1) if self.position else "already at the initial state"
+                )
             case "g" | "go":
                 is_number = NUMBER.fullmatch(argument)
-                return self.go(int(argument)) if is_number else "g takes the number of a step"
+                return (
+                    self.go(int(argument)) if is_number else "expected a step number, such as: g 3"
+                )
             case "s" | "state":
                 return self.show(argument)
             case "e" | "enabled":
-                return (
-                    "\n".join(map(str, enabled_steps(model, self.state)))
-                    or "nothing can happen here"
-                )
+                return "\n".join(map(str, enabled_steps(model, self.state))) or "no step is enabled"
             case "w" | "why":
                 return self.why(argument)
             case "t" | "take":
@@ -77,29 +79,29 @@ class Session:
                 return ""
             case "h" | "help" | "?":
                 return HELP
-        return f"no command {command!r}; h lists them"
+        return f"unknown command {command!r}; h lists the commands"
 
     def go(self, number: int) -> str:
         """Go to the state after step `number`, and describe that step."""
         if number > self.trace.length:
-            return f"there are {self.trace.length} steps"
+            return f"the trace has only {self.trace.length} steps"
         self.position = number
         if number == 0:
-            return "the start"
+            return "initial state"
         return "\n".join(self.system.presenter.step_lines(self.trace.steps[number - 1]))
 
     def end(self) -> str:
         trace, loop = self.trace, self.trace.loop_start
-        if trace.property is None:
-            return "this is the end"
-        cycle = "" if loop is None else f"; steps {loop + 1}–{trace.length} repeat for ever"
-        return f"this is the end: {trace.outcome}: {trace.violation}{cycle}"
+        if trace.violation is None:
+            return "end of the trace"
+        cycle = "" if loop is None else f"; steps {loop + 1}–{trace.length} repeat forever"
+        return f"end of the trace: {trace.outcome}: {display_violation(trace.violation)}{cycle}"
 
     def show(self, name: str) -> str:
         """Return the state, or the slot `name`, in full."""
         names = [spec.name for spec in self.trace.model.layout.slots]
         if name and name not in names:
-            return f"nothing is called {name!r}; names are {', '.join(names)}"
+            return f"unknown node or channel {name!r}; choose from {', '.join(names)}"
         lines = []
         for slot, value in zip(names, self.state, strict=True):
             if slot == name or (not name and value != ()):
@@ -116,11 +118,9 @@ class Session:
                 guard = why_disabled(self.trace.model, step, self.state)
                 if guard is None:
                     return f"{step} can fire"
-                return f"{step} cannot fire, since this does not hold: {guard}"
+                return f"{step} cannot fire; unmet guard: {guard}"
         upcoming = next((f"{s.step} ({s})" for s in self.trace.steps[self.position :]), "none")
-        return (
-            f"no step is called {name!r}; e lists those enabled, and this run's next is {upcoming}"
-        )
+        return f"unknown step {name!r}; e lists the enabled steps; next in the trace: {upcoming}"
 
     def take(self, name: str) -> str:
         """Replace the rest of the trace with the step `name`."""

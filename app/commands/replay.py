@@ -18,6 +18,7 @@ from roamcheck.checker import loader
 from roamcheck.checker.files import FileError
 from roamcheck.checker.system import System
 from roamcheck.checker.traces import export
+from roamcheck.checker.traces.display import display_violation
 from roamcheck.checker.traces.recording import Recording
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import ExitCode
@@ -40,21 +41,21 @@ PAGE_FORMATS = ("html", "svg", "shiviz")
     "--step",
     type=click.IntRange(min=0),
     metavar="N",
-    help="Show step N alone, with the local states that it touched in full.",
+    help="Show only step N, with the full state of each node and channel that it changes.",
 )
 @click.option(
     "--interactive",
     is_flag=True,
-    help="Step through it: next, previous, go, state, enabled, why, take.",
+    help="Step through the trace at a prompt: next, previous, go, state, enabled, why, take.",
 )
 @click.option(
     "--to",
     "form",
     type=click.Choice(["text", *PAGE_FORMATS, *EXPORTERS]),
     default="text",
-    help="The form to tell it in; html is a page that needs nothing else, svg its chart.",
+    help="Output format. html is a self-contained page; svg is its sequence chart.",
 )
-@click.option("--open", "opens", is_flag=True, help="Write the page beside TRACE, and open it.")
+@click.option("--open", "opens", is_flag=True, help="Write an HTML page beside TRACE and open it.")
 @model_option
 @common_options
 def replay_command(
@@ -77,7 +78,7 @@ def replay_command(
             system, recording = loader.load_recording(path, model)
             if step is not None and step > len(recording.steps):
                 raise UsageError(
-                    f"{printable(path)}: has no step {step}; it has {len(recording.steps)}"
+                    f"{printable(path)}: --step must be at most {len(recording.steps)}, got {step}"
                 )
             trace = loader.replay_loaded(system, recording)
     except ReplayMismatch as error:
@@ -101,7 +102,7 @@ def replay_command(
 def validate_options(step: int | None, interactive: bool, form: str, is_json: bool) -> None:
     if is_json and (interactive or form != "text"):
         raise UsageError(
-            "--json - takes standard output for itself; leave out --interactive and --to, or"
+            "--json - writes to standard output; leave out --interactive and --to, or"
             " write the JSON to a file"
         )
     if is_json and step == 0:
@@ -109,7 +110,7 @@ def validate_options(step: int | None, interactive: bool, form: str, is_json: bo
     if step == 0:
         warn_unused(["json_to"], "with --step 0, which is the initial state")
     if form != "text":
-        reject_options(["interactive"], f"does not go with --to {form}: leave one of the two out")
+        reject_options(["interactive"], f"cannot be combined with --to {form}; remove one of them")
         warn_unused(["step"], f"with --to {form}, which exports the whole trace")
 
 
@@ -119,7 +120,7 @@ def open_page(trace: Trace, path: Path) -> None:
 
     try:
         with report.redirect_model_output():
-            report.warn(f"note: the page is {page_export.open_page(trace, path)}")
+            report.warn(f"note: wrote {page_export.open_page(trace, path)}")
     except FileError as error:
         report.warn(f"error: {error}")
 
@@ -140,7 +141,8 @@ def print_recording(
     if header.loop is not None:
         text.append(f"recorded cycle: steps {header.loop + 1}–{header.length}")
     if header.violation is not None:
-        text.append(f"recorded violation of {header.property}, not reproduced: {header.violation}")
+        violation = display_violation(header.violation)
+        text.append(f"recorded violation of {header.property}, not reproduced: {violation}")
     if not lines.quiet:
         # With --to, standard output is reserved for the requested format.
         (report.say if form == "text" else report.warn)("\n".join(text))
@@ -155,7 +157,8 @@ def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
     elif form in EXPORTERS:
         text = EXPORTERS[form](trace)
     else:
-        summary = f"{trace.property or 'a run'}, {trace.length} steps, recorded by {trace.engine}"
+        subject = trace.property or "an execution"
+        summary = f"{subject}, {trace.length} steps, recorded by {trace.engine}"
         report.paragraphs([*trace.system.heading(), f"{summary}; every step has been replayed"])
         text = str(trace) if step is None else export.format_step(trace, step)
     report.say(text)
@@ -171,7 +174,7 @@ def interact(session: Session) -> None:
             report.say("")
             return
         except UnicodeDecodeError:
-            report.say("that is no text; h lists the commands")
+            report.say("the input is not valid text; h lists the commands")
             continue
         response = session.execute(line)
         if response:

@@ -19,8 +19,8 @@ from .view import Topology, TraceView
 
 ASSETS = files(__package__)
 LEGEND = (
-    "✕ is where a message ends that never arrives. Arrow keys step through; click a node for its"
-    " state, a message for its fields."
+    "✕ marks a message that never arrives. Use the arrow keys to step. Click a node for its"
+    " state, or a message for its fields."
 )
 
 
@@ -30,7 +30,7 @@ def render_trace(view: TraceView, name: str, trace: str, commands: Sequence[str]
     link = f'<a download="{escape(name)}" href="data:application/jsonl;base64,{data}">'
     markup = "".join(f"<code>{render_command(command)}</code>" for command in commands)
     end = f'<p class="end {"bad" * view.is_failure}">{escape(view.end)}</p>'
-    side = f'<p class="over">Run it again: {link}save the trace</a>, then</p>{markup}'
+    side = f'<p class="over">To reproduce: {link}save the trace</a>, then</p>{markup}'
     return render_page(view, side, end)
 
 
@@ -67,7 +67,7 @@ def render_page(view: TraceView, side: str, end: str, setting: str | None = None
     narrow = max(60, min(100, 348 // max(1, lanes)))
     legend = f"Thick lines carry {view.subject}. " if view.subject else ""
     if view.point_of_no_return is not None:
-        legend = f"◆ After this step all that can still come goes wrong. {legend}"
+        legend = f"◆ After this step the violation is unavoidable. {legend}"
     sizes = f"--lanes:{lanes};--wide:{wide}px;--narrow:{narrow}px;--row:{row_height(last)}px"
     sizes += f";--ahead:{len(view.next_rows)}"
     parts = {
@@ -113,13 +113,13 @@ def idle_nodes_note(view: TraceView) -> str:
     if not names:
         return ""
     listed = ", ".join(names) if len(names) < 3 else f"{len(names)} others"
-    return f"{listed} take{'s' * (len(names) == 1)} no part"
+    return f"not involved: {listed}"
 
 
 def step_items(view: TraceView) -> Iterator[str]:
     """Yield a clickable list item for each step."""
     for number, row in enumerate(view.rows):
-        mark = " <i>◆ decides it</i>" if number == view.point_of_no_return else ""
+        mark = " <i>◆ point of no return</i>" if number == view.point_of_no_return else ""
         markup = f"<b>{number or ''}</b><span><em>{escape(row.brief)}</em>{mark}</span>"
         yield f'<li><button data-step="{number}">{markup}</button></li>'
 

@@ -36,26 +36,25 @@ CHANGE_REWRITES = (  # from the papers' notation to a phrase that follows the no
     (r"R \(\S+, (\S+) → (\S+), \1\)", r"now reaches \1 through \2, no longer directly"),
     (r"R \(\S+, (\S+) → (\S+), \2\)", r"now reaches \2 directly, no longer through \1"),
     (r"R \((\S+), (\S+) → (\S+), (\S+)\)", r"now reaches \4 through \3, no longer through \2"),
-    (r"R \+ \((\S+), (\S+), (\S+)\)", r"learns: \1 of \3 goes to \2"),
-    (r"R − \((\S+), (\S+), (\S+)\)", r"forgets \1 of \3"),
-    (r"T\((\S+)\) \((\d+), (\S+)\) → \(\2, (\S+)\)", r"takes \1 for \4 hops away, not \3"),
-    (r"T\((\S+)\) \((\d+), \S+\) → \((\d+), (\S+)\)", r"has news no. \3 of \1, \4 hops away"),
-    (r"Q\((\S+)\) (\[.*\]) → (\[.*\])", r"keeps for \1: \3, before \2"),
-    (r"owed \+ (\S+)", r"should get \1"),
-    (r"owed − (\S+)", r"need not get \1"),
+    (r"R \+ \((\S+), (\S+), (\S+)\)", r"adds a route: \1 of \3 via \2"),
+    (r"R − \((\S+), (\S+), (\S+)\)", r"removes the route for \1 of \3"),
+    (r"T\((\S+)\) \((\d+), (\S+)\) → \(\2, (\S+)\)", r"changes the hop count of \1 from \3 to \4"),
+    (r"T\((\S+)\) \((\d+), \S+\) → \((\d+), (\S+)\)", r"records timestamp \3 and \4 hops for \1"),
+    (r"Q\((\S+)\) (\[.*\]) → (\[.*\])", r"changes its queue for \1 from \2 to \3"),
+    (r"owed \+ (\S+)", r"now expects \1"),
+    (r"owed − (\S+)", r"no longer expects \1"),
     (r"received (\S+)", r"receives \1"),
-    (r"t \d+ → (\d+)", r"sends its no. \1"),
+    (r"t \d+ → (\d+)", r"advances its timestamp to \1"),
 )
 BRIEF_REWRITES = (  # from a headline to its short form beside the chart
-    (r"(\S+ takes .*) from \S+", r"\1"),
+    (r"(\S+ receives .*) from \S+", r"\1"),
     (r"the radio loses (.*) from \S+ to \S+", r"the radio loses \1"),
     (r"(\S+ joins \S+), .*", r"\1"),
-    (r"(\S+ hears .*) from \S+", r"\1"),
-    (r"(\S+ round) from \S+ to \S+ (will come late)", r"\1 \2"),
+    (r"(\S+ round) from \S+ to \S+ (is delayed)", r"\1 \2"),
     (r"half the period is over: .*", r"half the period is over"),
-    (r"the heartbeat of the new leader reaches (\S+), .*", r"\1 turns round"),
-    (r"the timer of (\S+) for (\S+) .*", r"\1 sends to \2 again"),
-    (r"(\S+) notices that its link to (\S+) has fallen", r"\1 misses \2"),
+    (r"the heartbeat of the new leader reaches (\S+), .*", r"\1 reverses its next hop"),
+    (r"the timer of (\S+) for (\S+) .*", r"\1 retransmits to \2"),
+    (r"(\S+) detects that its link to (\S+) is down", r"\1 detects link to \2 down"),
     (r"(\S+) learns that (.*) was not delivered to \S+", r"\1 gets \2 back"),
 )
 REDUNDANT_CHANGES = r"N|C|publishers|P\(|greets"  # already shown by the topology or an arrow
@@ -97,7 +96,7 @@ def build_view(trace: Trace, next_steps: Sequence[TraceStep] | None = None) -> T
         title=" · ".join(filter(None, (config.scenario.name, config.protocol, trace.property))),
         sentence=explanation.sentence,
         detail=detail,
-        setting=f"Setting: {config.scenario.title}"
+        setting=f"Scenario: {config.scenario.title}"
         if trace.violation and config.scenario.title
         else "",
         end=end_caption(trace),
@@ -162,13 +161,13 @@ def relevant_subscriber(
     return next((s for s in candidates if s in subscribers), None)
 
 
-def commands(found: Trace, file_name: str) -> list[str]:
+def commands(trace: Trace, file_name: str) -> list[str]:
     """Return the `replay` command and, for a bundled scenario, the `check` that finds the trace.
 
     The `check` command has a flag for each option that differs from the scenario's file.
     """
-    config, replay = config_of(found), [f"roamcheck replay {file_name}"]
-    if found.property is None or config.scenario.name not in bundled_scenarios():
+    config, replay = config_of(trace), [f"roamcheck replay {file_name}"]
+    if trace.property is None or config.scenario.name not in bundled_scenarios():
         return replay
     file, free = load_scenario(config.scenario.name), config.scenario.free
     if replace(file, free=replace(file.free, losses=free.losses, repeats=free.repeats)) != (
@@ -196,7 +195,7 @@ def commands(found: Trace, file_name: str) -> list[str]:
         if getattr(free, name) != getattr(file.free, name)
     ]
     options += [f"--reading {k}={v}" for k, v in readings.items() if v != default_readings[k]]
-    check = ["roamcheck check", config.scenario.name, *options, "--property", found.property]
+    check = ["roamcheck check", config.scenario.name, *options, "--property", trace.property]
     return [*replay, " ".join(check)]
 
 
@@ -261,11 +260,11 @@ def short_label(message: Any) -> str:
 def build_arrow(message: fates.TrackedMessage, subject: str) -> Arrow:
     """Return a message's arrow, highlighted if the message mentions `subject`."""
     field_labels = {
-        "t": "number · t",
+        "t": "timestamp · t",
         "h": "hops so far · h",
-        "children": "comes along · C",
-        "others": "looks for · O",
-        "previous": "was at",
+        "children": "subtree's subscribers · C",
+        "others": "other subscribers · O",
+        "previous": "previous broker",
     }
     value, rows = message.payload, list[tuple[str, list[str]]]()
     full = describe(value) if type(value) in KINDS else str(value)
@@ -283,7 +282,7 @@ def describe_change(change: Change) -> str | None:
     slot, description = change.slot, change.description
     if slot == "(environment)" or "→" in slot or re.match(REDUNDANT_CHANGES, description):
         return None
-    return description if slot == "(overlay)" else f"{slot} {rewrite(description, CHANGE_REWRITES)}"
+    return str(change) if slot == "(overlay)" else f"{slot} {rewrite(description, CHANGE_REWRITES)}"
 
 
 def rewrite(text: str, rules: tuple[tuple[str, str], ...]) -> str:
@@ -363,21 +362,21 @@ def node_tables(state: State) -> dict[str, Table]:
 def node_table(value: Any) -> Table:
     """Return a node's fields, labelled in words and with the papers' symbols."""
     if isinstance(value, Publisher):
-        return [("at", [client_location(value)]), ("has published", list(value.published))]
+        return [("attached to", [client_location(value)]), ("published", list(value.published))]
     if isinstance(value, Subscriber):
         return [
-            ("at", [client_location(value)]),
+            ("attached to", [client_location(value)]),
             ("wants", list(value.wants)),
-            ("should get", list(value.owed)),
-            ("has got", list(value.received)),
+            ("expects", list(value.owed)),
+            ("received", list(value.received)),
         ]
     rows: Table = [
-        ("links to · N", list(value.neighbours)),
+        ("neighbours · N", list(value.neighbours)),
         ("subscribers here · C", list(value.subscribers)),
         ("publishers here", list(value.publishers)),
-        ("sends on · R", [f"{f} of {s or 'somebody'} → {z}" for f, z, s in value.routing]),
-        ("newest news · T", [f"{s}: no. {t.t}, {hops(t.h)} hops" for s, t in value.timestamps]),
-        ("keeps · Q", [f"{e} for {s}" for s, events in value.queues for e in events]),
+        ("routes · R", [f"{f} of {s or 'any subscriber'} → {z}" for f, z, s in value.routing]),
+        ("timestamps · T", [f"{s}: t = {t.t}, {hops(t.h)} hops" for s, t in value.timestamps]),
+        ("queues · Q", [f"{e} for {s}" for s, events in value.queues for e in events]),
     ]
     extra_fields = [name for name in ("directions", "greeted", "custody") if hasattr(value, name)]
     return [

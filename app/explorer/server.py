@@ -86,7 +86,7 @@ class Explorer:
         ]
         self.counterexamples = {name: path_in(model, trace) for name, trace in self.traces.items()}
         self.graph = LazyGraph(self.model)
-        max_states = max(200, LOOKAHEAD_BUDGET // max(1, len(self.model.steps)))  # states
+        max_states = max(200, LOOKAHEAD_BUDGET // max(1, len(self.model.steps)))
         self.lookaheads = {
             prop.name: Lookahead(self.model, prop, max_states, self.graph)
             for prop in self.model.properties
@@ -150,10 +150,8 @@ class Explorer:
             view = self.with_earlier_violation(view, states)
         first_visit = states.index(state)
         if trace.violation is None and first_visit < len(path.steps):
-            detail = (
-                f"This is the state after step {first_visit} again, and it can go round for ever."
-            )
-            sentence = f"After {len(path.steps)} steps, the run has come round."
+            detail = f"This is the same state as after step {first_visit}."
+            sentence = f"After {len(path.steps)} steps, the execution has completed a cycle."
             view = replace(
                 view, sentence=sentence, detail=detail, loop=first_visit, is_failure=False
             )
@@ -209,15 +207,15 @@ class Explorer:
         """Return the view with the headline for an execution that shows no violation."""
         steps, risky = len(path.steps), sum(mark.endswith("fail") for mark in marks)
         position = "At the start" if not steps else f"After {steps} step{'s' * (steps > 1)}"
-        enabled = f"{len(marks)} step{'s' * (len(marks) != 1)} can come next"
+        enabled = f"{len(marks)} {'step is' if len(marks) == 1 else 'steps are'} enabled"
         detail = (
-            f"{enabled}; after {risky} of them “{selected}” can still break."
+            f"{enabled}; after {risky} of them “{selected}” can still be violated."
             if risky
             else f"{enabled}."
         )
-        detail = detail if marks else "Nothing more can happen."
+        detail = detail if marks else "No step is enabled."
         return replace(
-            view, sentence=f"{position}, nothing is wrong.", detail=detail, is_failure=False
+            view, sentence=f"{position}, no property is violated.", detail=detail, is_failure=False
         )
 
     def render_next_steps(
@@ -238,7 +236,7 @@ class Explorer:
             lines.append(
                 f'<li><a href="{href}"><b>+</b><span><em>{label}</em>{badge}</span></a></li>'
             )
-        heading = "What can come next" if lines else "Nothing more can happen"
+        heading = "Enabled steps" if lines else "No step is enabled"
         disabled = "".join(f"<li>{escape(line)}</li>" for line in self.disabled_steps(state))
         details = f'<details class="no"><summary>What cannot, and why</summary><ul>{disabled}</ul></details>'
         steps = f'<p class="next">{heading}</p><ol class="coming">{"".join(lines)}</ol>'
@@ -273,11 +271,7 @@ class Explorer:
             f' <input name="where" placeholder="{example}" autocomplete="off"></label></form>'
         )
         error_html = f'<p class="bad">{escape(error)}</p>' if error else ""
-        links = (
-            f"<p>Go to the shortest run that breaks {' · '.join(shortcuts)}</p>"
-            if shortcuts
-            else ""
-        )
+        links = f"<p>Go to the counterexample for {' · '.join(shortcuts)}</p>" if shortcuts else ""
         return f"{links}{form}{error_html}{self.render_properties(path, states)}"
 
     def first_violations(self, states: list[State]) -> dict[str, int]:
@@ -296,7 +290,7 @@ class Explorer:
         if not violated:
             return view
         name = min(violated, key=lambda name: violated[name])
-        sentence = f"Step {violated[name]} has broken “{name}”; nothing is wrong now."
+        sentence = f"Step {violated[name]} violated “{name}”; the current state does not."
         return replace(view, sentence=sentence, is_failure=True)
 
     def render_properties(self, path: Execution, states: list[State]) -> str:
@@ -304,12 +298,12 @@ class Explorer:
         rows, violated = [], self.first_violations(states)
         for name in self.lookaheads:
             bad = "bad" * (name in violated)
-            verdict = f"broken in step {violated[name]}" if name in violated else "holds so far"
+            verdict = f"violated in step {violated[name]}" if name in violated else "holds so far"
             rows.append(f'<tr><td>{self.link(path, name, name)}<td class="{bad}">{verdict}')
         for other in self.model.properties:
             if other.name not in self.lookaheads:
-                rows.append(f"<tr><td>{escape(other.name)}<td>asked of whole runs, by `check`")
-        table = f"<summary>Each property</summary><table>{''.join(rows)}</table>"
+                rows.append(f"<tr><td>{escape(other.name)}<td>not tracked here; use check")
+        table = f"<summary>Properties</summary><table>{''.join(rows)}</table>"
         return f'<details class="so-far">{table}</details>'
 
     def render_navigation(self, path: Execution, selected: str) -> str:
@@ -317,13 +311,13 @@ class Explorer:
         links = []
         if path.steps:
             before = Execution(path.steps[:-1], path.initial)
-            links.append(self.link(before, selected, "take the last step back"))
-            links.append(self.link(Execution((), path.initial), selected, "to the start"))
-            links.append(self.link(path, selected, "save this run as a trace", "trace"))
+            links.append(self.link(before, selected, "undo the last step"))
+            links.append(self.link(Execution((), path.initial), selected, "restart"))
+            links.append(self.link(path, selected, "save as a trace", "trace"))
         initial_count = len(self.model.initial_states)
         if initial_count > 1:
             other = Execution((), (path.initial + 1) % initial_count)
-            links.append(self.link(other, selected, f"another of {initial_count} beginnings"))
+            links.append(self.link(other, selected, f"next of {initial_count} initial states"))
         return " · ".join(links)
 
     # ---- searching for a state -------------------------------------------------------------------
@@ -350,8 +344,9 @@ class Explorer:
         if failure is not None:
             return f"The search for {condition} stopped at an exception: {failure.violation}"
         if explored.complete:
-            return f"No state after this one has {condition}"
-        return f"None of the next {explored.counts.states:,} states has {condition}; there are more"
+            return f"No state reachable from here satisfies {condition}"
+        searched = explored.counts.states
+        return f"The search stopped after {searched:,} states; none satisfies {condition}"
 
 
 # ---- HTTP ----------------------------------------------------------------------------------------
@@ -401,11 +396,11 @@ def site(explorer: Explorer, token: str) -> bottle.Bottle:
     def answer(page_of: Any) -> Any:
         host, _, _ = bottle.request.get_header("Host", "").partition(":")
         if host not in ("127.0.0.1", "localhost"):
-            bottle.abort(403, "This page is for the machine that serves it.")
+            bottle.abort(403, "Open this page through 127.0.0.1 or localhost.")
         try:
             return explorer.respond(page_of, *asked_for())
         except (ValueError, RoamcheckError, CallTimeout) as error:
-            bottle.abort(404, f"There is no such run: {error}")
+            bottle.abort(404, f"This URL does not describe an execution of the model: {error}")
 
     @app.get(f"/{token}/")  # type: ignore[untyped-decorator]
     def state() -> Any:

@@ -269,7 +269,9 @@ def loads(text: str, where: str) -> ScenarioRecording:
     """Parse the text of the file `where`. Raises TraceError."""
     size = len(text.encode("utf-8", "surrogatepass"))
     if size > MAX_BYTES:
-        raise TraceError(where, 1, f"{size} bytes are too many", f"a trace has at most {MAX_BYTES}")
+        raise TraceError(
+            where, 1, f"the file has {size} bytes", f"the limit for a trace is {MAX_BYTES}"
+        )
     (number, line), *lines = [*content_lines(text)] or [(1, "")]
     try:
         header = _read_header(_parse_object(line))
@@ -286,12 +288,12 @@ def loads(text: str, where: str) -> ScenarioRecording:
             raise FieldError(
                 (),
                 None,
-                f"the trace goes on after its {header.length} steps",
-                "the header's length counts the lines that follow it",
+                f"extra lines follow the trace's {header.length} steps",
+                "remove them, or correct `length` in the header",
             )
     except FieldError as error:
         location = " = ".join(filter(None, (format_path(error.path), error.actual)))
-        hint = error.hint or "compare a trace that check has written"
+        hint = error.hint or "compare it with a trace written by `roamcheck check`"
         raise TraceError(
             where, number, f"{location}: {error.problem}" if location else error.problem, hint
         ) from None
@@ -304,19 +306,17 @@ def _parse_object(line: str) -> dict[str, object]:
     def reject_duplicate_keys(items: list[tuple[str, object]]) -> dict[str, object]:
         for key in {key for key, _ in items} if len(items) > len(dict(items)) else ():
             if sum(key == other for other, _ in items) > 1:
-                raise FieldError(
-                    (), None, f"the key {show(key)} is there twice", "keep one of the two"
-                )
+                raise FieldError((), None, f"duplicate key {show(key)}", "keep one of the two")
         return dict(items)
 
     def reject_constant(name: str) -> NoReturn:
         raise FieldError(
-            (), None, f"{name} is no number", "a number is an integer or a finite decimal"
+            (), None, f"{name} is not a JSON number", "expected an integer or a finite decimal"
         )
 
     if not line.strip():
         raise FieldError(
-            (), None, "the line is empty", "each line of a trace is one whole JSON object"
+            (), None, "the line is empty", "expected one complete JSON object per line"
         )
     try:
         data = json.loads(
@@ -324,7 +324,7 @@ def _parse_object(line: str) -> dict[str, object]:
         )
     except RecursionError:
         raise FieldError(
-            (), None, "not JSON: nested too deeply", "each line of a trace is one whole JSON object"
+            (), None, "not JSON: nested too deeply", "expected one complete JSON object per line"
         ) from None
     except ValueError as error:
         reason = (
@@ -336,11 +336,11 @@ def _parse_object(line: str) -> dict[str, object]:
             (),
             None,
             f"not JSON: {printable(reason)}",
-            "each line of a trace is one whole JSON object",
+            "expected one complete JSON object per line",
         ) from None
     if not isinstance(data, dict):
         raise FieldError(
-            (), show(data), "not an object", 'a line of a trace is an object, {"step": 1, ...}'
+            (), show(data), "not an object", 'expected a JSON object such as {"step": 1, ...}'
         )
     return without_comments(data)
 
@@ -353,7 +353,7 @@ def _read_header(data: dict[str, object]) -> Header:
         raise FieldError(
             ("format",),
             actual_format,
-            "no format that is known here" if actual_format else "missing",
+            "unknown format" if actual_format else "missing",
             f"this version reads format = {show(FORMAT)}",
         )
     table = Table((), data, _HEADER_KEYS)
@@ -395,27 +395,26 @@ def _check_consistency(header: Header) -> None:
     """Raise Problem if the fields of the header contradict each other."""
     name, config = header.property, header.config()
     if (name is None) != (header.violation is None):
-        problem = "there is one, but no property" if name is None else f"there is none of {name}"
+        problem = "a violation without a property" if name is None else f"missing for {name}"
         raise FieldError(
             ("breach",),
             None,
             problem,
-            "a run with a property ends in a breach of it; one that is shown for its own sake has"
-            " neither",
+            "set both `property` and `breach`, or set both to null",
         )
     if header.loop is not None and not 0 <= header.loop < header.length:
         raise FieldError(
             ("loop",),
             str(header.loop),
             f"not one of the {header.length} steps",
-            "a loop begins before the last step",
+            "expected the index, from 0, of the first step of the cycle",
         )
     if header.loop is not None and (name not in PROPERTIES or PROPERTIES[name].scope != RUN):
         raise FieldError(
             ("loop",),
             str(header.loop),
-            f"a run for ever breaches no {name or 'property'}",
-            "only properties of runs have a loop",
+            f"a cycle needs a liveness property, got {name or 'none'}",
+            "set `loop` to null",
         )
     reason = config.why_not_applicable() or (
         config.not_applicable(name) if name in PROPERTIES else None
@@ -425,7 +424,7 @@ def _check_consistency(header: Header) -> None:
             ("protocol",),
             show(header.protocol),
             reason,
-            "a trace is of a scenario and a property that apply to its protocol",
+            "expected a protocol that supports the trace's scenario and property",
         )
 
 
@@ -487,7 +486,7 @@ def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
         raise FieldError(
             ("assumptions", "lossy"),
             show(lossy),
-            "not what the scenario says",
+            "differs from the scenario",
             f"the scenario has {show(scenario.assume.lossy)}",
         )
     return Assumptions(**values, lossy=lossy, world=world)
@@ -496,15 +495,17 @@ def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
 def _read_violation(table: Table) -> Violation:
     values = Table(
         ("breach", "values"),
-        table.require("values", "the values that made the conjunct fail, by name"),
+        table.require(
+            "values", "expected an object that maps printable names to the violation's values"
+        ),
         None,
     )
     if not all(name.isprintable() for name in values.data):
         raise FieldError(
             ("breach", "values"),
             None,
-            "a name has odd characters",
-            "the values that made the conjunct fail, by name",
+            "a name has unprintable characters",
+            "expected an object that maps printable names to the violation's values",
         )
     return Violation(
         _read_text(table, "conjunct"),
@@ -536,7 +537,7 @@ def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> Recorde
         for name in (*required, "move")
         if name in required or name in data
     )
-    table.require("message", "the message that the step takes, or null")
+    table.require("message", "the message that the step consumes, or null")
     stored = upgrade_message(data["message"]) if is_legacy else data["message"]
     try:
         message = None if stored is None else message_from_data(stored)
@@ -559,18 +560,20 @@ def _read_argument(table: Table, name: str) -> str:
 def _read_integer(table: Table, key: str) -> int:
     value = table.require(key, "an integer")
     if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value < 2**63:
-        raise FieldError((*table.path, key), show(value), "not a count", "an integer from 0")
+        raise FieldError(
+            (*table.path, key), show(value), "invalid number", "expected a non-negative integer"
+        )
     return value
 
 
 def _read_text(table: Table, key: str) -> str:
-    value = table.require(key, "a text of one line")
+    value = table.require(key, "a single-line string")
     if not isinstance(value, str) or not value.isprintable():
         raise FieldError(
             (*table.path, key),
             show(value),
-            "not a text of one line",
-            "printable characters in quotes",
+            "not a single-line string",
+            "expected printable characters in quotes",
         )
     return value
 
@@ -579,6 +582,6 @@ def _read_digest(table: Table) -> str:
     value = table.require("digest", "32 hexadecimal digits")
     if not isinstance(value, str) or not DIGEST.fullmatch(value):
         raise FieldError(
-            (*table.path, "digest"), show(value), "not a digest", "32 hexadecimal digits"
+            (*table.path, "digest"), show(value), "not a digest", "expected 32 hexadecimal digits"
         )
     return value

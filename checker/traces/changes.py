@@ -16,6 +16,8 @@ from roamcheck.spec.messages import KINDS, Timestamp, describe, hops
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
+from .display import display_change
+
 
 @dataclass(frozen=True, slots=True)
 class Change:
@@ -25,7 +27,8 @@ class Change:
     description: str  # "T(s3) (1, 3) → (1, 2)"
 
     def __str__(self) -> str:
-        return self.description if self.slot.startswith("(") else f"{self.slot}: {self.description}"
+        text = display_change(self.description)
+        return text if self.slot.startswith("(") else f"{self.slot}: {text}"
 
 
 def diff_states(model: Model, before: State, after: State) -> tuple[Change, ...]:
@@ -182,8 +185,8 @@ def format_slot(value: Value) -> Iterator[str]:
     match value:
         case Broker():
             yield (
-                f"N = {_format_list(value.neighbours)}  C = {_format_list(value.subscribers)}  publishers ="
-                f" {_format_list(value.publishers)}"
+                f"N = {_format_list(value.neighbours)}  C = {_format_list(value.subscribers)}"
+                f"  publishers = {_format_list(value.publishers)}"
             )
             yield "R = {" + ", ".join(f"({f}, {z}, {s})" for f, z, s in value.routing) + "}"
             if isinstance(value, ArrowBroker):
@@ -198,7 +201,8 @@ def format_slot(value: Value) -> Iterator[str]:
             )
             yield "Q = {" + ", ".join(f"{s}: {_format_list(q)}" for s, q in value.queues) + "}"
         case Subscriber():
-            yield f"{_format_attachment(value)}  wants {_format_list(value.wants)}  t = {value.sent}"
+            wants = _format_list(value.wants)
+            yield f"{_format_attachment(value)}  wants {wants}  t = {value.sent}"
             yield f"owed {_format_list(value.owed)}  received {_format_list(value.received)}"
         case Publisher():
             yield f"{_format_attachment(value)}  published {_format_list(value.published)}"
@@ -208,16 +212,18 @@ def format_slot(value: Value) -> Iterator[str]:
                 f"{b} → {value.follows(b) or 'leads'}" for b, _ in value.parents
             )
             if value.turning:
-                yield "still to turn: " + "; ".join(", ".join(path[1:]) for path in value.turning)
+                yield "next hops still to reverse: " + "; ".join(
+                    ", ".join(path[1:]) for path in value.turning
+                )
             if isinstance(value, Heartbeats):
-                yield "who hears whom " + ", ".join(f"{u}–{v}" for u, v in value.radio)
+                yield "radio links " + ", ".join(f"{u}–{v}" for u, v in value.radio)
                 yield from (
                     f"{i.me} follows {i.leader}; periods since its newest round: {-i.newest}"
                     for i in value.members
                     if i.hop is not None
                 )
                 yield from (
-                    f"on its way from {u} to {v}: {', '.join(map(str, beats))}"
+                    f"in flight from {u} to {v}: {', '.join(map(str, beats))}"
                     for (u, v), beats in value.air
                 )
         case Budget():

@@ -1,8 +1,13 @@
 """Translate stored strings into the terms that are shown to the user.
 
 Violation texts and the names of their values are saved in traces and compared on replay, so they
-cannot change. They are translated here, for display only.
+cannot change. Neither can the descriptions of changes, which `replay --json` prints. Both are
+translated here, for display only.
 """
+
+import re
+
+from roamcheck.spec.violation import Violation
 
 _DISPLAY_TEXTS = {
     "a run goes on for ever": "the execution never terminates",
@@ -31,8 +36,35 @@ _DISPLAY_TEXTS = {
         "one end of each link points over it, or one reversal is in flight"
     ),
 }
+_DISPLAY_CHANGES = {
+    r"its link to (.*) falls": r"link to \1 goes down",
+    r"a link to (.*) opens": r"link to \1 comes up",
+    r"it is down": "crashed",
+    r"it is up again": "restarted",
+    r"(link \S+–\S+) falls": r"\1 goes down",
+    r"(\S+ and \S+) part": r"\1 are no longer neighbours",
+    r"(\S+→\S+: .*) is gone with the link": r"\1 is dropped with the link",
+    r"(\S+) leads what broke off with it": r"\1 leads the disconnected subtree",
+    r"still to turn: (.*)": r"next hops still to reverse: \1",
+}
 
 
 def display_text(stored: str) -> str:
     """Return the display form of a stored violation text. User-defined texts are unchanged."""
     return _DISPLAY_TEXTS.get(stored, stored)
+
+
+def display_violation(violation: Violation) -> Violation:
+    """Return a copy of the violation for display. Never store it or compare it."""
+    values = violation.values
+    if violation.conjunct in _DISPLAY_TEXTS:  # a user's node may also be called "turn"
+        values = tuple(("cycle" if name == "turn" else name, text) for name, text in values)
+    return Violation(display_text(violation.conjunct), values)
+
+
+def display_change(description: str) -> str:
+    """Return the display form of the description of a `Change`."""
+    for pattern, template in _DISPLAY_CHANGES.items():
+        if match := re.fullmatch(pattern, description):
+            return match.expand(template)
+    return description

@@ -19,6 +19,7 @@ from roamcheck.spec.state import Broker, Subscriber
 
 from . import fates
 from .changes import display_value
+from .display import display_violation
 from .fates import DROPPED, FATE_TEXTS, RETURNED
 from .trace import Trace, TraceStep
 
@@ -64,7 +65,7 @@ def format_step(trace: Trace, number: int) -> str:
     """Return one step with each slot that it changed in full. Step 0 is the initial state."""
     presenter, names = trace.system.presenter, [spec.name for spec in trace.model.layout.slots]
     if number == 0:
-        lines = ["   0  the start"]
+        lines = ["   0  initial state"]
         values = [item for item in zip(names, trace.vectors[0], strict=True) if item[1] != ()]
     else:
         step, values = trace.steps[number - 1], []
@@ -130,7 +131,7 @@ def mermaid(trace: Trace) -> str:
     everyone = f"{ids[names[0]]},{ids[names[-1]]}"
     for step in trace.steps:
         if trace.loop_start == step.number - 1:
-            lines.append("loop for ever")
+            lines.append("loop forever")
         if (payload := presenter.transmitted(step)) is not None:
             source, target = ids[step.arguments["from"]], ids[step.arguments["to"]]
             arrow = (
@@ -153,7 +154,10 @@ def mermaid(trace: Trace) -> str:
     if trace.loop_start is not None:
         lines.append("end")
     if trace.violation is not None:
-        parts = (f"{trace.outcome}: {trace.violation}", presenter.recurrence(trace))
+        parts = (
+            f"{trace.outcome}: {display_violation(trace.violation)}",
+            presenter.recurrence(trace),
+        )
         lines.append(f"Note over {everyone}: {escape_mermaid(', '.join(filter(None, parts)))}")
     return "\n    ".join(["sequenceDiagram", *lines])
 

@@ -24,9 +24,9 @@ DELIVERED, LOST, RETURNED, DROPPED, IN_FLIGHT = "taken", "lost", "returned", "go
 FATE_TEXTS = {  # each completes "PUB e1 from b1 to b2 …"
     DELIVERED: "arrived",
     LOST: "was lost",
-    RETURNED: "came back",
-    DROPPED: "is gone with the link",
-    IN_FLIGHT: "is still under way",
+    RETURNED: "was returned to its sender",
+    DROPPED: "is dropped with the link",
+    IN_FLIGHT: "is still in flight",
 }
 DELIVERIES = ("deliver", "deliver again later")
 

@@ -19,18 +19,18 @@ from .changes import PUBSUB_TYPES, Change, diff_slot, display_value
 from .trace import Presenter, Trace, TraceStep
 
 HIDDEN_SLOTS = ("fallen ", "back ", "(left)")  # bookkeeping that the headlines already cover
-HEADLINES = {  # by action
-    "deliver": "{given[to]} receives {word} from {given[from]}",
-    "deliver again later": "{given[to]} receives {word} from {given[from]}, and will again",
-    "return": "{given[to]} learns that {word} did not arrive at {given[from]}",
-    "notice": "{given[node]} notices that its link to {given[of]} has fallen",
-    "timeout": "{given[node]} has waited for: {word}",
-    "timeout too early": "{given[node]} has waited for: {word}, though something is under way",
-    "relink": "{given[node]} changes its links",
-    "tell": "{given[to]} is told {given[message]}",
-    "crash": "{given[who]} crashes",
-    "restart": "{given[who]} restarts",
-    "lose": "{word} from {given[from]} to {given[to]} is lost",
+HEADLINES = {  # by action; the other placeholders are the step's arguments
+    "deliver": "{to} receives {consumed} from {from}",
+    "deliver again later": "{to} receives {consumed} from {from}; a duplicate stays in flight",
+    "return": "{to} learns that {consumed} did not arrive at {from}",
+    "notice": "{node} detects that its link to {of} is down",
+    "timeout": "{node}: timer {consumed} fires",
+    "timeout too early": "{node}: timer {consumed} fires early, while a message is in flight",
+    "relink": "{node} changes its links",
+    "tell": "{to} receives input {message}",
+    "crash": "{who} crashes",
+    "restart": "{who} restarts",
+    "lose": "{consumed} from {from} to {to} is lost",
 }
 
 
@@ -41,9 +41,8 @@ class NodePresenter(Presenter):
 
     def message(self, step: Step, before: State) -> Any:
         context = step_input(step, before)
-        fairness_key: Any = step.fairness_class and step.fairness_class(
-            context
-        )  # (action, arguments, message or timer)
+        # A fairness class is (action, arguments, message or timer).
+        fairness_key: Any = step.fairness_class and step.fairness_class(context)
         return context.head if fairness_key is None or fairness_key[2] is None else fairness_key[2]
 
     def headline(self, step: TraceStep) -> str:
@@ -54,7 +53,7 @@ class NodePresenter(Presenter):
         )
         if step.step.fairness_class is None:  # a hand-written transition system
             source = "" if consumed_slot is None else step.model.layout.slots[consumed_slot].name
-            return f"{step.step}{source and f' takes {message} from {source}'}"
+            return f"{step.step}{source and f' receives {message} from {source}'}"
         if fates.is_delivery_to_crashed_node(step.step, step.before):
             return f"{message} from {arguments['from']} is lost: {arguments['to']} is down"
         if not arguments.keys() - {"move", "way"}:  # a move that is a function
@@ -64,7 +63,9 @@ class NodePresenter(Presenter):
                 f"{verb} {arguments[verb]}" for verb in ("leaves", "joins") if verb in arguments
             ]
             return f"{arguments['who']} {' and '.join(parts)}"
-        return HEADLINES[step.action].format(word=message, given={"message": None, **arguments})
+        return HEADLINES[step.action].format_map(
+            {"consumed": message, "message": None, **arguments}
+        )
 
     def changes(self, step: TraceStep) -> list[Change]:
         changes, consumed_slot, arguments = [], step.step.footprint.takes, step.arguments
@@ -106,7 +107,7 @@ class NodePresenter(Presenter):
             return super().explain(trace)
         initial, names = trace.vectors[0], [spec.name for spec in trace.model.layout.slots]
         values = self.nodes(trace.model, initial) or dict(zip(names, initial, strict=True))
-        lines = [f"   0  begins in initial state {trace.initial_index + 1} of {count}"]
+        lines = [f"   0  initial state {trace.initial_index + 1} of {count}"]
         lines += [f"{INDENT}{name} = {display_value(value)}" for name, value in values.items()]
         return "\n".join([*lines, super().explain(trace)])
 

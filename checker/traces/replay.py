@@ -12,6 +12,7 @@ from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.spec.errors import ReplayMismatch
 from roamcheck.spec.violation import Violation
 
+from .display import display_violation
 from .recording import Recording, is_same_violation
 from .trace import Presenter, Trace, TraceSource, TraceStep
 from .violations import ReferenceSpace, find_violations, is_recurrent
@@ -57,7 +58,7 @@ def build_trace(
     for number, index in enumerate(path.steps, 1):
         step = execute_step(system.presenter, model, number, index, state)
         if isinstance(step, Disabled):
-            reason = f"step {number}, {model.steps[index]}, cannot fire: {step.guard}"
+            reason = f"step {number}, {model.steps[index]}, cannot fire; unmet guard: {step.guard}"
             raise ReplayMismatch(reason, number - 1)
         steps.append(step)
         state = step.after
@@ -82,7 +83,9 @@ def with_violation(trace: Trace, name: str, loop: int | None, expected: Violatio
         violations = find_violations(ReferenceSpace(trace.model), prop, steps, trace.vectors, loop)
     else:
         violations = (
-            "none raises" if name == NO_EXCEPTION else f"the model has no property {name!r}"
+            "no step raises an exception"
+            if name == NO_EXCEPTION
+            else f"the model has no property {name!r}"
         )
     if isinstance(violations, str):
         raise no_violation_error(trace, violations)
@@ -124,10 +127,11 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
         if header.property is not None:
             trace = with_violation(trace, header.property, loop, header.violation)
             if not recording.has_violation(trace.violation):
-                raise no_violation_error(trace, f"they show another violation: {trace.violation}")
+                actual = trace.violation and display_violation(trace.violation)
+                raise no_violation_error(trace, f"they show another violation: {actual}")
             for prop in model.properties:
                 if prop.name == header.property and not is_recurrent(model, prop, trace.vectors):
-                    raise no_violation_error(trace, "nothing leads back to the last state")
+                    raise no_violation_error(trace, "the last state is not on a cycle")
     except ReplayMismatch as error:
         raise ReplayMismatch("; ".join([str(error), *corrections]), error.executed) from None
     return replace(trace, warnings=tuple(corrections))
@@ -162,12 +166,12 @@ def replay_steps(
         if isinstance(step, Disabled) and corrections and recorded.kind == "relink":
             continue  # it served a request that is now dropped
         if isinstance(step, Disabled):
-            raise mismatch(f"{recorded} cannot fire, since this does not hold: {step.guard}")
+            raise mismatch(f"{recorded} cannot fire; unmet guard: {step.guard}")
         should_raise = header.property == NO_EXCEPTION and recorded.number == header.length
         if step.error is not None and not should_raise:
             raise mismatch(f"{recorded} raises {summarize(step.error)}")
         if not recording.has_message(step):
-            raise mismatch(f"{recorded} takes another message than the recorded one")
+            raise mismatch(f"{recorded} consumes a different message from the recorded one")
         if not corrections and not recording.has_state(recorded.number, step.after):
             if should_raise and step.error is None:
                 raise mismatch(f"{recorded} no longer raises an exception")

@@ -24,6 +24,7 @@ from roamcheck.spec.errors import HandlerError
 from roamcheck.spec.violation import Violation
 
 from .changes import Change
+from .display import display_violation
 from .fates import TrackedMessage, channel_slots
 
 
@@ -134,9 +135,10 @@ class Trace:
         if self.violation is None:
             return []
         error = self.steps[-1].error if self.steps else None
+        violation = display_violation(self.violation)
         return [
-            f"   {self.outcome}: {self.violation.conjunct}",
-            *(f"{INDENT}{name} = {value}" for name, value in self.violation.values),
+            f"   {self.outcome}: {violation.conjunct}",
+            *(f"{INDENT}{name} = {value}" for name, value in violation.values),
             *(user_frames(error) if error is not None else ()),
             *([INDENT + remark] if (remark := self.system.presenter.recurrence(self)) else ()),
         ]
@@ -237,6 +239,6 @@ class Presenter(ABC):
         for position, step_lines in enumerate(steps):
             if position == trace.loop_start:
                 cycle = f"steps {position + 1}–{trace.length}"
-                lines.append(f"     ---- from here on, {cycle} repeat for ever ----")
+                lines.append(f"     ---- cycle: {cycle} repeat forever ----")
             lines += step_lines
         return "\n".join(map(escape_controls, [*lines, *trace.conclusion()]))

@@ -178,7 +178,9 @@ def lasso_violations(
             is_violated = has_unmet_premise(space, prop, states, loop)
         case PropertyKind.TERMINATION | PropertyKind.RUN:
             if not all(space.fairness.is_internal[step] for step in steps[loop:]):
-                return "the cycle has a step that the environment or the radio need not take"
+                return (
+                    "the cycle has an optional move or fault, which a fair execution need not take"
+                )
             if not is_budget_spent(space.model, space.state(states[-1])):
                 return "the environment's budget is not spent in the cycle"
             is_violated = any(step.kind.is_fair for step in cycle) or not all(

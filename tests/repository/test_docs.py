@@ -208,7 +208,7 @@ def test_tests_do_what_the_page_says(page, begins, passed, failed, tmp_path):
         ran.stdout
     )
     if failed:
-        assert "north notices that its link to phone has fallen" in ran.stdout
+        assert "north detects that its link to phone is down" in ran.stdout
 
 
 def test_the_semantics_name_every_assumption_property_and_world():

@@ -150,7 +150,7 @@ def test_a_filter_that_is_under_way_makes_the_difference() -> None:
     assert trace.length == 11
     told = str(trace)
     assert "b3 sends UNS(f1, s1) to b2" in told
-    assert "b2 takes UNS" not in told
+    assert "b2 receives UNS" not in told
 
 
 def test_its_property_is_refused_where_every_broker_matches() -> None:

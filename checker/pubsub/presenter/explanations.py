@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from roamcheck.checker.failures import NO_EXCEPTION
+from roamcheck.checker.traces.display import display_violation
 from roamcheck.checker.traces.fates import DELIVERED, DROPPED, LOST, RETURNED, TrackedMessage
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.spec.messages import describe
@@ -15,8 +16,8 @@ from roamcheck.spec.state import Broker
 from .trace import config_of
 
 # With heartbeats, the next period may repair what is wrong at the end of this one.
-NEXT_PERIOD = "othing is left to happen", "othing happens before the next period"
-NO_CORRECTION = "Nothing is left to happen that would correct it."
+NEXT_PERIOD = "The network is quiescent", "The network is quiescent until the next period"
+NO_CORRECTION = "The network is quiescent, so no message will correct this."
 
 
 class Explanation(NamedTuple):
@@ -38,9 +39,7 @@ def explain_violation(trace: Trace, messages: list[TrackedMessage]) -> Explanati
     """Return the headline and the detail for a trace's page."""
     config = config_of(trace)
     if trace.violation is None or trace.property is None:
-        return Explanation(
-            config.scenario.title, "A run that is shown for its own sake; nothing is wrong."
-        )
+        return Explanation(config.scenario.title, "This trace records no violation.")
     if trace.property == NO_EXCEPTION:
         return Explanation("A handler raises an exception.", trace.violation.conjunct)
     evidence = Evidence(defaultdict(lambda: "?", trace.violation.values), trace, messages)
@@ -68,11 +67,11 @@ def explain_cycle(evidence: Evidence, loop: int) -> Explanation:
     cycle = [m for m in evidence.messages if m.fate == DELIVERED and (m.ended_at or 0) > loop]
     receivers = " and ".join(sorted({m.receiver for m in cycle}))
     event = violation_subject(evidence.trace)
-    label = f"Event {event}" if event else describe(cycle[0].payload) if cycle else "The same"
+    label = f"Event {event}" if event else describe(cycle[0].payload) if cycle else "A message"
     last = evidence.trace.length
     return Explanation(
-        f"{label} goes round between {receivers or 'the same brokers'} for ever.",
-        f"Steps {loop + 1}–{last} repeat, and nobody has to do anything else.",
+        f"{label} circulates between {receivers or 'the same brokers'} forever.",
+        f"Steps {loop + 1}–{last} form a fair cycle.",
     )
 
 
@@ -90,21 +89,21 @@ def describe_last_location(evidence: Evidence, event: str) -> str:
     for value in last_state:
         for subscriber, events in value.queues if isinstance(value, Broker) else ():
             if event in events:
-                return f"{value.me} still keeps it for {subscriber}, and nothing is left to happen."  # type: ignore[attr-defined]
+                return f"{value.me} still queues it for {subscriber}. The network is quiescent."  # type: ignore[attr-defined]
     carried = [m for m in evidence.messages if getattr(m.content, "event", None) == event]
     if not carried:
-        return "No broker has sent it on."
+        return "No broker has forwarded it."
     last = max(carried, key=lambda m: (m.ended_at or 0, m.fate != DELIVERED))
     route = f"Last seen in {describe(last.content)} from {last.sender} to {last.receiver}"
     return f"{route}: " + {
-        DELIVERED: f"{last.receiver} took it in step {last.ended_at} and sent it to nobody.",
+        DELIVERED: f"{last.receiver} received it in step {last.ended_at} and did not forward it.",
         LOST: f"the radio lost it in step {last.ended_at}.",
-        DROPPED: f"it went with their link in step {last.ended_at}.",
+        DROPPED: f"it was dropped with their link in step {last.ended_at}.",
         RETURNED: (
-            f"their link fell in step {last.ended_at}, it came back, and {last.sender} did nothing"
-            " with it."
+            f"their link went down in step {last.ended_at}, it was returned, and {last.sender}"
+            " did not resend it."
         ),
-    }.get(last.fate, "it is still under way.")
+    }.get(last.fate, "it is still in flight.")
 
 
 def explain_duplicate(evidence: Evidence) -> Explanation:
@@ -127,37 +126,38 @@ def explain_unwanted_replay(evidence: Evidence) -> Explanation:
     event, subscriber = evidence.values["event"], evidence.values["subscriber"]
     return Explanation(
         f"Event {event} reaches subscriber {subscriber}, which had missed it and did not want it.",
-        f"{subscriber} came back without replay.",
+        f"{subscriber} reconnected without requesting a replay.",
     )
 
 
 def explain_matching_difference(evidence: Evidence) -> Explanation:
     values = evidence.values
     return Explanation(
-        f"For event {values['event']} the first broker names {values['named']}; {values['broker']} would match"
-        f" {values['matching']}.",
-        "A filter that had yet to reach one of them makes the difference.",
+        f"For event {values['event']} the first broker addresses {values['named']};"
+        f" {values['broker']} would match {values['matching']}.",
+        "A filter had not yet reached one of the two brokers.",
     )
 
 
 def explain_reordering(evidence: Evidence) -> Explanation:
     values = evidence.values
     return Explanation(
-        f"Subscriber {values['subscriber']} receives {values['received']}; {values['publisher']} published"
-        f" {values['published']}.",
-        "The order of one publisher is not kept.",
+        f"Subscriber {values['subscriber']} receives {values['received']};"
+        f" {values['publisher']} published {values['published']}.",
+        "The events of one publisher arrive out of order.",
     )
 
 
 def explain_phantom(evidence: Evidence) -> Explanation:
     values = evidence.values
     reason = (
-        f"It matches none of the filters that {values['subscriber']} had asked for: {values['asked for']}."
+        f"It matches none of the filters of {values['subscriber']}: {values['asked for']}."
         if values["asked for"] != "?"
         else "Nobody has published it."
     )
     return Explanation(
-        f"Subscriber {values['subscriber']} receives event {values['event']}, unasked.", reason
+        f"Subscriber {values['subscriber']} receives the unexpected event {values['event']}.",
+        reason,
     )
 
 
@@ -168,26 +168,26 @@ def explain_broken_route(evidence: Evidence) -> Explanation:
     before = path[-2] if len(path) > 1 else last
     if last == subscriber:
         return Explanation(
-            f"{before} takes {subscriber} for its own; {subscriber} is at {home}.",
+            f"{before} treats {subscriber} as local, but {subscriber} is at {home}.",
             f"An event for {subscriber} that comes to {before} goes no further.",
         )
     if last == "nowhere":
         return Explanation(
-            f"{before} knows no way to subscriber {subscriber}.",
-            f"What is for {subscriber} goes {' → '.join(path[:-1])} and ends there.",
+            f"{before} has no route to subscriber {subscriber}.",
+            f"An event for {subscriber} travels {' → '.join(path[:-1])} and ends there.",
         )
     if last == "(lost)":
         return Explanation(
-            f"{before} has no way to subscriber {subscriber}, who is at {home}.",
-            "Nothing is left to happen that would tell it.",
+            f"{before} has no route to subscriber {subscriber}, who is at {home}.",
+            NO_CORRECTION,
         )
     if last in path[:-1]:
         return Explanation(
-            f"The way to subscriber {subscriber} runs in a circle.",
+            f"The route to subscriber {subscriber} has a loop.",
             f"It goes {route}; {subscriber} is at {home}.",
         )
     return Explanation(
-        f"The way to subscriber {subscriber} breaks off at {before}.",
+        f"The route to subscriber {subscriber} breaks off at {before}.",
         f"Its next hop is {last}, to which it has no link; {subscriber} is at {home}.",
     )
 
@@ -196,16 +196,16 @@ def explain_multiple_next_hops(evidence: Evidence) -> Explanation:
     values = evidence.values
     hops = values["next hops"].replace(", ", " and to ")
     return Explanation(
-        f"{values['broker']} sends what is for {values['subscriber']} two ways: to {hops}.",
-        "All filters of a subscriber should lead one way.",
+        f"{values['broker']} forwards events for {values['subscriber']} to {hops}.",
+        "All filters of a subscriber should have the same next hop.",
     )
 
 
 def explain_stranded_event(evidence: Evidence) -> Explanation:
     values = evidence.values
     return Explanation(
-        f"{values['broker']} keeps {values['queue']} for {values['subscriber']} and will never send it.",
-        "Nothing is left to happen.",
+        f"{values['broker']} still queues {values['queue']} for {values['subscriber']}.",
+        "The network is quiescent, so no message will release the queue.",
     )
 
 
@@ -213,7 +213,8 @@ def explain_wrong_hop_count(evidence: Evidence) -> Explanation:
     values = evidence.values
     expected = int(values["distance"]) + 1
     return Explanation(
-        f"{values['broker']} takes {values['subscriber']} for {values['T_i(s).h']} hops away; it is {expected}.",
+        f"{values['broker']} records {values['T_i(s).h']} hops to {values['subscriber']};"
+        f" the correct count is {expected}.",
         NO_CORRECTION,
     )
 
@@ -223,31 +224,32 @@ def explain_wrong_routing_table(evidence: Evidence) -> Explanation:
     broker, subscriber, hop = values["broker"], values["subscriber"], values["next hop"]
     if hop == "(lost)":
         return Explanation(
-            f"{broker} has no way to subscriber {subscriber}, though there is one.",
-            f"It leads over {values['overlay']}; nothing is left to happen that would tell {broker}.",
+            f"{broker} has no route to subscriber {subscriber}, though there is one.",
+            f"The next hop should be {values['overlay']}. {NO_CORRECTION}",
         )
     if hop != "?":
         home = values["overlay"] == subscriber
         where = (
             f"{subscriber} is at {broker} itself"
             if home
-            else f"the way is over {values['overlay']}"
+            else f"the next hop should be {values['overlay']}"
         )
         return Explanation(
-            f"{broker} sends what is for {subscriber} to {hop}; {where}.", NO_CORRECTION
+            f"{broker} forwards events for {subscriber} to {hop}; {where}.", NO_CORRECTION
         )
     knows, owner = values["has"] if values["has"] != "?" else values["knows"], ""
     if subscriber != "?":
         owner = f" of {subscriber}"
     return Explanation(
-        f"{broker} should know {values['wanted']}{owner} and knows {knows}.", NO_CORRECTION
+        f"{broker} should have the filters {values['wanted']}{owner}, but has {knows}.",
+        NO_CORRECTION,
     )
 
 
 def explain_future_timestamp(evidence: Evidence) -> Explanation:
     values = evidence.values
     return Explanation(
-        f"{values['broker']} has news of {values['subscriber']} that {values['subscriber']} never sent.",
+        f"{values['broker']} has a timestamp that {values['subscriber']} never sent.",
         format_values(evidence),
     )
 
@@ -260,18 +262,18 @@ def explain_direction_conflict(evidence: Evidence) -> Explanation:
 
 def explain_ill_formed(evidence: Evidence) -> Explanation:
     return Explanation(
-        "A table or a message names what does not exist, or says it twice.", format_values(evidence)
+        "A table or a message has an unknown name or a duplicate entry.", format_values(evidence)
     )
 
 
 def explain_nontermination(evidence: Evidence) -> Explanation:
-    return Explanation("The brokers never come to rest.", format_values(evidence))
+    return Explanation("The network never becomes quiescent.", format_values(evidence))
 
 
 def explain_hop_cycle(evidence: Evidence) -> Explanation:
     return Explanation(
-        "The next hops lead round in a ring.",
-        f"{evidence.values['next hops']}: who follows them never comes to a leader.",
+        "The next hops form a cycle.",
+        f"{evidence.values['next hops']}: this path never reaches a leader.",
     )
 
 
@@ -280,16 +282,16 @@ def explain_unstable_tree(evidence: Evidence) -> Explanation:
     hops = (step.before[0].parents, step.after[0].parents)  # type: ignore[attr-defined]
     (b, old), (_, new) = next(pair for pair in zip(*hops, strict=True) if pair[0] != pair[1])
     return Explanation(
-        "The tree is never at rest: it changes for ever, though nothing moves.",
-        f"{b} leaves {old} for {new}, and time leads back to where it follows {old}.",
+        "The tree never stabilizes, although no broker moves.",
+        f"{b} switches from {old} to {new}, and can later follow {old} again.",
     )
 
 
 def explain_wrong_leader(evidence: Evidence) -> Explanation:
     values = evidence.values
     return Explanation(
-        f"{values['broker']} follows {values['follows']}, though it can hear of {values['the best is']}.",
-        "It stays so, period after period.",
+        f"{values['broker']} follows {values['follows']}, but can reach {values['the best is']}.",
+        "This can recur forever.",
     )
 
 
@@ -297,7 +299,7 @@ def explain_broken_tree(evidence: Evidence) -> Explanation:
     values = evidence.values
     return Explanation(
         f"The next hops of {values['broker']} do not lead to its leader, {values['its leader']}.",
-        f"They go {values['path']}. It stays so, period after period.",
+        f"They go {values['path']}. This can recur forever.",
     )
 
 
@@ -305,6 +307,7 @@ def format_values(evidence: Evidence) -> str:
     """Return the violation's text and values as one sentence."""
     violation = evidence.trace.violation
     assert violation is not None
+    violation = display_violation(violation)
     return (
         "; ".join([violation.conjunct, *(f"{name} = {value}" for name, value in violation.values)])
         + "."

@@ -32,8 +32,8 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 RECURRING_STATE = {
-    properties.AGAIN: "here",
-    properties.SAME: "to where it was before the last step",
+    properties.AGAIN: "this state",
+    properties.SAME: "the state before the last step",
 }
 
 
@@ -86,14 +86,14 @@ class PubSubPresenter(Presenter):
     def recurrence(self, trace: Trace) -> str | None:
         info = PROPERTIES.get(trace.property or "")
         where = RECURRING_STATE.get(info.scope) if info else None
-        return where and f"and time leads back {where}, again and again"
+        return where and f"and {where} can recur forever as periods pass"
 
     def explain(self, trace: Trace) -> str:
         """Return the trace with a short tag for the lines of each step, and a legend."""
         legend = Legend()
         text = self.join(trace, [step_text(s, legend.tag(executed_lines(s))) for s in trace.steps])
         entries = [f"{INDENT}{name}  {lines}" for name, lines in legend.explained()]
-        return "\n".join([text, "   printed lines:", *entries]) if entries else text
+        return "\n".join([text, "   pseudocode lines:", *entries]) if entries else text
 
 
 def config_of(trace: Trace) -> ScenarioConfig:
@@ -130,7 +130,7 @@ def step_text(step: TraceStep, tag: str) -> Iterator[str]:
         elif "→" in slot and not (
             step.message is not None and description == f"− {describe(step.message)}"
         ):
-            yield f"{INDENT}{slot}: {description[2:]} is gone with the link"
+            yield f"{INDENT}{slot}: {description[2:]} is dropped with the link"
         # Neighbour changes are omitted, because the overlay's link changes repeat them.
         elif (
             "→" not in slot
@@ -145,48 +145,48 @@ def headline(step: TraceStep) -> str:
     arguments, message = dict(step.step.arguments), step.message
     description = describe(message) if message is not None else ""
     actor = arguments.get("subscriber") or arguments.get("publisher") or arguments.get("broker", "")
+    source, target = arguments.get("from"), arguments.get("to")
     match step.step.action:
         case "deliver":
-            return f"{arguments['to']} takes {description} from {arguments['from']}"
+            return f"{target} receives {description} from {source}"
         case "return":
-            return f"{arguments['to']} learns that {description} was not delivered to {arguments['from']}"
+            return f"{target} learns that {description} was not delivered to {source}"
         case "acknowledge":
-            return f"{arguments['to']} learns that {arguments['from']} has taken {description}"
+            return f"{target} learns that {source} has received {description}"
         case "doubt":
-            return f"{arguments['to']} takes {description} for undelivered, though {arguments['from']} has it"
+            return f"{target} treats {description} as undelivered, although {source} has it"
         case "lose":
-            return f"the radio loses {description} from {arguments['from']} to {arguments['to']}"
+            return f"the radio loses {description} from {source} to {target}"
         case "timeout":
             return (
-                f"the timer of {arguments['from']} for {arguments['to']} runs out: it sends again"
-                " what was not acknowledged"
+                f"the timer of {source} for {target} fires: it retransmits unacknowledged messages"
             )
         case "repeat":
             return (
-                f"the timer of {arguments['from']} for {arguments['to']} runs out too early: it"
-                " sends again what is not acknowledged yet"
+                f"the timer of {source} for {target} fires early: it retransmits"
+                " unacknowledged messages"
             )
         case "notice":
-            return f"{actor} notices that its link to {arguments['to']} has fallen"
+            return f"{actor} detects that its link to {target} is down"
         case "period":
             return "the next period begins"
         case "half":
-            return "half the period is over: who has not heard its next hop may follow another"
+            return "half the period is over: a broker whose next hop is silent may choose another"
         case "beat":
             return f"{actor}, the leader, begins a round"
         case "stand":
-            return f"{actor} has missed too many rounds, and leads"
+            return f"{actor} has missed too many rounds and becomes a leader"
         case "hear" | "miss" | "delay" as action:
-            beat, ends = heartbeat_of(step), (arguments["from"], arguments["to"])
+            beat = heartbeat_of(step)
             if action == "hear":
-                return f"{ends[1]} hears {beat} from {ends[0]}{', late' * ('late' in arguments)}"
+                return f"{target} receives {beat} from {source}{', late' * ('late' in arguments)}"
             if action == "delay":
-                return f"{beat} from {ends[0]} to {ends[1]} will come late"
-            return f"the radio loses {beat} from {ends[0]} to {ends[1]}"
+                return f"{beat} from {source} to {target} is delayed"
+            return f"the radio loses {beat} from {source} to {target}"
         case "link-up":
-            return f"{' and '.join(arguments['link'].split('–'))} hear each other again"
+            return f"the link {arguments['link']} comes up"
         case "turn":
-            return f"the heartbeat of the new leader reaches {actor}, which turns round"
+            return f"the heartbeat of the new leader reaches {actor}, which reverses its next hop"
         case "publish":
             return f"{actor} publishes {arguments['event']}"
         case "subscribe" | "unsubscribe" as verb:
@@ -199,15 +199,15 @@ def headline(step: TraceStep) -> str:
                 and (value.me, value.broker) == (actor, arguments["to"])
                 for value in step.before
             )
-            return f"{actor} {'resumes at' if was_there else 'attaches to'} {arguments['to']}"
+            return f"{actor} {'resumes at' if was_there else 'attaches to'} {target}"
         case "detach":
             return f"{actor} detaches"
         case "link-down":
-            return f"the link {arguments['link']} falls"
+            return f"the link {arguments['link']} goes down"
         case "migrate":
-            return f"{actor} migrates to {arguments['to']}"
+            return f"{actor} migrates to {target}"
         case "merge":
-            return f"{actor} joins {arguments['to']}, and two components merge"
+            return f"{actor} joins {target}, and two components merge"
         case "crash":
             return f"{actor} crashes ({arguments['state']})"
     return str(step.step)

@@ -29,25 +29,25 @@ def test_next_and_previous_traverse_the_whole_trace() -> None:
         assert session.state == lasso().vectors[number]
     assert (
         session.execute("")
-        == "this is the end: eventual-quiescence is violated: a run goes on for ever; turn ="
-        " deliver(b4, b3), deliver(b3, b4); steps 8–9 repeat for ever"
+        == "end of the trace: eventual-quiescence is violated: the execution never terminates;"
+        " cycle = deliver(b4, b3), deliver(b3, b4); steps 8–9 repeat forever"
     )
     for number in range(8, 0, -1):
         assert session.execute("p").startswith(f"{number:>4}  ")
-    assert session.execute("prev") == "the start"
-    assert session.execute("p") == "this is the start"
+    assert session.execute("prev") == "initial state"
+    assert session.execute("p") == "already at the initial state"
     assert session.state == lasso().vectors[0]
 
 
 def test_go_jumps_to_a_step_and_rejects_bad_numbers() -> None:
     session = Session(SYSTEM, lasso())
     assert session.execute("g 3").startswith(
-        "   3  b4 takes BMIG(C=[(s1, 1, 2)], O=[], h=0) from b3"
+        "   3  b4 receives BMIG(C=[(s1, 1, 2)], O=[], h=0) from b3"
     )
-    assert session.execute("g 0") == "the start"
-    assert session.execute("g 10") == "there are 9 steps"
+    assert session.execute("g 0") == "initial state"
+    assert session.execute("g 10") == "the trace has only 9 steps"
     for bad in ("g", "g x", "g -1", "g ²", "g " + "9" * 5000):
-        assert session.execute(bad) == "g takes the number of a step"
+        assert session.execute(bad) == "expected a step number, such as: g 3"
     assert session.position == 0
     assert Session(SYSTEM, lasso(), 3).prompt == "[3/9] "
 
@@ -62,7 +62,7 @@ def test_state_prints_a_broker_client_or_channel() -> None:
         "b3→b4",
         "        BMIG(C=[(s1, 1, 2)], O=[], h=0)",
     ]
-    assert "nothing is called 'b9'; names are " in session.execute("s b9")
+    assert "unknown node or channel 'b9'; choose from " in session.execute("s b9")
     shown = session.execute("s").splitlines()
     assert {"(overlay)", "b1", "s1", "p1", "b3→b4"} <= set(shown)
     assert "b1→b2" not in shown  # empty
@@ -79,16 +79,16 @@ def test_enabled_lists_steps_and_why_names_the_guard() -> None:
     )
     assert (
         session.execute("w deliver(b1, b4)")
-        == "deliver(b1, b4) cannot fire, since this does not hold: b1→b4 is not empty"
+        == "deliver(b1, b4) cannot fire; unmet guard: b1→b4 is not empty"
     )
-    assert "no step is called 'fly'" in session.execute("w fly")
+    assert "unknown step 'fly'" in session.execute("w fly")
     assert "deliver(b3, b4)" in session.execute("w fly")
 
 
 def test_help_unknown_command_and_quit() -> None:
     session = Session(SYSTEM, lasso())
     assert session.execute("h") == HELP
-    assert session.execute("sing") == "no command 'sing'; h lists them"
+    assert session.execute("sing") == "unknown command 'sing'; h lists the commands"
     assert not session.done
     assert session.execute("q") == ""
     assert session.done
@@ -155,4 +155,4 @@ def test_step_option_warns_with_exports_and_checks_its_range(trace_file: Path) -
     assert "--step has no effect with --to itf" in err
     code, _, err = run_replay(trace_file, "--step", "10")
     assert code == 2
-    assert "has no step 10; it has 9" in err
+    assert "--step must be at most 9, got 10" in err

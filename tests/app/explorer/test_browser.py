@@ -78,7 +78,7 @@ def test_clicking_nodes_messages_and_steps_shows_details(tab: Any, trace_url: st
     assert tab.locator("#more h2").inner_text() == "b4 after step 6"
     assert tab.locator("#more ins").count() > 0
     tab.locator(".wide text", has_text="PUB e1 comes back").click()
-    assert "came back" in tab.locator("#more").inner_text()
+    assert "was returned" in tab.locator("#more").inner_text()
     tab.locator('#more button[data-step="5"]').click()
     assert tab.locator("#where").inner_text() == "5 of 6"
     tab.locator('ol button[data-step="6"]').click()
@@ -111,17 +111,17 @@ def test_clicking_next_steps_reaches_the_violation(tab: Any, served: str) -> Non
     for step in (
         "b4 moves to b1",
         "p1 publishes e1",
-        "b1 takes PUB e1",
-        "b1 takes BMIG s1",
+        "b1 receives PUB e1",
+        "b1 receives BMIG s1",
         "b3 moves to b4",
-        "b4 takes BMIG s1",
+        "b4 receives BMIG s1",
     ):
         assert tab.locator("h1.bad").count() == 0
         with tab.expect_navigation():
             tab.locator(".coming a", has_text=step).click()
     assert tab.locator("h1").inner_text() == "Event e1 never reaches subscriber s1."
     with tab.expect_navigation():
-        tab.get_by_text("take the last step back").click()
+        tab.get_by_text("undo the last step").click()
     assert tab.locator("h1.bad").count() == 0
     with tab.expect_navigation():
         tab.get_by_role("link", name="delivered").first.click()
@@ -137,4 +137,4 @@ def test_search_box_goes_to_a_state_that_satisfies_the_condition(tab: Any, serve
     tab.locator("input[name=where]").fill("len(s1.received) > 1")
     with tab.expect_navigation():
         tab.keyboard.press("Enter")
-    assert "No state after this one" in tab.locator(".side").inner_text()
+    assert "No state reachable from here" in tab.locator(".side").inner_text()

@@ -46,7 +46,7 @@ def test_chart_has_a_cross_per_lost_or_dropped_message(path: Path) -> None:
     missing_events = svg.count(">no e")  # a cross marks the subscriber that misses an event
     link_failures = svg.count(">link falls<")
     crosses = svg.count('class="cross"') - missing_events - link_failures
-    assert crosses == text.count("is gone with the link") + text.count("the radio loses")
+    assert crosses == text.count("is dropped with the link") + text.count("the radio loses")
 
 
 def random_trace(system: System, seed: int) -> Trace:
@@ -82,7 +82,7 @@ def test_view_of_a_random_trace_agrees_with_its_text(
     trace = replay(tmp_path / "trace.jsonl")
     text, view = str(trace), pubsub_view.build_view(trace)
     ends = [arrow.message.fate for arrow in view.arrows]
-    assert ends.count("gone") + ends.count("returned") == text.count("is gone with the link")
+    assert ends.count("gone") + ends.count("returned") == text.count("is dropped with the link")
     assert ends.count("lost") == text.count("the radio loses")
     assert export.mermaid(trace).startswith("sequenceDiagram")
 
@@ -102,8 +102,8 @@ def test_explorer_reports_a_violation_in_an_earlier_state() -> None:
     result = check(net)
     steps = [n for n, step in enumerate(result.model.steps) if step.action == "tell"]
     text = Explorer(result, "t").page(Execution(tuple(steps)), "")
-    assert "Step 1 has broken “dark”; nothing is wrong now." in text
-    assert "broken in step 1" in text
+    assert "Step 1 violated “dark”; the current state does not." in text
+    assert "violated in step 1" in text
 
 
 def dark(a: Any) -> bool:

@@ -38,7 +38,7 @@ def test_figure_3_text_shows_payloads_and_table_changes():
 
 def test_steps_have_line_tags_that_the_legend_defines_once():
     trace = replayed("figure-4")
-    text, _, legend = str(trace).partition("\n   printed lines:\n")
+    text, _, legend = str(trace).partition("\n   pseudocode lines:\n")
     names = dict(line.split(maxsplit=1) for line in legend.splitlines())
     assert len(names) == len(legend.splitlines()) == len(set(names.values()))
     tags = re.findall(r"^ +\d+  .*   \[([^]]*)\]$", text, re.MULTILINE)
@@ -64,7 +64,7 @@ def test_journal_version_uses_its_own_line_numbers():
 def test_lasso_text_marks_the_start_of_the_cycle():
     trace = replayed("mft-pubsub.eventual-quiescence")
     text = str(trace)
-    assert f"from here on, steps {trace.loop_start + 1}–{trace.length} repeat for ever" in text
+    assert f"cycle: steps {trace.loop_start + 1}–{trace.length} repeat forever" in text
     assert "eventual-quiescence is violated" in text
 
 
@@ -73,7 +73,7 @@ def test_single_step_shows_changed_slots_before_and_after():
     assert "b2 before" in text
     assert "b2 after" in text
     assert "b7 before" not in text
-    assert "the start" in export.format_step(replayed("figure-3"), 0)
+    assert "initial state" in export.format_step(replayed("figure-3"), 0)
 
 
 def test_mermaid_has_an_arrow_per_delivery_and_no_semicolons():
@@ -84,7 +84,7 @@ def test_mermaid_has_an_arrow_per_delivery_and_no_semicolons():
         step.step.action == "deliver" for step in trace.steps
     )
     assert not any(";" in line for line in lines)
-    assert lines.count("    loop for ever") == lines.count("    end") == 1
+    assert lines.count("    loop forever") == lines.count("    end") == 1
 
 
 @pytest.mark.parametrize(
@@ -147,21 +147,21 @@ def test_interactive_session_navigates_and_takes_other_steps():
     trace = replayed("mft-pubsub.no-routing-loop")
     session = Session(trace.system, trace)
     assert "   1  " in session.execute("n")
-    assert session.execute("p") == "the start"
-    assert session.execute("p") == "this is the start"
+    assert session.execute("p") == "initial state"
+    assert session.execute("p") == "already at the initial state"
     assert f"{trace.length:>4}  " in session.execute(f"g {trace.length}")
     assert "no-routing-loop is violated" in session.execute("n")
-    assert "there are" in session.execute("g 99")
+    assert "has only" in session.execute("g 99")
     assert session.execute("s b1").startswith("b1\n        N = ")
-    assert "names are" in session.execute("s nobody")
-    assert "this does not hold" in session.execute("w " + str(trace.steps[0].step))
-    assert "no command" in session.execute("jump")
+    assert "choose from" in session.execute("s nobody")
+    assert "unmet guard" in session.execute("w " + str(trace.steps[0].step))
+    assert "unknown command" in session.execute("jump")
     assert "previous" in session.execute("h")
     session.execute("g 1")
     assert "attach(s1, b3)" in session.execute("e").splitlines()
     assert "   2  s1 attaches to b3" in session.execute("t attach(s1, b3)")
-    assert "this is the end" in session.execute("n")
-    assert "no step is called" in session.execute("t jump(b1)")
+    assert "end of the trace" in session.execute("n")
+    assert "unknown step" in session.execute("t jump(b1)")
     session.execute("q")
     assert session.done
 

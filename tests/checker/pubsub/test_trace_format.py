@@ -160,7 +160,7 @@ def test_execution_without_a_violation_round_trips() -> None:
 def test_build_trace_rejects_a_disabled_step() -> None:
     config = ideal_config(load_scenario("figure-1a"))
     model = config.model()
-    with pytest.raises(ReplayMismatch, match=r"step 1, deliver.* cannot fire: .* is not empty"):
+    with pytest.raises(ReplayMismatch, match=r"step 1, deliver.* cannot fire; .* is not empty"):
         build_trace(scenario_system(config), model, Execution((0,)), engine="by hand")
 
 
@@ -280,28 +280,28 @@ def parse_error(text: str, where: str = "t.jsonl") -> str:
         (
             1,
             lambda d: d["assumptions"].update(lossy=["PUB"]),
-            'assumptions.lossy = ["PUB"]: not what the scenario says',
+            'assumptions.lossy = ["PUB"]: differs from the scenario',
         ),
         (1, lambda d: d.update(property="happiness"), 'property = "happiness": no such choice'),
-        (1, lambda d: d.update(property=None), "breach: there is one, but no property"),
-        (1, lambda d: d.update(breach=None), "breach: there is none of eventual-quiescence"),
+        (1, lambda d: d.update(property=None), "breach: a violation without a property"),
+        (1, lambda d: d.update(breach=None), "breach: missing for eventual-quiescence"),
         (
             1,
             lambda d: d.update(property="delivered"),
-            "loop = 7: a run for ever breaches no delivered",
+            "loop = 7: a cycle needs a liveness property, got delivered",
         ),
         (1, lambda d: d["breach"].update(values=[]), "breach.values = []: not a table"),
         (
             1,
             lambda d: d["breach"]["values"].update({"a\n": "b"}),
-            "breach.values: a name has odd characters",
+            "breach.values: a name has unprintable characters",
         ),
-        (1, lambda d: d["breach"].update(conjunct="a\nb"), r"not a text of one line"),
+        (1, lambda d: d["breach"].update(conjunct="a\nb"), r"not a single-line string"),
         (1, lambda d: d.update(loop=9), "loop = 9: not one of the 9 steps"),
-        (1, lambda d: d.update(loop=-1), "loop = -1: not a count"),
-        (1, lambda d: d.update(loop=True), "loop = true: not a count"),
-        (1, lambda d: d.update(length=1.5), "length = 1.5: not a count"),
-        (1, lambda d: d.update(seed="a"), 'seed = "a": not a count'),
+        (1, lambda d: d.update(loop=-1), "loop = -1: invalid number"),
+        (1, lambda d: d.update(loop=True), "loop = true: invalid number"),
+        (1, lambda d: d.update(length=1.5), "length = 1.5: invalid number"),
+        (1, lambda d: d.update(seed="a"), 'seed = "a": invalid number'),
         (1, lambda d: d.update(digest="A" * 32), "not a digest"),
         (2, lambda d: d.update(step=2), "step = 2: out of order; this line is step 1"),
         (2, lambda d: d.update(kind="teleport"), 'kind = "teleport": no such choice'),
@@ -333,10 +333,10 @@ def test_invalid_field_is_reported_with_its_line(
         (lambda: "roamcheck", "1: not JSON: Expecting value at column 1"),
         (lambda: "[" * 100_000, "1: not JSON: nested too deeply"),
         (lambda: '{"format": 1' + "0" * 5000 + "}", "1: not JSON: a number has too many digits"),
-        (lambda: valid_text().replace('"loop": 7', '"loop": NaN'), "1: NaN is no number"),
+        (lambda: valid_text().replace('"loop": 7', '"loop": NaN'), "1: NaN is not a JSON number"),
         (
             lambda: valid_text().replace('"loop": 7', '"loop": 7, "loop": 7'),
-            '1: the key "loop" is there twice',
+            '1: duplicate key "loop"',
         ),
         (
             lambda: valid_text()[: valid_text().index("\n") + 1],
@@ -349,12 +349,12 @@ def test_invalid_field_is_reported_with_its_line(
         (lambda: valid_text()[:-20], "10: not JSON: "),
         (
             lambda: valid_text() + valid_text().splitlines()[-1],
-            "11: the trace goes on after its 9 steps",
+            "11: extra lines follow the trace's 9 steps",
         ),
-        (lambda: valid_text() + "\n{}", "12: the trace goes on after its 9 steps"),
+        (lambda: valid_text() + "\n{}", "12: extra lines follow the trace's 9 steps"),
         (lambda: valid_text().replace("\n", "\n\n?", 3), "3: not JSON"),
-        (lambda: " " * (MAX_BYTES + 1), f"1: {MAX_BYTES + 1} bytes are too many"),
-        (lambda: "é" * (MAX_BYTES // 2 + 1), f"1: {MAX_BYTES + 2} bytes are too many"),
+        (lambda: " " * (MAX_BYTES + 1), f"1: the file has {MAX_BYTES + 1} bytes"),
+        (lambda: "é" * (MAX_BYTES // 2 + 1), f"1: the file has {MAX_BYTES + 2} bytes"),
         (lambda: valid_text().replace('"title": "', '"title": "\\ud800'), "1: scenario: "),
     ],
 )

@@ -179,12 +179,12 @@ def test_replay_rejects_an_edited_digest_at_its_step(number: int) -> None:
                 "others": [],
                 "h": 0,
             },
-            "takes another message",
+            "consumes a different message",
         ),
-        (3, {"kind": "FMIG"}, "takes another message"),
-        (3, None, "takes another message"),
-        (1, {"kind": "FMIG"}, "takes another message"),
-        (7, {"kind": "REP", "event": "e1", "subscriber": "s9"}, "takes another message"),
+        (3, {"kind": "FMIG"}, "consumes a different message"),
+        (3, None, "consumes a different message"),
+        (1, {"kind": "FMIG"}, "consumes a different message"),
+        (7, {"kind": "REP", "event": "e1", "subscriber": "s9"}, "consumes a different message"),
     ],
 )
 def test_replay_rejects_an_edited_message_at_its_step(
@@ -201,7 +201,7 @@ def test_replay_rejects_an_edited_message_at_its_step(
 def test_replay_error_names_the_step_its_guard_and_the_enabled_steps() -> None:
     error = replay_error(edited(lasso(), lambda lines: lines[3].update({"from": "b1"})))
     assert error.startswith(
-        "step 3: deliver(b1, b4) cannot fire, since this does not hold: b1→b4 is not empty; the"
+        "step 3: deliver(b1, b4) cannot fire; unmet guard: b1→b4 is not empty; the"
         " first 2 steps replay; enabled "
     )
     assert "deliver(b3, b4)" in error
@@ -221,7 +221,7 @@ def test_replay_error_names_the_step_its_guard_and_the_enabled_steps() -> None:
         ({"initial": 1}, "the initial state differs"),
         (
             {"violation": Violation("a run goes on for ever")},
-            "they show another violation: a run goes on for ever; turn =",
+            "they show another violation: the execution never terminates; cycle =",
         ),
         (
             {"violation": Violation("each event arrives at most once", (("subscriber", "s1"),))},

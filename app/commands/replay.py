@@ -132,7 +132,9 @@ def print_recording(
     header = recording.header
     text = [f"{system.name}: {header.length} recorded steps"]
     for step in recording.steps:
-        record = export.step_record(step.number, step.kind, dict(step.arguments), step.message)
+        record = export.step_record(
+            system.presenter, step.number, step.kind, dict(step.arguments), step.message
+        )
         lines.add({**record, "changes": [], "sends": [], "executed": step.number <= executed})
         message = "" if step.message is None else f"  {describe(step.message)}"
         mark = "  <- cannot be executed as recorded" if step.number == executed + 1 else ""

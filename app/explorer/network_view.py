@@ -10,8 +10,7 @@ from typing import Any
 from roamcheck.checker.failures import user_frames
 from roamcheck.checker.outlook import Lookahead
 from roamcheck.checker.traces import fates
-from roamcheck.checker.traces.changes import display_value
-from roamcheck.checker.traces.presenter import diff_values
+from roamcheck.checker.traces.changes import diff_values, display_value
 from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.model.interface import PropertyKind, State
 from roamcheck.spec.node import Place, method_of

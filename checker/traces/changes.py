@@ -1,20 +1,17 @@
-"""Describe the differences between two states in the papers' notation."""
+"""Describe the difference between two values: nodes, channels, sets and dataclasses."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, fields, is_dataclass
 from typing import Any
 
-from roamcheck.model.compiler.channels import stable_str
-from roamcheck.model.interface import Model, State, Value
-from roamcheck.model.pubsub.budget import Budget
-from roamcheck.model.pubsub.heartbeats import Heartbeats
-from roamcheck.model.pubsub.overlay import Overlay, link
-from roamcheck.spec.identity import is_same
-from roamcheck.spec.messages import KINDS, Timestamp, describe, hops
-from roamcheck.spec.repaired.state import ArrowBroker
-from roamcheck.spec.state import Broker, Publisher, Subscriber
+from roamcheck.model.compiler.budget import Left
+from roamcheck.model.compiler.channels import stable_repr, stable_str
+from roamcheck.model.interface import Value
+from roamcheck.spec.identity import identity, index_of, is_same, node_identity
+from roamcheck.spec.messages import KINDS, describe
+from roamcheck.spec.node import Place
 
 from .display import display_change
 
@@ -31,142 +28,9 @@ class Change:
         return text if self.slot.startswith("(") else f"{self.slot}: {text}"
 
 
-def diff_states(model: Model, before: State, after: State) -> tuple[Change, ...]:
-    """Return the differences between two states, slot by slot."""
-    return tuple(
-        Change(spec.name, description)
-        for spec, old, new in zip(model.layout.slots, before, after, strict=True)
-        if old != new
-        for description in diff_slot(old, new)
-    )
-
-
-PUBSUB_TYPES = Broker, Subscriber, Publisher, Overlay, Budget
-
-
-def diff_slot(old: Value, new: Value) -> Iterator[str]:
-    """Yield the differences between two values of one slot."""
-    match old, new:
-        case Broker(), Broker():
-            yield from _diff_broker(old, new)
-        case Subscriber(), Subscriber():
-            yield from _diff_subscriber(old, new)
-        case Publisher(), Publisher():
-            yield from _diff_publisher(old, new)
-        case Overlay(), Overlay():
-            yield from _diff_overlay(old, new)
-        case Budget(), Budget():
-            yield from _diff_budget(old, new)
-        case tuple(), tuple():
-            yield from diff_queue(old, new)
-        case _:
-            yield f"{display_value(old)} → {display_value(new)}"
-
-
-def display_value(value: Any) -> str:
+def display_value(value: object) -> str:
     """Format a value for display. Messages of the published protocols use their own notation."""
     return describe(value) if type(value) in KINDS else stable_str(value)
-
-
-def format_timestamp(value: Timestamp) -> str:
-    """Format a timestamp as "(t, h)"."""
-    return f"({value.t}, {hops(value.h)})"
-
-
-def _diff_broker(old: Broker, new: Broker) -> Iterator[str]:
-    yield from _diff_members("N", old.neighbours, new.neighbours)
-    yield from _diff_members("C", old.subscribers, new.subscribers)
-    yield from _diff_members("publishers", old.publishers, new.publishers)
-    removed = [entry for entry in old.routing if entry not in new.routing]
-    for entry in (entry for entry in new.routing if entry not in old.routing):
-        moved = next(
-            (
-                other
-                for other in removed
-                if (other.filter, other.subscriber) == (entry.filter, entry.subscriber)
-            ),
-            None,
-        )
-        if moved is None:
-            yield f"R + ({entry.filter}, {entry.next_hop}, {entry.subscriber})"
-        else:
-            removed.remove(moved)
-            yield f"R ({entry.filter}, {moved.next_hop} → {entry.next_hop}, {entry.subscriber})"
-    for entry in removed:
-        yield f"R − ({entry.filter}, {entry.next_hop}, {entry.subscriber})"
-    if isinstance(old, ArrowBroker) and isinstance(new, ArrowBroker):
-        yield from _diff_directions(old, new)
-    for s in sorted({s for s, _ in (*old.timestamps, *new.timestamps)}):
-        if old.stamp(s) != new.stamp(s):
-            yield f"T({s}) {format_timestamp(old.stamp(s))} → {format_timestamp(new.stamp(s))}"
-    for s in sorted({s for s, _ in (*old.queues, *new.queues)}):
-        if old.queue(s) != new.queue(s):
-            yield f"Q({s}) {_format_list(old.queue(s))} → {_format_list(new.queue(s))}"
-
-
-def _diff_directions(old: ArrowBroker, new: ArrowBroker) -> Iterator[str]:
-    for s in sorted({s for s, _ in (*old.directions, *new.directions)}):
-        if old.direction(s) != new.direction(s):
-            yield f"P({s}) {old.direction(s) or '–'} → {new.direction(s) or '–'}"
-    for z, role in new.greeted:
-        if old.role(z) != role:
-            yield f"greets {z}, as its {role}"
-
-
-def _diff_members(name: str, old: tuple[str, ...], new: tuple[str, ...]) -> Iterator[str]:
-    for z in new:
-        if z not in old:
-            yield f"{name} + {z}"
-    for z in old:
-        if z not in new:
-            yield f"{name} − {z}"
-
-
-def _diff_subscriber(old: Subscriber, new: Subscriber) -> Iterator[str]:
-    if (old.attached, old.broker) != (new.attached, new.broker):
-        yield f"attached to {new.broker}" if new.attached else f"detached from {new.broker}"
-    yield from _diff_members("wants", old.wants, new.wants)
-    if old.sent != new.sent:
-        yield f"t {old.sent} → {new.sent}"
-    yield from _diff_members("owed", old.owed, new.owed)
-    yield from _diff_members("unwanted", old.unwanted, new.unwanted)
-    for e in new.received[len(old.received) :]:
-        yield f"received {e}"
-
-
-def _diff_publisher(old: Publisher, new: Publisher) -> Iterator[str]:
-    if (old.attached, old.broker) != (new.attached, new.broker):
-        yield f"attached to {new.broker}" if new.attached else f"detached from {new.broker}"
-    for e in new.published[len(old.published) :]:
-        yield f"published {e}"
-
-
-def _diff_overlay(old: Overlay, new: Overlay) -> Iterator[str]:
-    has_heartbeats = isinstance(new, Heartbeats)  # brokers then choose their links
-    for u, v in old.links:
-        if (u, v) not in new.links:
-            yield f"{u} and {v} part" if has_heartbeats else f"link {u}–{v} falls"
-    for u, v in new.links:
-        if (u, v) not in old.links:
-            yield f"{u} and {v} are neighbours" if has_heartbeats else f"link {u}–{v} comes up"
-    if isinstance(old, Heartbeats) and isinstance(new, Heartbeats):
-        for (u, v), beats in old.air:
-            if link(u, v) not in new.radio:
-                yield from (f"{u}→{v}: {beat} is gone with the link" for beat in beats)
-    for b, parent in new.parents:
-        if old.parent(b) != parent:
-            yield f"{b} follows {parent or 'nobody'}"
-    for b in new.tops:
-        if b not in old.tops:
-            yield f"{b} leads what broke off with it"
-    if old.turning != new.turning and new.turning:
-        yield "still to turn: " + "; ".join(", ".join(path[1:]) for path in new.turning)
-
-
-def _diff_budget(old: Budget, new: Budget) -> Iterator[str]:
-    for name, remaining in new.left:
-        if old.remaining(name) != remaining:
-            yield f"free {name} left: {remaining}"
 
 
 def diff_queue(old: tuple[Any, ...], new: tuple[Any, ...]) -> Iterator[str]:
@@ -180,66 +44,53 @@ def diff_queue(old: tuple[Any, ...], new: tuple[Any, ...]) -> Iterator[str]:
         yield f"+ {display_value(message)}"
 
 
-def format_slot(value: Value) -> Iterator[str]:
-    """Yield the complete value of a slot as lines of text."""
-    match value:
-        case Broker():
-            yield (
-                f"N = {_format_list(value.neighbours)}  C = {_format_list(value.subscribers)}"
-                f"  publishers = {_format_list(value.publishers)}"
-            )
-            yield "R = {" + ", ".join(f"({f}, {z}, {s})" for f, z, s in value.routing) + "}"
-            if isinstance(value, ArrowBroker):
-                yield "P = {" + ", ".join(f"{s}: {z}" for s, z in value.directions) + "}"
-                yield (
-                    "greeted = {" + ", ".join(f"{z}: as {role}" for z, role in value.greeted) + "}"
-                )
-            yield (
-                "T = {"
-                + ", ".join(f"{s}: {format_timestamp(t)}" for s, t in value.timestamps)
-                + "}"
-            )
-            yield "Q = {" + ", ".join(f"{s}: {_format_list(q)}" for s, q in value.queues) + "}"
-        case Subscriber():
-            wants = _format_list(value.wants)
-            yield f"{_format_attachment(value)}  wants {wants}  t = {value.sent}"
-            yield f"owed {_format_list(value.owed)}  received {_format_list(value.received)}"
-        case Publisher():
-            yield f"{_format_attachment(value)}  published {_format_list(value.published)}"
-        case Overlay():
-            yield "links " + ", ".join(f"{u}–{v}" for u, v in value.links)
-            yield "next hops " + ", ".join(
-                f"{b} → {value.follows(b) or 'leads'}" for b, _ in value.parents
-            )
-            if value.turning:
-                yield "next hops still to reverse: " + "; ".join(
-                    ", ".join(path[1:]) for path in value.turning
-                )
-            if isinstance(value, Heartbeats):
-                yield "radio links " + ", ".join(f"{u}–{v}" for u, v in value.radio)
+def diff_multiset(old: Any, new: Any) -> Iterator[str]:
+    """Yield the items removed from and added to an unordered collection."""
+    removed, added = [*old], []
+    for message in new:
+        if identity(message) in map(identity, removed):
+            del removed[index_of(removed, message)]
+        else:
+            added.append(message)
+    yield from (f"− {display_value(message)}" for message in removed)
+    yield from (f"+ {display_value(message)}" for message in added)
+
+
+def diff_values(old: Value, new: Value) -> Iterator[str]:
+    """Yield the differences between two values, recursing into the fields of dataclasses."""
+    match old, new:
+        case Place(), Place():
+            if node_identity(old.node) != node_identity(new.node):
+                yield from diff_values(old.node, new.node)
+            yield from (f"its link to {other} falls" for other in sorted(old.links - new.links))
+            yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
+            yield from ("it is down",) if old.up and not new.up else ()
+            yield from ("it is up again",) if new.up and not old.up else ()
+        case Left(), Left():
+            return
+        case frozenset(), frozenset():
+            yield from diff_multiset(sorted(old, key=stable_repr), sorted(new, key=stable_repr))
+        case tuple(), tuple() if type(old) is type(new) is tuple and is_queue_update(old, new):
+            yield from diff_queue(old, new)
+        case _ if type(old) is type(new) and is_dataclass(old) and not isinstance(old, type):
+            for field in fields(old):
+                a, b = getattr(old, field.name), getattr(new, field.name)
+                if not is_same(a, b) and type(a) is type(b) is tuple and len(a) == len(b):
+                    yield f"{field.name} {display_value(a)} → {display_value(b)}"
+                    continue
                 yield from (
-                    f"{i.me} follows {i.leader}; periods since its newest round: {-i.newest}"
-                    for i in value.members
-                    if i.hop is not None
+                    (f"{field.name} {description}" for description in diff_values(a, b))
+                    if not is_same(a, b)
+                    else ()
                 )
-                yield from (
-                    f"in flight from {u} to {v}: {', '.join(map(str, beats))}"
-                    for (u, v), beats in value.air
-                )
-        case Budget():
-            yield f"moves fired: {_format_list(value.fired)}"
-            yield "free: " + (", ".join(f"{name} {n}" for name, n in value.left) or "nothing")
-        case tuple():
-            yield from (display_value(message) for message in value)
         case _:
-            yield str(value)
+            yield f"{display_value(old)} → {display_value(new)}"
 
 
-def _format_attachment(client: Subscriber | Publisher) -> str:
+def is_queue_update(old: tuple[Any, ...], new: tuple[Any, ...]) -> bool:
+    """Return whether `new` looks like `old` after FIFO operations, rather than a changed record."""
     return (
-        f"{'attached to' if client.attached else 'detached, last at'} {client.broker or 'nobody'}"
+        any(is_same(old[-kept:], new[:kept]) for kept in range(1, min(len(old), len(new)) + 1))
+        or not old
+        or not new
     )
-
-
-def _format_list(items: tuple[str, ...]) -> str:
-    return f"[{', '.join(items)}]"

@@ -8,20 +8,15 @@ from typing import Any
 
 from roamcheck.checker.failures import INDENT
 from roamcheck.checker.jsonlines import encode_line
-from roamcheck.checker.pubsub.trace_migration import with_legacy_keys
 from roamcheck.checker.text import escape_controls
-from roamcheck.model.encoding import MAPS, to_data
 from roamcheck.model.interface import State
-from roamcheck.model.pubsub.budget import Budget
-from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.spec.messages import KINDS
-from roamcheck.spec.state import Broker, Subscriber
 
 from . import fates
 from .changes import display_value
 from .display import display_violation
 from .fates import DROPPED, FATE_TEXTS, RETURNED
-from .trace import Trace, TraceStep
+from .trace import Presenter, Trace, TraceStep
 
 ACTOR_ARGUMENTS = (
     "subscriber",
@@ -46,19 +41,6 @@ MERMAID_KEYWORDS = frozenset(
         "end left link links loop note opt option over par participant rect right title",
     )
 )
-SET_FIELDS = {  # fields that the papers treat as sets, kept as sorted tuples
-    (Broker, "neighbours"),
-    (Broker, "subscribers"),
-    (Broker, "publishers"),
-    (Broker, "routing"),
-    (Subscriber, "wants"),
-    (Subscriber, "asked"),
-    (Subscriber, "owed"),
-    (Subscriber, "unwanted"),
-    (Budget, "fired"),
-    (Budget, "roaming"),
-    (Overlay, "tops"),
-}  # subclasses inherit their entries
 
 
 def format_step(trace: Trace, number: int) -> str:
@@ -88,7 +70,9 @@ def step_records(trace: Trace) -> list[dict[str, Any]]:
     messages = trace.system.presenter.messages(trace)
     return [
         {
-            **step_record(step.number, step.action, step.arguments, step.message),
+            **step_record(
+                trace.system.presenter, step.number, step.action, step.arguments, step.message
+            ),
             "changes": [
                 {"slot": change.slot, "what": change.description} for change in step.changes
             ],
@@ -99,15 +83,13 @@ def step_records(trace: Trace) -> list[dict[str, Any]]:
 
 
 def step_record(
-    number: int, action: str, arguments: dict[str, str], message: Any
+    presenter: Presenter, number: int, action: str, arguments: dict[str, str], message: Any
 ) -> dict[str, Any]:
     """Return the JSON keys of a step that are known without executing it."""
     actor = next((arguments[key] for key in ACTOR_ARGUMENTS if key in arguments), None)
     ends = arguments["link"].split("–") if "link" in arguments else (actor, arguments.get("to"))
     if message is not None:
-        message = (
-            with_legacy_keys(to_data(message)) if type(message) in KINDS else display_value(message)
-        )
+        message = presenter.message_record(message)
     record = {"step": number, "kind": action, "from": ends[0], "to": ends[1], "message": message}
     return {**record, "do": action, **arguments}
 
@@ -186,7 +168,10 @@ def itf(trace: Trace) -> str:
     A lasso omits its last state, which equals the state `loop`.
     """
     names = [spec.name for spec in trace.model.layout.slots]
-    states = [{"#meta": {"index": i}, **itf_state(names, s)} for i, s in enumerate(trace.vectors)]
+    states = [
+        {"#meta": {"index": i}, **itf_state(names, s, trace.system.presenter)}
+        for i, s in enumerate(trace.vectors)
+    ]
     for step in trace.steps:
         states[step.number]["#meta"]["action"] = str(step.step)
     data: dict[str, Any] = {
@@ -204,12 +189,12 @@ def itf(trace: Trace) -> str:
     return encode_line(data)
 
 
-def itf_state(names: list[str], state: State) -> dict[str, Any]:
+def itf_state(names: list[str], state: State, presenter: Presenter) -> dict[str, Any]:
     """Return a state as an ITF record with a field per slot."""
-    return {name: itf_value(value) for name, value in zip(names, state, strict=True)}
+    return {name: itf_value(value, presenter) for name, value in zip(names, state, strict=True)}
 
 
-def itf_value(value: Any) -> Any:
+def itf_value(value: Any, presenter: Presenter) -> Any:
     """Convert a value to ITF. Dataclasses become records, and plain tuples become lists."""
     if isinstance(value, bool | str):
         return value
@@ -218,27 +203,22 @@ def itf_value(value: Any) -> Any:
     if isinstance(value, int):
         return {"#bigint": str(int(value))}
     if isinstance(value, frozenset):
-        return {"#set": [itf_value(item) for item in sorted(value, key=repr)]}
+        return {"#set": [itf_value(item, presenter) for item in sorted(value, key=repr)]}
     if type(value) in KINDS:
         return {
             "kind": KINDS[type(value)],
-            **{field.name: itf_value(getattr(value, field.name)) for field in fields(value)},
+            **{
+                field.name: itf_value(getattr(value, field.name), presenter)
+                for field in fields(value)
+            },
         }
     if is_dataclass(value) and not isinstance(value, type):
-        return {field.name: itf_field(value, field.name) for field in fields(value)}
+        return {
+            field.name: presenter.itf_field(value, field.name)
+            or itf_value(getattr(value, field.name), presenter)
+            for field in fields(value)
+        }
     if isinstance(value, tuple):
-        items = [itf_value(item) for item in value]
+        items = [itf_value(item, presenter) for item in value]
         return {"#tup": items} if hasattr(value, "_fields") else items
     return str(value)
-
-
-def itf_field(value: Any, name: str) -> Any:
-    """Convert a dataclass field to ITF, tagging the tuples that represent sets or maps."""
-    item = getattr(value, name)
-    if isinstance(value, Overlay) and name == "links":
-        return {"#set": [{"#tup": list(pair)} for pair in item]}
-    if any((kind, name) in SET_FIELDS for kind in type(value).__mro__):
-        return {"#set": [itf_value(member) for member in item]}
-    if any((kind, name) in MAPS for kind in type(value).__mro__):
-        return {"#map": [[itf_value(key), itf_value(part)] for key, part in item]}
-    return itf_value(item)

@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import fields, is_dataclass
 from typing import Any
 
 from roamcheck.checker.failures import INDENT
 from roamcheck.model.compiler.budget import Left
-from roamcheck.model.compiler.channels import stable_repr
 from roamcheck.model.compiler.validation import BUDGETS
 from roamcheck.model.interface import Model, State, Step, Value, extend, step_input
-from roamcheck.spec.identity import identity, index_of, is_same, node_identity
+from roamcheck.spec.identity import index_of, is_same
 from roamcheck.spec.node import Place
 
 from . import fates
-from .changes import PUBSUB_TYPES, Change, diff_slot, display_value
+from .changes import Change, diff_multiset, diff_values, display_value
 from .trace import Presenter, Trace, TraceStep
 
 HIDDEN_SLOTS = ("fallen ", "back ", "(left)")  # bookkeeping that the headlines already cover
@@ -110,62 +107,3 @@ class NodePresenter(Presenter):
         lines = [f"   0  initial state {trace.initial_index + 1} of {count}"]
         lines += [f"{INDENT}{name} = {display_value(value)}" for name, value in values.items()]
         return "\n".join([*lines, super().explain(trace)])
-
-
-def diff_multiset(old: Any, new: Any) -> Iterator[str]:
-    """Yield the items removed from and added to an unordered collection."""
-    removed, added = [*old], []
-    for message in new:
-        if identity(message) in map(identity, removed):
-            del removed[index_of(removed, message)]
-        else:
-            added.append(message)
-    yield from (f"− {display_value(message)}" for message in removed)
-    yield from (f"+ {display_value(message)}" for message in added)
-
-
-def diff_values(old: Value, new: Value) -> Iterator[str]:
-    """Yield the differences between two values, recursing into the fields of dataclasses."""
-    match old, new:
-        case Place(), Place():
-            if node_identity(old.node) != node_identity(new.node):
-                yield from diff_values(old.node, new.node)
-            yield from (f"its link to {other} falls" for other in sorted(old.links - new.links))
-            yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
-            yield from ("it is down",) if old.up and not new.up else ()
-            yield from ("it is up again",) if new.up and not old.up else ()
-        case Left(), Left():
-            return
-        case frozenset(), frozenset():
-            yield from diff_multiset(sorted(old, key=stable_repr), sorted(new, key=stable_repr))
-        case tuple(), tuple() if type(old) is type(new) is tuple and is_queue_update(old, new):
-            yield from diff_slot(old, new)
-        case _ if (
-            type(old) is type(new)
-            and is_dataclass(old)
-            and not isinstance(old, type)
-            and not isinstance(old, PUBSUB_TYPES)
-        ):
-            for field in fields(old):
-                a, b = getattr(old, field.name), getattr(new, field.name)
-                if not is_same(a, b) and type(a) is type(b) is tuple and len(a) == len(b):
-                    yield f"{field.name} {display_value(a)} → {display_value(b)}"
-                    continue
-                yield from (
-                    (f"{field.name} {description}" for description in diff_values(a, b))
-                    if not is_same(a, b)
-                    else ()
-                )
-        case _ if isinstance(old, PUBSUB_TYPES):
-            yield from diff_slot(old, new)
-        case _:
-            yield f"{display_value(old)} → {display_value(new)}"
-
-
-def is_queue_update(old: tuple[Any, ...], new: tuple[Any, ...]) -> bool:
-    """Return whether `new` looks like `old` after FIFO operations, rather than a changed record."""
-    return (
-        any(is_same(old[-kept:], new[:kept]) for kept in range(1, min(len(old), len(new)) + 1))
-        or not old
-        or not new
-    )

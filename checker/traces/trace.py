@@ -19,11 +19,13 @@ from roamcheck.checker.failures import INDENT, summarize, user_frames
 from roamcheck.checker.files import write_text
 from roamcheck.checker.html import html_table
 from roamcheck.checker.text import escape_controls
+from roamcheck.model.encoding import to_data
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.spec.errors import HandlerError
+from roamcheck.spec.messages import KINDS
 from roamcheck.spec.violation import Violation
 
-from .changes import Change
+from .changes import Change, display_value
 from .display import display_violation
 from .fates import TrackedMessage, channel_slots
 
@@ -215,6 +217,14 @@ class Presenter(ABC):
     def transmitted(self, step: TraceStep) -> Any:
         """Return the message that the step takes off a link, or None."""
         return step.message if {"from", "to"} <= step.arguments.keys() else None
+
+    def message_record(self, message: Any) -> Any:
+        """Return a consumed message as `replay --json` prints it."""
+        return to_data(message) if type(message) in KINDS else display_value(message)
+
+    def itf_field(self, record: object, name: str) -> dict[str, Any] | None:
+        """Return a dataclass field in ITF if it needs a special encoding, otherwise None."""
+        return None
 
     def source_lines(self, step: Step, before: State) -> str:
         """Return the lines of a published algorithm that the step executes, if there is one."""

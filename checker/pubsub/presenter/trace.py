@@ -11,7 +11,8 @@ from roamcheck.checker.failures import INDENT
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.line_tags import Legend, Lines, printed_lines
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
-from roamcheck.checker.traces.changes import Change, diff_states, format_slot
+from roamcheck.checker.pubsub.trace_migration import with_legacy_keys
+from roamcheck.checker.traces.changes import Change
 from roamcheck.checker.traces.fates import (
     DELIVERED,
     DROPPED,
@@ -30,6 +31,9 @@ from roamcheck.spec.messages import EVENTFUL, describe
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.state import Broker, Publisher, Subscriber
+
+from .changes import diff_states, format_slot
+from .itf import collection_field
 
 RECURRING_STATE = {
     properties.AGAIN: "this state",
@@ -74,6 +78,13 @@ class PubSubPresenter(Presenter):
 
     def transmitted(self, step: TraceStep) -> Any:
         return heartbeat_of(step) if step.action in ("hear", "miss") else step.message
+
+    def message_record(self, message: Any) -> Any:
+        record = super().message_record(message)
+        return with_legacy_keys(record) if isinstance(record, dict) else record
+
+    def itf_field(self, record: object, name: str) -> dict[str, Any] | None:
+        return collection_field(record, name, self)
 
     def source_lines(self, step: Step, before: State) -> str:
         return describe_lines(

@@ -11,8 +11,8 @@ from functools import partial
 from typing import Any
 
 from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, apply, protocols_of
+from roamcheck.checker.pubsub.presenter.changes import diff_states, format_slot
 from roamcheck.checker.pubsub.solver import Undecided
-from roamcheck.checker.traces.changes import diff_states, format_slot
 from roamcheck.model.encoding import to_data
 from roamcheck.spec.errors import (
     UsageError,

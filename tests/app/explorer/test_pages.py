@@ -22,7 +22,7 @@ from roamcheck import ALL, Network, System, Tell, Trace, check, load, replay
 from roamcheck.app.explorer import export as page_export
 from roamcheck.app.explorer import network_view, page, pubsub_view, shiviz
 from roamcheck.app.explorer.condition import ConditionError, parse
-from roamcheck.app.explorer.server import Explorer
+from roamcheck.app.explorer.explorer import Explorer
 from roamcheck.checker.outlook import Lookahead
 from roamcheck.checker.pubsub.presenter.explanations import EXPLAINERS, explain_violation
 from roamcheck.checker.sampling.lazy_graph import LazyGraph

@@ -10,7 +10,8 @@ from threading import Thread
 from urllib.parse import urlsplit
 
 from roamcheck import Network, Tell, check
-from roamcheck.app.explorer.server import Explorer, serve
+from roamcheck.app.explorer.explorer import Explorer
+from roamcheck.app.explorer.server import serve
 from roamcheck.checker.traces.replay import Execution
 from support.networks import Lamp, Worker
 

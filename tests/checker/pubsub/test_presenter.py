@@ -112,7 +112,9 @@ def test_itf_py_reads_every_exported_state(name):
 
 
 def test_itf_encodes_an_infinite_hop_count_as_a_large_integer():
-    _, hops = itf_py.value_from_json(export.itf_value(UNKNOWN))
+    _, hops = itf_py.value_from_json(
+        export.itf_value(UNKNOWN, replayed("figure-3").system.presenter)
+    )
     assert hops > 1_000_000
 
 

@@ -1,0 +1,209 @@
+"""Describe the differences between two states in the papers' notation."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from roamcheck.checker.traces.changes import Change, diff_queue, display_value
+from roamcheck.model.interface import Model, State, Value
+from roamcheck.model.pubsub.budget import Budget
+from roamcheck.model.pubsub.heartbeats import Heartbeats
+from roamcheck.model.pubsub.overlay import Overlay, link
+from roamcheck.spec.messages import Timestamp, hops
+from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec.state import Broker, Publisher, Subscriber
+
+
+def diff_states(model: Model, before: State, after: State) -> tuple[Change, ...]:
+    """Return the differences between two states, slot by slot."""
+    return tuple(
+        Change(spec.name, description)
+        for spec, old, new in zip(model.layout.slots, before, after, strict=True)
+        if old != new
+        for description in diff_slot(old, new)
+    )
+
+
+def diff_slot(old: Value, new: Value) -> Iterator[str]:
+    """Yield the differences between two values of one slot."""
+    match old, new:
+        case Broker(), Broker():
+            yield from _diff_broker(old, new)
+        case Subscriber(), Subscriber():
+            yield from _diff_subscriber(old, new)
+        case Publisher(), Publisher():
+            yield from _diff_publisher(old, new)
+        case Overlay(), Overlay():
+            yield from _diff_overlay(old, new)
+        case Budget(), Budget():
+            yield from _diff_budget(old, new)
+        case tuple(), tuple():
+            yield from diff_queue(old, new)
+        case _:
+            yield f"{display_value(old)} → {display_value(new)}"
+
+
+def format_timestamp(value: Timestamp) -> str:
+    """Format a timestamp as "(t, h)"."""
+    return f"({value.t}, {hops(value.h)})"
+
+
+def _diff_broker(old: Broker, new: Broker) -> Iterator[str]:
+    yield from _diff_members("N", old.neighbours, new.neighbours)
+    yield from _diff_members("C", old.subscribers, new.subscribers)
+    yield from _diff_members("publishers", old.publishers, new.publishers)
+    removed = [entry for entry in old.routing if entry not in new.routing]
+    for entry in (entry for entry in new.routing if entry not in old.routing):
+        moved = next(
+            (
+                other
+                for other in removed
+                if (other.filter, other.subscriber) == (entry.filter, entry.subscriber)
+            ),
+            None,
+        )
+        if moved is None:
+            yield f"R + ({entry.filter}, {entry.next_hop}, {entry.subscriber})"
+        else:
+            removed.remove(moved)
+            yield f"R ({entry.filter}, {moved.next_hop} → {entry.next_hop}, {entry.subscriber})"
+    for entry in removed:
+        yield f"R − ({entry.filter}, {entry.next_hop}, {entry.subscriber})"
+    if isinstance(old, ArrowBroker) and isinstance(new, ArrowBroker):
+        yield from _diff_directions(old, new)
+    for s in sorted({s for s, _ in (*old.timestamps, *new.timestamps)}):
+        if old.stamp(s) != new.stamp(s):
+            yield f"T({s}) {format_timestamp(old.stamp(s))} → {format_timestamp(new.stamp(s))}"
+    for s in sorted({s for s, _ in (*old.queues, *new.queues)}):
+        if old.queue(s) != new.queue(s):
+            yield f"Q({s}) {_format_list(old.queue(s))} → {_format_list(new.queue(s))}"
+
+
+def _diff_directions(old: ArrowBroker, new: ArrowBroker) -> Iterator[str]:
+    for s in sorted({s for s, _ in (*old.directions, *new.directions)}):
+        if old.direction(s) != new.direction(s):
+            yield f"P({s}) {old.direction(s) or '–'} → {new.direction(s) or '–'}"
+    for z, role in new.greeted:
+        if old.role(z) != role:
+            yield f"greets {z}, as its {role}"
+
+
+def _diff_members(name: str, old: tuple[str, ...], new: tuple[str, ...]) -> Iterator[str]:
+    for z in new:
+        if z not in old:
+            yield f"{name} + {z}"
+    for z in old:
+        if z not in new:
+            yield f"{name} − {z}"
+
+
+def _diff_subscriber(old: Subscriber, new: Subscriber) -> Iterator[str]:
+    if (old.attached, old.broker) != (new.attached, new.broker):
+        yield f"attached to {new.broker}" if new.attached else f"detached from {new.broker}"
+    yield from _diff_members("wants", old.wants, new.wants)
+    if old.sent != new.sent:
+        yield f"t {old.sent} → {new.sent}"
+    yield from _diff_members("owed", old.owed, new.owed)
+    yield from _diff_members("unwanted", old.unwanted, new.unwanted)
+    for e in new.received[len(old.received) :]:
+        yield f"received {e}"
+
+
+def _diff_publisher(old: Publisher, new: Publisher) -> Iterator[str]:
+    if (old.attached, old.broker) != (new.attached, new.broker):
+        yield f"attached to {new.broker}" if new.attached else f"detached from {new.broker}"
+    for e in new.published[len(old.published) :]:
+        yield f"published {e}"
+
+
+def _diff_overlay(old: Overlay, new: Overlay) -> Iterator[str]:
+    has_heartbeats = isinstance(new, Heartbeats)  # brokers then choose their links
+    for u, v in old.links:
+        if (u, v) not in new.links:
+            yield f"{u} and {v} part" if has_heartbeats else f"link {u}–{v} falls"
+    for u, v in new.links:
+        if (u, v) not in old.links:
+            yield f"{u} and {v} are neighbours" if has_heartbeats else f"link {u}–{v} comes up"
+    if isinstance(old, Heartbeats) and isinstance(new, Heartbeats):
+        for (u, v), beats in old.air:
+            if link(u, v) not in new.radio:
+                yield from (f"{u}→{v}: {beat} is gone with the link" for beat in beats)
+    for b, parent in new.parents:
+        if old.parent(b) != parent:
+            yield f"{b} follows {parent or 'nobody'}"
+    for b in new.tops:
+        if b not in old.tops:
+            yield f"{b} leads what broke off with it"
+    if old.turning != new.turning and new.turning:
+        yield "still to turn: " + "; ".join(", ".join(path[1:]) for path in new.turning)
+
+
+def _diff_budget(old: Budget, new: Budget) -> Iterator[str]:
+    for name, remaining in new.left:
+        if old.remaining(name) != remaining:
+            yield f"free {name} left: {remaining}"
+
+
+def format_slot(value: Value) -> Iterator[str]:
+    """Yield the complete value of a slot as lines of text."""
+    match value:
+        case Broker():
+            yield (
+                f"N = {_format_list(value.neighbours)}  C = {_format_list(value.subscribers)}"
+                f"  publishers = {_format_list(value.publishers)}"
+            )
+            yield "R = {" + ", ".join(f"({f}, {z}, {s})" for f, z, s in value.routing) + "}"
+            if isinstance(value, ArrowBroker):
+                yield "P = {" + ", ".join(f"{s}: {z}" for s, z in value.directions) + "}"
+                yield (
+                    "greeted = {" + ", ".join(f"{z}: as {role}" for z, role in value.greeted) + "}"
+                )
+            yield (
+                "T = {"
+                + ", ".join(f"{s}: {format_timestamp(t)}" for s, t in value.timestamps)
+                + "}"
+            )
+            yield "Q = {" + ", ".join(f"{s}: {_format_list(q)}" for s, q in value.queues) + "}"
+        case Subscriber():
+            wants = _format_list(value.wants)
+            yield f"{_format_attachment(value)}  wants {wants}  t = {value.sent}"
+            yield f"owed {_format_list(value.owed)}  received {_format_list(value.received)}"
+        case Publisher():
+            yield f"{_format_attachment(value)}  published {_format_list(value.published)}"
+        case Overlay():
+            yield "links " + ", ".join(f"{u}–{v}" for u, v in value.links)
+            yield "next hops " + ", ".join(
+                f"{b} → {value.follows(b) or 'leads'}" for b, _ in value.parents
+            )
+            if value.turning:
+                yield "next hops still to reverse: " + "; ".join(
+                    ", ".join(path[1:]) for path in value.turning
+                )
+            if isinstance(value, Heartbeats):
+                yield "radio links " + ", ".join(f"{u}–{v}" for u, v in value.radio)
+                yield from (
+                    f"{i.me} follows {i.leader}; periods since its newest round: {-i.newest}"
+                    for i in value.members
+                    if i.hop is not None
+                )
+                yield from (
+                    f"in flight from {u} to {v}: {', '.join(map(str, beats))}"
+                    for (u, v), beats in value.air
+                )
+        case Budget():
+            yield f"moves fired: {_format_list(value.fired)}"
+            yield "free: " + (", ".join(f"{name} {n}" for name, n in value.left) or "nothing")
+        case tuple():
+            yield from (display_value(message) for message in value)
+        case _:
+            yield str(value)
+
+
+def _format_attachment(client: Subscriber | Publisher) -> str:
+    return (
+        f"{'attached to' if client.attached else 'detached, last at'} {client.broker or 'nobody'}"
+    )
+
+
+def _format_list(items: tuple[str, ...]) -> str:
+    return f"[{', '.join(items)}]"

@@ -1,0 +1,40 @@
+"""Tag the sets and maps of the published protocols in ITF exports."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from roamcheck.checker.traces.export import itf_value
+from roamcheck.checker.traces.trace import Presenter
+from roamcheck.model.encoding import MAPS
+from roamcheck.model.pubsub.budget import Budget
+from roamcheck.model.pubsub.overlay import Overlay
+from roamcheck.spec.state import Broker, Subscriber
+
+SET_FIELDS = {  # fields that the papers treat as sets, kept as sorted tuples
+    (Broker, "neighbours"),
+    (Broker, "subscribers"),
+    (Broker, "publishers"),
+    (Broker, "routing"),
+    (Subscriber, "wants"),
+    (Subscriber, "asked"),
+    (Subscriber, "owed"),
+    (Subscriber, "unwanted"),
+    (Budget, "fired"),
+    (Budget, "roaming"),
+    (Overlay, "tops"),
+}  # subclasses inherit their entries
+
+
+def collection_field(value: object, name: str, presenter: Presenter) -> dict[str, Any] | None:
+    """Return a field in ITF if its tuple represents a set or a map, otherwise None."""
+    item = getattr(value, name)
+    if isinstance(value, Overlay) and name == "links":
+        return {"#set": [{"#tup": list(pair)} for pair in item]}
+    if any((kind, name) in SET_FIELDS for kind in type(value).__mro__):
+        return {"#set": [itf_value(member, presenter) for member in item]}
+    if any((kind, name) in MAPS for kind in type(value).__mro__):
+        return {
+            "#map": [[itf_value(key, presenter), itf_value(part, presenter)] for key, part in item]
+        }
+    return None

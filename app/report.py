@@ -198,7 +198,7 @@ def print_enumeration_summary(
         console.print(
             f"[yellow]{totals.unfired:,} of them have a move that fires in no run[/yellow]"
         )
-    promised = {name: PROPERTIES[name].decisive for name in totals.violated}
+    promised = {name: PROPERTIES[name].required for name in totals.violated}
     rows = sorted(totals.violated.items(), key=lambda item: (not promised[item[0]], -item[1]))
     if not rows:
         return

@@ -27,7 +27,7 @@ from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scen
 from roamcheck.model.encoding import is_omitted
 from roamcheck.model.interface import Disabled, Model, State, fire
 from roamcheck.model.scenario import Scenario
-from roamcheck.spec.messages import EVENTFUL, Message, Pub
+from roamcheck.spec.messages import EVENT_MESSAGES, Message, Pub
 
 ROOT = Path(__file__).parent.parent
 RESULTS = ROOT / "benchmarks" / "results" / "costs.json"
@@ -87,7 +87,7 @@ def run(model: Model, brokers: frozenset[str], chance: random.Random) -> Counter
         for slot in links:
             for message in appended(state, after, slot):
                 items, size = carried(message)
-                sort = "events" if isinstance(message, EVENTFUL) else "control"
+                sort = "events" if isinstance(message, EVENT_MESSAGES) else "control"
                 sent.update({f"{sort}-messages": 1, f"{sort}-items": items, f"{sort}-bytes": size})
         state = after
     sent["cut-off"] = 1

@@ -15,7 +15,7 @@ import sys
 import time
 from pathlib import Path
 
-from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, Kill, Mutant, hunt, is_killed
+from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, Kill, Mutant, find_kill, is_killed
 
 FILE = Path(__file__).parent.parent / "checker" / "lines" / "kills.toml"
 
@@ -25,7 +25,9 @@ def kill_of(mutant: Mutant, names: list[str]) -> Kill | None:
     known = mutant.killed_by
     if mutant.reason or (names and names != ["all"] and mutant.name not in names):
         return known
-    return known if not names and known is not None and is_killed(mutant, known) else hunt(mutant)
+    return (
+        known if not names and known is not None and is_killed(mutant, known) else find_kill(mutant)
+    )
 
 
 def main(names: list[str]) -> None:
@@ -45,7 +47,7 @@ def main(names: list[str]) -> None:
             print(lines[-1].rstrip(), f" # {time.monotonic() - began:.1f} s", flush=True)
         elif not mutant.reason:
             survivors.append(mutant.name)
-            print(f"    # {mutant.name}: survives ({mutant.says})", flush=True)
+            print(f"    # {mutant.name}: survives ({mutant.description})", flush=True)
     said = [line for line in FILE.read_text().splitlines(True) if line.startswith("#")]
     FILE.write_text("".join([*said, "\n", *lines]))
     print(

@@ -172,7 +172,7 @@ def searched(scenarios: list[Scenario], contender: str, examples: int) -> dict[s
         system = load(scenario, protocol=protocol, readings=readings or None)
         model = system.with_model(lambda model: model)
         model = replace(
-            model, properties=tuple(of for of in model.properties if PROPERTIES[of.name].decisive)
+            model, properties=tuple(of for of in model.properties if PROPERTIES[of.name].required)
         )
         sampler = UntilBreach(model, examples=examples, longest=LONGEST)
         run_strategy(sampler, SamplingOptions("swarm"))

@@ -111,7 +111,7 @@ def verdicts(readings: str) -> str:
                     else f"{length} {scenario}"
                 )
         lines.append(
-            f"| `{info.name}`{'' if info.decisive else ' ¹'} | " + " | ".join(cells) + " |"
+            f"| `{info.name}`{'' if info.required else ' ¹'} | " + " | ".join(cells) + " |"
         )
     return "\n".join(lines)
 
@@ -143,7 +143,7 @@ def worlds() -> str:
             (length, real[key]["states"], key.split()[0], prop)
             for key in mine
             for prop, length in real[key]["violated"].items()
-            if PROPERTIES[prop].decisive and prop not in ideal[key]["violated"]
+            if PROPERTIES[prop].required and prop not in ideal[key]["violated"]
         ]
         if found:
             length, _, scenario, prop = min(found)
@@ -434,7 +434,7 @@ def sweep(readings: str) -> str:
             )
         if set(cells) != {"–"}:
             lines.append(
-                f"| `{info.name}`{'' if info.decisive else ' ¹'} | " + " | ".join(cells) + " |"
+                f"| `{info.name}`{'' if info.required else ' ¹'} | " + " | ".join(cells) + " |"
             )
     return "\n".join(lines)
 

@@ -195,7 +195,7 @@ def ingredients(_: str) -> str:
             f"roamcheck check {kill.scenario} --protocol {REPAIRED} --mutant {mutant.name}"
             f" --property {kill.property} --world {kill.world}"
         )
-        rows.append([f"{mutant.algorithm} l.{mutant.line}", mutant.says, f"`{command}`"])
+        rows.append([f"{mutant.algorithm} l.{mutant.line}", mutant.description, f"`{command}`"])
     return table(["line", "without it", "command: violated"], rows, 3)
 
 

@@ -19,7 +19,7 @@ from roamcheck.model.encoding import is_omitted
 from roamcheck.spec.aodv import Packet
 from roamcheck.spec.heartbeats import Heartbeat, Member, Station
 from roamcheck.spec.messages import Pub, Rep
-from roamcheck.spec.node import LATER, Close, Note, Open, answers
+from roamcheck.spec.node import LATER, Close, Note, Open, parse_outcomes
 from roamcheck.spec.pubsub import BrokerNode, Party, SubscriberNode
 from roamcheck.spec.readings import Readings
 from roamcheck.spec.state import Owed
@@ -99,7 +99,7 @@ class Mote:
     def handle(self, event: str, *arguments: Any) -> None:
         """Call the node's handler for `event`, and send what it returns."""
         result = getattr(self.node, event)(*arguments)
-        ((self.node, sends),) = answers(result, self.node, event)
+        ((self.node, sends),) = parse_outcomes(result, self.node, event)
         for send in sends:
             self.dispatch(send)
 
@@ -253,7 +253,7 @@ class BrokerMote(Mote):
     def apply_overlay(self, result: Any) -> None:
         """Apply an overlay handler's result: change the broker's links and broadcast heartbeats."""
         before = self.station.member
-        ((station, sends),) = answers(result, self.station, "overlay")
+        ((station, sends),) = parse_outcomes(result, self.station, "overlay")
         hop = station.member.hop
         if hop is None and before.hop is not None:
             self.env.record_attachment(self.name, None)

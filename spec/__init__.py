@@ -1,7 +1,12 @@
-"""What the papers say: state variables, messages, filters, the registries of protocols and of
-readings, and the properties.
+"""The node interface and the specifications of the bundled protocols.
 
-This room knows nothing of networks, budgets, engines or files. It imports neither
-`roamcheck.model` nor `roamcheck.checker`, and its functions are pure: the same local values give
-the same effect, always.
+`node.py` defines what a protocol's author implements, and `identity.py` decides when two values are
+the same state. The publish/subscribe papers are transcribed in `algorithms/`, `state.py` and
+`messages.py`; `protocols.py`, `readings.py` and `properties.py` are their registries.
+
+The papers' notation is used throughout: `i` is the acting broker, `s` a subscriber, `p` a
+publisher, `f` a filter, `e` an event, `m` a message, `z` its sender and `y` a next hop. A ghost
+variable is auxiliary state that records history for the properties.
+
+This package imports no other part of roamcheck and performs no I/O.
 """

@@ -1,9 +1,11 @@
-"""AODV, with which the papers compare: a route is looked for when somebody needs it (RFC 3561).
+"""AODV on-demand routing (RFC 3561), the baseline in the papers' evaluation.
 
-Who has no route asks everybody, and whoever knows one answers.  Numbers say which of two routes is
-newer; they alone keep packets from going round.  Three things that are easily got wrong are
-readings.  What is optional is left out: hellos, local repair, gratuitous replies; and a route that
-is gone is told to all who hear it, without a list of those who use it.
+A node without a route floods a request, and any node with a fresh enough route replies. Sequence
+numbers order routes by freshness and are the only defence against loops. `Careful` injects three
+common implementation bugs.
+
+Hello messages, local repair and gratuitous replies are omitted. There are no precursor lists: a
+route error is broadcast to all neighbours.
 """
 
 from __future__ import annotations
@@ -16,25 +18,25 @@ from .node import Sends
 
 
 class Packet(NamedTuple):
-    """What is to be delivered."""
+    """An application event and its destination."""
 
     to: str
     event: str
 
 
 class Rreq(NamedTuple):
-    """Route request: who knows the way to the target?"""
+    """A route request, flooded from `origin` in search of `target`."""
 
     origin: str
-    number: int  # of the origin
-    request: int  # the origin's, so far
+    number: int  # the origin's sequence number
+    request: int  # the request ID, counted per origin
     target: str
-    known: int  # the target's number as far as the origin knows; 0: not at all
+    known: int  # the target's last known sequence number; 0 if unknown
     hops: int
 
 
 class Rrep(NamedTuple):
-    """Route reply: the target is so far away from who says this."""
+    """A route reply: the sender is `hops` hops away from `target`."""
 
     target: str
     number: int
@@ -43,19 +45,19 @@ class Rrep(NamedTuple):
 
 
 class Rerr(NamedTuple):
-    """Route error: there is no way any more to these, by name and number."""
+    """A route error: the unreachable destinations, as (name, sequence number) pairs."""
 
     gone: tuple[tuple[str, int], ...]
 
 
 class Route(NamedTuple):
-    """The way to somebody."""
+    """A routing table entry."""
 
     hop: str
     hops: int
-    number: int  # of the target, when it was found; or higher, if it is gone
+    number: int  # the destination's sequence number; raised on invalidation
     valid: bool = True
-    used: bool = False  # since its time was last looked at
+    used: bool = False  # since the lifetime timer last fired
 
     def __repr__(self) -> str:
         state = ", gone" * (not self.valid) + ", used" * self.used
@@ -63,63 +65,68 @@ class Route(NamedTuple):
 
 
 class Careful(NamedTuple):
-    """What is easily got wrong, and leads to loops."""
+    """Protocol options. Turning off any of the first three allows routing loops."""
 
-    keeps: bool = True  # a route that is gone is remembered for its number
-    raises: bool = True  # which rises when the route expires, as when its link falls
-    remembers: bool = True  # numbers outlast a crash
-    renews: bool = True  # a route that is used lives longer
-    asks: int = 3  # times, to find a route
+    keeps: bool = True  # keep an invalid route for its sequence number
+    raises: bool = True  # raise the number on expiry, as on link failure
+    remembers: bool = True  # sequence numbers survive a crash
+    renews: bool = True  # using a route extends its lifetime
+    asks: int = 3  # the maximum number of discovery attempts
 
 
 CAREFUL = Careful()
-LIFE = 3.0  # seconds for which a route that nobody uses is good
-ANSWER = 2.8  # seconds to wait for an answer
+LIFE = 3.0  # the lifetime of an unused route, in seconds
+ANSWER = 2.8  # the route reply timeout, in seconds
 
 
 @dataclass(frozen=True, slots=True)
 class Router:
-    """A node of AODV."""
+    """An AODV node."""
 
     me: str
-    near: tuple[str, ...] = ()  # who hears what it says to all
+    near: tuple[str, ...] = ()  # neighbours in broadcast range
     careful: Careful = field(default=CAREFUL, repr=False)
     number: int = 1
     requests: int = 0
-    routes: tuple[tuple[str, Route], ...] = ()  # in order
-    heard: tuple[tuple[str, int], ...] = ()  # the newest request of each
-    # what there is no route for yet, and how often it has asked
+    routes: tuple[tuple[str, Route], ...] = ()  # sorted by destination
+    heard: tuple[tuple[str, int], ...] = ()  # the latest request ID of each origin
+    # pending route discoveries: (destination, buffered events, attempts)
     waiting: tuple[tuple[str, tuple[str, ...], int], ...] = ()
     got: tuple[str, ...] = ()
 
-    # ---- its routes ------------------------------------------------------------------------------
+    # ---- routing table ---------------------------------------------------------------------------
 
     def route(self, to: str) -> Route | None:
-        """The way to somebody, though it may be gone."""
+        """Return the table entry for a destination, even if it is invalid."""
         return dict(self.routes).get(to)
 
     def way(self, to: str) -> str | None:
-        """The next hop to somebody."""
+        """Return the next hop to a destination, or None without a valid route."""
         route = self.route(to)
         return route.hop if route and route.valid else None
 
     def with_route(self, to: str, route: Route) -> Router:
-        """The same with another."""
+        """Return the router with this table entry set."""
         return replace(self, routes=tuple(sorted({**dict(self.routes), to: route}.items())))
 
     def learns(self, to: str, new: Route) -> Router:
-        """It takes a route that is newer than its own, or as new and better."""
+        """Adopt a route that is fresher, or equally fresh where the old one is longer or
+        invalid.
+        """
         old = self.route(to)
         if old and new.number == old.number:
-            better = not old.valid or new.hops < old.hops
+            is_better = not old.valid or new.hops < old.hops
         else:
-            better = old is None or new.number > old.number
-        return self.with_route(to, new) if better and to != self.me else self
+            is_better = old is None or new.number > old.number
+        return self.with_route(to, new) if is_better and to != self.me else self
 
     def without(
         self, gone: Callable[[str, Route], bool], raises: bool = True
     ) -> tuple[Router, tuple[tuple[str, int], ...]]:
-        """Some of its valid routes are no longer; and which, by name and number."""
+        """Invalidate the valid routes that satisfy `gone`, raising their numbers if `raises`.
+
+        Returns the router and the affected (destination, sequence number) pairs.
+        """
         lost = {
             to: route._replace(valid=False, used=False, number=route.number + raises)
             for to, route in self.routes
@@ -128,27 +135,27 @@ class Router:
         kept = {**dict(self.routes), **lost} if self.careful.keeps else dict(self.routes)
         if not self.careful.keeps:
             kept = {to: route for to, route in self.routes if to not in lost}
-        found = tuple((to, route.number) for to, route in lost.items())
-        return replace(self, routes=tuple(kept.items())), found
+        unreachable = tuple((to, route.number) for to, route in lost.items())
+        return replace(self, routes=tuple(kept.items())), unreachable
 
-    # ---- what it sends ---------------------------------------------------------------------------
+    # ---- sending ---------------------------------------------------------------------------------
 
     def to_all(self, message: Any, but: str = "") -> list[tuple[str, Any]]:
-        """Whoever hears it."""
+        """Address the message to every neighbour except `but`."""
         return [(other, message) for other in self.near if other != but]
 
     def sends(self, packet: Packet) -> tuple[Router, Sends]:
-        """Its own packet, or one that has waited."""
+        """Send a local packet, or buffer it and start route discovery."""
         if hop := self.way(packet.to):
             return self.uses(packet.to), [(hop, packet)]
-        there = {to: (events, tries) for to, events, tries in self.waiting}
-        events, tries = there.get(packet.to, ((), 0))
-        there[packet.to] = (*events, packet.event), tries
-        waits = replace(self, waiting=tuple((to, *rest) for to, rest in sorted(there.items())))
-        return (waits, ()) if tries else waits.asks(packet.to)
+        pending = {to: (events, tries) for to, events, tries in self.waiting}
+        events, tries = pending.get(packet.to, ((), 0))
+        pending[packet.to] = (*events, packet.event), tries
+        buffered = replace(self, waiting=tuple((to, *rest) for to, rest in sorted(pending.items())))
+        return (buffered, ()) if tries else buffered.asks(packet.to)
 
     def uses(self, to: str) -> Router:
-        """A route lives longer if it is used."""
+        """Mark a route as used, which extends its lifetime."""
         route = self.route(to)
         assert route is not None
         return (
@@ -158,7 +165,7 @@ class Router:
         )
 
     def asks(self, to: str) -> tuple[Router, Sends]:
-        """Who knows a way?  After some tries, nobody."""
+        """Flood a route request, or drop the buffered events after the last attempt."""
         tries = next(tries for other, _, tries in self.waiting if other == to) + 1
         rest = [item for item in self.waiting if item[0] != to]
         if tries > self.careful.asks:
@@ -169,10 +176,10 @@ class Router:
         after = replace(self, waiting=waiting, number=number, requests=request)
         return after, self.to_all(Rreq(self.me, number, request, to, old.number if old else 0, 0))
 
-    # ---- what happens to it ----------------------------------------------------------------------
+    # ---- handlers --------------------------------------------------------------------------------
 
     def receive(self, sender: str | None, message: Any) -> Any:
-        """Packets come from outside too."""
+        """Handle a message. A packet without a sender comes from the application."""
         match message:
             case Packet(to, event) if to == self.me:
                 return replace(self, got=(*self.got, event))
@@ -189,60 +196,62 @@ class Router:
                 return self.is_answered(str(sender), message)
             case Rerr(gone):
                 numbers = dict(gone)
-                me, lost = self.without(lambda to, r: to in numbers and r.hop == sender, False)
-                return me.told(lost, numbers)
+                router, lost = self.without(lambda to, r: to in numbers and r.hop == sender, False)
+                return router.told(lost, numbers)
 
     def told(self, lost: Iterable[tuple[str, int]], numbers: dict[str, int]) -> Any:
-        """Others have lost a route that it relied on."""
-        me, gone = self, []
+        """Update the `lost` routes with a route error's sequence numbers, and propagate the
+        error.
+        """
+        router, unreachable = self, []
         for to, number in lost:
             newer = max(number, numbers[to])
-            gone.append((to, newer))
-            if route := me.route(to):
-                me = me.with_route(to, route._replace(number=newer))
-        return me, me.to_all(Rerr(tuple(gone))) if gone else ()
+            unreachable.append((to, newer))
+            if route := router.route(to):
+                router = router.with_route(to, route._replace(number=newer))
+        return router, router.to_all(Rerr(tuple(unreachable))) if unreachable else ()
 
     def is_asked(self, sender: str, m: Rreq) -> Any:
-        """It answers if it can, or asks on."""
-        heard = dict(self.heard)
-        if m.origin == self.me or heard.get(m.origin, 0) >= m.request:
+        """Handle a route request: reply if a fresh enough route is known, otherwise forward it."""
+        latest_requests = dict(self.heard)
+        if m.origin == self.me or latest_requests.get(m.origin, 0) >= m.request:
             return None
-        heard[m.origin] = m.request
-        me = replace(self, heard=tuple(sorted(heard.items())))
-        me = me.learns(m.origin, Route(sender, m.hops + 1, m.number))
+        latest_requests[m.origin] = m.request
+        router = replace(self, heard=tuple(sorted(latest_requests.items())))
+        router = router.learns(m.origin, Route(sender, m.hops + 1, m.number))
         if m.target == self.me:
-            me = replace(me, number=max(me.number, m.known))
-            return me, [(sender, Rrep(self.me, me.number, 0, m.origin))]
-        route = me.route(m.target)
+            router = replace(router, number=max(router.number, m.known))
+            return router, [(sender, Rrep(self.me, router.number, 0, m.origin))]
+        route = router.route(m.target)
         if route and route.valid and route.number >= m.known:
-            return me, [(sender, Rrep(m.target, route.number, route.hops, m.origin))]
+            return router, [(sender, Rrep(m.target, route.number, route.hops, m.origin))]
         known = max(m.known, route.number if route else 0)
-        return me, me.to_all(m._replace(known=known, hops=m.hops + 1), but=sender)
+        return router, router.to_all(m._replace(known=known, hops=m.hops + 1), but=sender)
 
     def is_answered(self, sender: str, m: Rrep) -> Any:
-        """It has a route, or passes the answer on to who asked."""
-        me = self.learns(m.target, Route(sender, m.hops + 1, m.number))
+        """Handle a route reply: forward it or, at the origin, send the buffered events."""
+        router = self.learns(m.target, Route(sender, m.hops + 1, m.number))
         if m.origin != self.me:
-            hop = me.way(m.origin)
-            news = me is not self and hop is not None
-            return me, [(hop, m._replace(hops=m.hops + 1))] if news else ()
-        hop = me.way(m.target)
-        events = [event for to, events, _ in me.waiting if to == m.target for event in events]
+            hop = router.way(m.origin)
+            should_forward = router is not self and hop is not None
+            return router, [(hop, m._replace(hops=m.hops + 1))] if should_forward else ()
+        hop = router.way(m.target)
+        events = [event for to, events, _ in router.waiting if to == m.target for event in events]
         if hop is None or not events:
-            return me
-        waiting = tuple(item for item in me.waiting if item[0] != m.target)
-        me = replace(me.uses(m.target), waiting=waiting)
-        return me, [(hop, Packet(m.target, event)) for event in events]
+            return router
+        waiting = tuple(item for item in router.waiting if item[0] != m.target)
+        router = replace(router.uses(m.target), waiting=waiting)
+        return router, [(hop, Packet(m.target, event)) for event in events]
 
     def timers(self) -> dict[str, float]:
-        """Routes grow old, and answers may never come."""
+        """Return a lifetime timer per valid route and a reply timer per pending discovery."""
         routes = {f"route to {to}": LIFE for to, route in self.routes if route.valid}
         return routes | {f"answer about {to}": ANSWER for to, _, _ in self.waiting}
 
     def timeout(self, name: str) -> Any:
-        """A route has not been used for long, or there was no answer."""
-        what, to = name.split(" to " if name.startswith("route to ") else " about ", 1)
-        if what == "answer":
+        """Retry a route discovery, or expire a route that was not used."""
+        kind, to = name.split(" to " if name.startswith("route to ") else " about ", 1)
+        if kind == "answer":
             return self.asks(to)
         route = self.route(to)
         if route and route.used:
@@ -250,26 +259,25 @@ class Router:
         return self.without(lambda other, _: other == to, self.careful.raises)[0]
 
     def link_up(self, other: str) -> Router:
-        """Somebody is heard."""
         return replace(self, near=tuple(sorted({*self.near, other})))
 
     def link_down(self, other: str) -> Any:
-        """Somebody is out of reach, and whoever is behind."""
-        me, gone = self.without(lambda _, route: route.hop == other)
-        if other in me.near:
-            me = replace(me, near=tuple(b for b in me.near if b != other))
-        return me, me.to_all(Rerr(gone)) if gone else ()
+        """Invalidate the routes through `other` and broadcast a route error."""
+        router, unreachable = self.without(lambda _, route: route.hop == other)
+        if other in router.near:
+            router = replace(router, near=tuple(b for b in router.near if b != other))
+        return router, router.to_all(Rerr(unreachable)) if unreachable else ()
 
     def returned(self, other: str, _: Any) -> Any:
-        """What was sent did not arrive: the other is out of reach."""
+        """Treat a failed delivery as a link failure."""
         return self.link_down(other)
 
     def linked(self, other: str) -> bool:
-        """It relies on the other."""
+        """Return whether `other` is the next hop of a valid route."""
         return any(route.valid and route.hop == other for _, route in self.routes)
 
     def restart(self) -> Router:
-        """After a crash."""
+        """Return the router after a crash, without any valid route."""
         fresh = Router(self.me, self.near, self.careful, got=self.got)
         if not self.careful.remembers:
             return fresh
@@ -280,12 +288,12 @@ class Router:
 
 
 def loop(routers: Iterable[Router]) -> str | None:
-    """A way that leads round."""
-    all_ = {router.me: router for router in routers}
-    for to in all_:
-        for first in all_:
+    """Describe a routing loop, or return None if there is none."""
+    by_name = {router.me: router for router in routers}
+    for to in by_name:
+        for first in by_name:
             path = [first]
-            while (hop := all_[path[-1]].way(to)) is not None:
+            while (hop := by_name[path[-1]].way(to)) is not None:
                 path.append(hop)
                 if hop in path[:-1]:
                     return f"the way to {to} leads round: {' → '.join(path[path.index(hop) :])}"

@@ -1,4 +1,4 @@
-"""What a field means: a name of something, or parts that may hold names."""
+"""Find the identifiers (broker, filter, event, ...) in a message by its type annotations."""
 
 from __future__ import annotations
 
@@ -7,38 +7,38 @@ from dataclasses import is_dataclass
 from functools import cache
 from typing import Any, NewType, get_args, get_origin, get_type_hints
 
-NewName = NewType  # BrokerId, FilterId, …
+IdType = NewType  # BrokerId, FilterId, …
 
 
-def names(value: Any) -> Iterator[tuple[tuple[NewName, ...], str]]:
-    """All names in a value with fields, each with what it may name."""
-    of: Any = type(value)
-    for field, hint in hints(of):
-        yield from names_of(getattr(value, field), hint)
+def identifiers(value: Any) -> Iterator[tuple[tuple[IdType, ...], str]]:
+    """Yield each identifier in a dataclass or NamedTuple, as (allowed ID types, identifier)."""
+    record_type: Any = type(value)
+    for field, hint in field_hints(record_type):
+        yield from field_identifiers(getattr(value, field), hint)
 
 
-def names_of(value: Any, hint: Any) -> Iterator[tuple[tuple[NewName, ...], str]]:
-    """Those of one part, whose type is known."""
-    kinds, each = meaning(hint)
-    if kinds:
-        yield kinds, value
-    elif each is not None:
+def field_identifiers(value: Any, hint: Any) -> Iterator[tuple[tuple[IdType, ...], str]]:
+    """Yield the identifiers in a field whose annotation is `hint`."""
+    id_types, item_type = parse_hint(hint)
+    if id_types:
+        yield id_types, value
+    elif item_type is not None:
         for part in value:
-            yield from names_of(part, each)
+            yield from field_identifiers(part, item_type)
     elif is_dataclass(type(value)) or hasattr(value, "_fields"):
-        yield from names(value)
+        yield from identifiers(value)
 
 
 @cache
-def meaning(hint: Any) -> tuple[tuple[NewName, ...], Any]:
-    """What a part of this type may name; and, of a tuple, the type of what is in it."""
-    inside = (hint,) if isinstance(hint, NewType) else get_args(hint)
+def parse_hint(hint: Any) -> tuple[tuple[IdType, ...], Any]:
+    """Return the ID types that an annotation allows and, for a tuple, its item type."""
+    members = (hint,) if isinstance(hint, NewType) else get_args(hint)
     if get_origin(hint) is tuple:
-        return (), inside[0]
-    return (inside if all(isinstance(one, NewType) for one in inside) else ()), None
+        return (), members[0]
+    return (members if all(isinstance(member, NewType) for member in members) else ()), None
 
 
 @cache
-def hints(of: Any) -> tuple[tuple[str, Any], ...]:
-    """The fields of a type, and their types."""
-    return tuple(get_type_hints(of).items())
+def field_hints(record_type: Any) -> tuple[tuple[str, Any], ...]:
+    """Return the (name, annotation) pair of each field."""
+    return tuple(get_type_hints(record_type).items())

@@ -1,15 +1,15 @@
-"""Filters and events: f(e) of the papers, a pure predicate (TR19 section 2 leaves its form open).
+"""Content-based filters: the papers' predicate f(e), whose form TR19 section 2 leaves open.
 
-Here a filter is a conjunction of constraints on the attributes of an event, in TOML: `hot = {
-topic = "t6", value = { ge = 30, lt = 50 } }`; an empty one matches every event.  What the operators
-mean:
+A filter is a conjunction of constraints on an event's attributes. The empty filter matches every
+event. In TOML:
 
-* every constraint but `exists = false` asks for an attribute that is there, `ne` too: it is the
-  negation of `eq` on the events
-  that carry the attribute;
-* a string, a number and a bool are never equal (true is not 1), and ordering between different
-  types is false, not an error;
-* ints and floats share one number line: 30 and 30.0 are the same value, and are stored alike.
+    hot = { topic = "t6", value = { ge = 30, lt = 50 } }
+
+* Every constraint except `exists = false` requires the attribute to be present. So `ne` negates
+  `eq` only for events that have the attribute.
+* Strings, numbers and Booleans never equal each other (true is not 1). An ordering comparison
+  across types is false, not an error.
+* 30 and 30.0 are the same value and have the same representation.
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ from roamcheck.spec.errors import (
 
 Value = str | int | float | bool
 Attributes = tuple[tuple[str, Value], ...]
-"""Of an event: sorted by name, each name once.
+"""An event's attributes, sorted by their unique names.
 
-Python's == takes (name, True) and (name, 1) for the same: key tables by event names.
+In Python (name, True) == (name, 1), so use event names, not attributes, as dictionary keys.
 """
 
 Operator = Literal["=", "!=", "<", "<=", ">", ">=", "in", "prefix", "exists"]
@@ -54,7 +54,7 @@ _COMPARE: Mapping[Operator, Callable[[Any, Any], bool]] = {
 }
 
 _ORDERED = ("ns", "an order is between numbers or between strings")
-_FITTING: Mapping[Operator, tuple[str, str]] = {
+_OPERAND_KINDS: Mapping[Operator, tuple[str, str]] = {
     "<": _ORDERED,
     "<=": _ORDERED,
     ">": _ORDERED,
@@ -69,32 +69,30 @@ _VALUE_RULE = "a value is a string, a 64-bit integer, a finite float, true or fa
 
 
 class FilterError(UsageError):
-    """What was found in a filter or an event, where in its table, what is
-    wrong with it, and what would be right.
-    """
+    """An invalid filter or event: the key path, the value found, the problem and a hint."""
 
     def __init__(self, path: tuple[str, ...], found: str, problem: str, hint: str) -> None:
         super().__init__(path, found, problem, hint)
         self.path, self.found, self.problem, self.hint = path, found, problem, hint
 
     def __str__(self) -> str:
-        place = ".".join(part if NAME.fullmatch(part) else show(part) for part in self.path)
+        location = ".".join(part if NAME.fullmatch(part) else show(part) for part in self.path)
         return (
-            f"{place} = {self.found}: {self.problem}; {self.hint}"
-            if place
+            f"{location} = {self.found}: {self.problem}; {self.hint}"
+            if location
             else f"{self.found}: {self.problem}; {self.hint}"
         )
 
 
 def printable(text: str) -> str:
-    """The text with its control characters, line breaks and the like escaped."""
+    """Escape line breaks and other unprintable characters."""
     return "".join(
         c if c.isprintable() else c.encode("unicode_escape", "surrogatepass").decode() for c in text
     )
 
 
 def show(value: object) -> str:
-    """A foreign value as a message may print it: on one line, short, no control characters."""
+    """Format an untrusted value for an error message: short, printable and on one line."""
     if isinstance(value, str):
         start = printable(json.dumps(value[:60], ensure_ascii=False)[1:-1])
         return f'"{start}{"..." if len(value) > 60 else ""}"'
@@ -105,22 +103,22 @@ def show(value: object) -> str:
     if isinstance(value, float):
         return repr(value)
     if isinstance(value, list | tuple):
-        shown = ", ".join(
+        items = ", ".join(
             "[...]" if isinstance(item, list | tuple) else show(item) for item in value[:6]
         )
-        return f"[{shown}{', ...' if len(value) > 6 else ''}]"
+        return f"[{items}{', ...' if len(value) > 6 else ''}]"
     if value is None:
         return "null"
     return "a table" if isinstance(value, Mapping) else f"a {type(value).__name__}"
 
 
 def _kind(value: Value) -> Literal["b", "n", "s"]:
-    """Bool, number or string.  Bool first: to Python it is an int."""
+    """Classify a value as Boolean, number or string. `bool` is tested first, being an `int`."""
     return "b" if isinstance(value, bool) else "s" if isinstance(value, str) else "n"
 
 
-def _value(path: tuple[str, ...], value: object) -> Value:
-    """Checked, and in canonical form: 30.0 becomes 30."""
+def _parse_value(path: tuple[str, ...], value: object) -> Value:
+    """Validate and normalize a value: 30.0 becomes 30."""
     if isinstance(value, float) and math.isfinite(value):
         return int(value) if value.is_integer() and abs(value) < 2**63 else value
     if isinstance(value, bool) or (isinstance(value, int) and -(2**63) <= value < 2**63):
@@ -132,14 +130,12 @@ def _value(path: tuple[str, ...], value: object) -> Value:
 
 @dataclass(frozen=True, slots=True)
 class Constraint:
-    """One attribute, one operator, one constant (a tuple of them for
-    `in`); refused when they do not fit.
-    """
+    """A type-checked comparison of an attribute with a constant (for `in`, a tuple of them)."""
 
     attribute: str
     operator: Operator
     value: Value | tuple[Value, ...]
-    # of each constant, a letter: keeps true and 1 apart in == and hash
+    # one `_kind` letter per constant, so that == and hash distinguish true from 1
     kinds: str = field(init=False, repr=False)
 
     def __post_init__(self) -> None:
@@ -151,43 +147,44 @@ class Constraint:
             if not isinstance(self.value, list | tuple):
                 raise FilterError(path, show(self.value), "not a list", "in takes a list of values")
             constants = tuple(
-                v for _, v in sorted({(_kind(v), v) for v in (_value(path, v) for v in self.value)})
+                v
+                for _, v in sorted(
+                    {(_kind(v), v) for v in (_parse_value(path, v) for v in self.value)}
+                )
             )
             value, kinds = constants, "".join(map(_kind, constants))
         else:
-            value = _value(path, self.value)
+            value = _parse_value(path, self.value)
             kinds = _kind(value)
-        fitting, rule = _FITTING.get(self.operator, ("bns", ""))
-        if not set(kinds) <= set(fitting):
+        allowed_kinds, rule = _OPERAND_KINDS.get(self.operator, ("bns", ""))
+        if not set(kinds) <= set(allowed_kinds):
             raise FilterError(path, show(value), f"of the wrong type for {path[1]}", rule)
         object.__setattr__(self, "value", value)
         object.__setattr__(self, "kinds", kinds)
 
     def constants(self) -> Iterator[tuple[str, Value]]:
-        """Each constant with its kind."""
+        """Return (kind, constant) pairs."""
         return zip(
             self.kinds, self.value if isinstance(self.value, tuple) else (self.value,), strict=True
         )
 
 
-def _order(c: Constraint) -> tuple[object, ...]:
+def _sort_key(c: Constraint) -> tuple[object, ...]:
     return (c.attribute, get_args(Operator).index(c.operator), c.kinds, c.value)
 
 
 @dataclass(frozen=True, slots=True)
 class Filter:
-    """The conjunction of its constraints, sorted and each once: filters that
-    say the same in the same words are equal.
-    """
+    """A conjunction of constraints. Their order and repetition do not affect equality."""
 
     constraints: tuple[Constraint, ...] = ()
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "constraints", tuple(sorted(set(self.constraints), key=_order)))
+        object.__setattr__(self, "constraints", tuple(sorted(set(self.constraints), key=_sort_key)))
 
 
 def matches(f: Filter, attributes: Attributes) -> bool:
-    """f(e)."""
+    """Return whether the filter matches an event with these attributes."""
     values = dict(attributes)
     return all(
         (
@@ -210,9 +207,9 @@ def _holds_absent(c: Constraint) -> bool:
 def _holds(
     c: Constraint, kind: str, value: Any, embed: Callable[[Value], Any] = lambda constant: constant
 ) -> bool:
-    """Whether a value that is there meets a constraint.
+    """Return whether the value of a present attribute satisfies the constraint.
 
-    `embed` takes the constants to where the value lives.
+    `embed` converts the constraint's constants to the representation of `value`.
     """
     if c.operator == "exists":
         return bool(c.value)
@@ -225,32 +222,40 @@ def _holds(
 
 
 def satisfiable(f: Filter) -> bool:
-    """Whether some event matches.  Attributes are independent of each other, so one at a time
-    decides it, exactly, over the dense rationals and a dense order of strings bounded below by ""
-    (so `gt = "a", lt = "a\\0"` counts as satisfiable, though no string lies between).
+    r"""Return whether some event matches the filter.
+
+    Attributes are independent, so each is decided separately. The result is exact for rationals and
+    for a dense order of strings with minimum "". Thus `gt = "a", lt = "a\0"` counts as satisfiable,
+    although no real string lies between the two.
     """
     by_attribute: dict[str, list[Constraint]] = {}
     for c in f.constraints:
         by_attribute.setdefault(c.attribute, []).append(c)
-    return all(_satisfiable(cs) for cs in by_attribute.values())
+    return all(_satisfiable(constraints) for constraints in by_attribute.values())
 
 
-def _satisfiable(cs: Sequence[Constraint]) -> bool:
-    fixed = next((c for c in cs if c.operator in ("=", "in")), None)
-    samples = ((kind, _code_points(v)) for kind, v in fixed.constants()) if fixed else _samples(cs)
-    return all(map(_holds_absent, cs)) or any(
-        all(_holds(c, kind, v, _code_points) for c in cs if c is not fixed) for kind, v in samples
+def _satisfiable(constraints: Sequence[Constraint]) -> bool:
+    fixed = next((c for c in constraints if c.operator in ("=", "in")), None)
+    samples = (
+        ((kind, _code_points(v)) for kind, v in fixed.constants())
+        if fixed
+        else _samples(constraints)
+    )
+    return all(map(_holds_absent, constraints)) or any(
+        all(_holds(c, kind, v, _code_points) for c in constraints if c is not fixed)
+        for kind, v in samples
     )
 
 
-def _samples(cs: Sequence[Constraint]) -> Iterator[tuple[str, Any]]:
-    """Values enough to decide constraints without `=` and `in`: none of them tells apart two
-    numbers that lie between the same constants, and the strings that meet them all are an interval,
-    less finitely many, that begins at a constant or at "". Just above a string is the one that
-    continues it with a character lower than any other (as tuples of code points: -1).
+def _samples(constraints: Sequence[Constraint]) -> Iterator[tuple[str, Any]]:
+    """Yield enough (kind, value) test points to decide constraints without `=` and `in`.
+
+    No constraint distinguishes two numbers between the same adjacent constants. The satisfying
+    strings form an interval, minus finitely many points, that starts at a constant or at "".
+    Strings are tuples of code points here, so appending -1 gives a value just above a string.
     """
     yield from (("b", True), ("b", False))
-    constants = [constant for c in cs for constant in c.constants()]
+    constants = [constant for c in constraints for constant in c.constants()]
     numbers = sorted({Fraction(0)} | {Fraction(v) for k, v in constants if k == "n"})
     between = [(low + high) / 2 for low, high in pairwise(numbers)]
     yield from (("n", v) for v in (numbers[0] - 1, *numbers, *between, numbers[-1] + 1))
@@ -259,19 +264,19 @@ def _samples(cs: Sequence[Constraint]) -> Iterator[tuple[str, Any]]:
 
 
 def parse_filter(table: object) -> Filter:
-    """From a TOML or JSON table; raises FilterError."""
+    """Parse a filter from a TOML or JSON table. Raises FilterError."""
     constraints = []
-    for name, given in _items(
+    for name, condition in _items(
         table, 'a filter is a table of attributes, such as { topic = "t6", value = { ge = 30 } }'
     ):
-        if not isinstance(given, Mapping):
-            constraints.append(Constraint(name, "=", _value((name,), given)))
-        elif not given:
+        if not isinstance(condition, Mapping):
+            constraints.append(Constraint(name, "=", _parse_value((name,), condition)))
+        elif not condition:
             raise FilterError(
                 (name,), "{}", "says nothing", f"operators are {', '.join(OPERATORS)}"
             )
         else:
-            for key, value in given.items():
+            for key, value in condition.items():
                 if key not in OPERATORS:
                     raise FilterError(
                         (name, str(key)),
@@ -284,10 +289,13 @@ def parse_filter(table: object) -> Filter:
 
 
 def parse_attributes(table: object) -> Attributes:
-    """From a TOML or JSON table; raises FilterError."""
+    """Parse an event's attributes from a TOML or JSON table. Raises FilterError."""
     items = _items(table, 'attributes are a table, such as { topic = "t6", value = 31 }')
     return tuple(
-        sorted(((name, _value((name,), value)) for name, value in items), key=lambda item: item[0])
+        sorted(
+            ((name, _parse_value((name,), value)) for name, value in items),
+            key=lambda item: item[0],
+        )
     )
 
 
@@ -301,9 +309,9 @@ def _items(table: object, rule: str) -> Iterator[tuple[str, Any]]:
 
 
 def filter_table(f: Filter) -> dict[str, Any]:
-    """What parse_filter takes back to an equal filter.
+    """Convert a filter to a table; the inverse of `parse_filter`.
 
-    A table has room for each operator once an attribute: ValueError if that is not enough.
+    Raises ValueError if an attribute uses an operator twice, which a table cannot represent.
     """
     table: dict[str, dict[str, Value | list[Value]]] = {}
     for c in f.constraints:
@@ -313,23 +321,25 @@ def filter_table(f: Filter) -> dict[str, Any]:
                 f"{c.attribute} has two constraints {c.operator}: a table has room for one"
             )
         operators[_KEYS[c.operator]] = list(c.value) if isinstance(c.value, tuple) else c.value
-    return {name: _plain(operators) for name, operators in table.items()}
+    return {name: _abbreviate_equality(operators) for name, operators in table.items()}
 
 
-def _plain(operators: dict[str, Value | list[Value]]) -> Value | dict[str, Value | list[Value]]:
+def _abbreviate_equality(
+    operators: dict[str, Value | list[Value]],
+) -> Value | dict[str, Value | list[Value]]:
     equal = operators.get("eq")
     return operators if len(operators) > 1 or equal is None or isinstance(equal, list) else equal
 
 
 def describe(f: Filter) -> str:
-    """topic = t6 and value >= 30"""
+    """Format a filter, as in "topic = t6 and value >= 30"."""
     return " and ".join(map(_describe, f.constraints)) or "anything"
 
 
 def _describe(c: Constraint) -> str:
     if c.operator == "exists":
         return f"{c.attribute} {'is there' if c.value else 'is not there'}"
-    shown = [
+    operands = [
         (
             v
             if isinstance(v, str)
@@ -341,5 +351,5 @@ def _describe(c: Constraint) -> str:
         for _, v in c.constants()
     ]
     return f"{c.attribute} {c.operator} " + (
-        f"[{', '.join(shown)}]" if c.operator == "in" else shown[0]
+        f"[{', '.join(operands)}]" if c.operator == "in" else operands[0]
     )

@@ -1,12 +1,12 @@
-"""The overlay by messages: brokers that find a leader, and their way to it, by heartbeats.
+"""Leader election and spanning tree construction by heartbeat flooding.
 
-TR19 section 4 (WN23 has the same text) and RP16 section 3.3 describe it and print no algorithm.  A
-leader sends numbered rounds.  Whoever hears a new one takes its sender as next hop to the leader,
-and sends it on; whoever misses too many stands as leader.  Of two leaders that one yields whose
-name comes later.
+TR19 section 4 (same text in WN23) and RP16 section 3.3 describe this overlay without pseudocode. A
+leader floods numbered rounds. A broker that receives a new round adopts the sender as its next hop
+and forwards the heartbeat. After too many missed rounds it declares itself leader. Between two
+leaders, the one with the smaller name wins.
 
-Of two rounds nobody ever asks more than which is newer, and how old they are.  So it does not
-matter whether `now` grows from round to round, or stays where it is while all others fall behind.
+Only the order and age of rounds matter. So `now` may either grow with each round, or stay fixed
+while all stored round numbers decrease.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from .violation import Violation
 
 
 class Heartbeat(NamedTuple):
-    """A round of a leader, on its way through the network."""
+    """A leader's heartbeat for one round."""
 
     leader: BrokerId
     round: int
@@ -34,12 +34,12 @@ class Heartbeat(NamedTuple):
 
     @property
     def since(self) -> int:
-        """When it began to lead: nobody asks."""
+        """Always 0, so that only names decide between leaders; see `Senior`."""
         return 0
 
 
 class Senior(NamedTuple):
-    """The same where the leader that began first is the better one."""
+    """A heartbeat with the leader's first round, for the reading priority = oldest."""
 
     leader: BrokerId
     round: int
@@ -48,26 +48,26 @@ class Senior(NamedTuple):
 
 @cache
 def priority(b: BrokerId) -> tuple[tuple[str | int, ...], str]:
-    """Who leads rather than others: b2 before b10."""
+    """Return the election key; the smallest wins. Numbers sort naturally: b2 before b10."""
     parts = re.split("([0-9]+)", b)
     return tuple(int(part) if part.isdecimal() else part for part in parts), b
 
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """What a broker knows of the overlay."""
+    """A broker's overlay state."""
 
     me: BrokerId
     leader: BrokerId
-    hop: BrokerId | None  # to the leader; None: it leads
-    newest: int  # the newest round of its leader that it knows of
-    missed: int = 0  # rounds in which it heard nothing new
-    last: BrokerId | None = None  # the last next hop of one that leads
-    # when its leader began to lead, if that decides who does
+    hop: BrokerId | None  # the next hop to the leader; None at the leader
+    newest: int  # the leader's latest known round
+    missed: int = 0  # consecutive rounds without a new heartbeat
+    last: BrokerId | None = None  # at a leader, its previous next hop
+    # the leader's first round, under the reading priority = oldest
     since: int = field(default=0, metadata={"seldom": True})
 
     def takes(self, beat: Heartbeat | Senior, now: int, misses: int, readings: Readings) -> bool:
-        """The heartbeat tells something new, or of a better leader."""
+        """Return whether to accept a heartbeat: it has a newer round or a better leader."""
         if readings.stale == "refused" and now - beat.round > misses:
             return False
         if beat.leader == self.leader:
@@ -75,19 +75,19 @@ class Member:
         return self.prefers(beat)
 
     def prefers(self, beat: Heartbeat | Senior) -> bool:
-        """The heartbeat is of a leader that its own yields to.  Reading priority."""
+        """Return whether the heartbeat's leader outranks the current one (reading priority)."""
         return (beat.since, priority(beat.leader)) < (self.since, priority(self.leader))
 
     def follows(self, beat: Heartbeat | Senior, sender: BrokerId) -> Member:
-        """It has taken the heartbeat: its sender is the way to the leader."""
+        """Accept the heartbeat, making its sender the next hop."""
         return Member(self.me, beat.leader, sender, beat.round, since=beat.since)
 
     def stands(self, now: int) -> Member:
-        """Nobody is heard any more: it leads, and has yet to say so."""
+        """Become leader, without having sent a heartbeat yet."""
         return Member(self.me, self.me, None, now - 1, last=self.hop)
 
     def begins(self, now: int) -> Member:
-        """A leader begins a round."""
+        """Start round `now` as leader."""
         return replace(self, newest=now)
 
 
@@ -96,99 +96,96 @@ PERIOD = 1.0  # seconds from one round to the next
 
 @dataclass(frozen=True, slots=True)
 class Station:
-    """A broker's part in the overlay as a node that runs (`node.py`); its rounds have numbers.
+    """The overlay protocol as an executable node, with absolute round numbers.
 
-    Its links are those of the radio.  The tree's it opens and closes: the broker above it is told
-    of these, at both ends.  One that was out of reach is opened anew when it is heard again.
+    Its own links are radio links. It opens and closes the tree's links, and the brokers at both
+    ends are notified. A tree link that went out of range is reopened at the next heartbeat.
     """
 
     member: Member
     misses: int = 1
     readings: Readings = PRINTED
-    now: int = 0  # the newest round that it knows of, whoever leads
-    # a leader that it has given up, and how much farther its own rounds are
+    now: int = 0  # the latest known round of any leader
+    # the leader that last timed out, and how far `now` is ahead of that leader's rounds
     gone: tuple[str, int] = ("", 0)
     hears: tuple[str, ...] = ()
-    joined: bool = False  # with its next hop
+    joined: bool = False  # the tree link to the next hop is open
 
     def timers(self) -> dict[str, float]:
-        """A leader waits for its next round; who follows, half a period longer than for the next
-        that it should hear.
-        """
+        """Return the leader's round timer, or a follower's timeout, with half a period of slack."""
         i = self.member
         if i.hop is None:
             return {f"round {self.now + 1}": PERIOD}
-        after = f"nothing after round {i.newest} of {i.leader}, {i.missed} missed"
-        return {after: PERIOD if i.missed else 1.5 * PERIOD}
+        name = f"nothing after round {i.newest} of {i.leader}, {i.missed} missed"
+        return {name: PERIOD if i.missed else 1.5 * PERIOD}
 
     def timeout(self, name: str) -> tuple[Station, Sends]:
-        """The next round begins, or one was missed."""
-        i, now, left = self.member, self.now + 1, []
+        """Start the next round, or count a missed one and become leader after too many."""
+        i, now, closes = self.member, self.now + 1, []
         if i.hop is not None:
             i = replace(i, missed=i.missed + 1)
             if i.missed <= self.misses:
                 return replace(self, member=i), ()
-            left = [Close(i.hop)] * self.joined if i.hop is not None else []
+            closes = [Close(i.hop)] * self.joined if i.hop is not None else []
             self = replace(self, gone=(i.leader, now - i.newest - i.missed))
             i = i.stands(now)
             i = replace(i, since=now if self.readings.priority == "oldest" else 0)
         beat = Senior(i.me, now, i.since) if i.since else Heartbeat(i.me, now)
         after = replace(self, member=i.begins(now), now=now, joined=False)
-        return after, [*left, *((b, beat) for b in self.hears)]
+        return after, [*closes, *((b, beat) for b in self.hears)]
 
     def receive(self, sender: str, beat: Heartbeat | Senior) -> Any:
-        """A heartbeat is taken, dropped, or held back until the next hop is late."""
+        """Accept or drop a heartbeat, or defer it until the current next hop is late."""
         i, hop = self.member, BrokerId(sender)
-        # by what it knows of that very leader, since each counts for itself
+        # Each leader numbers its own rounds, so estimate the current round of this leader.
         newest = i.newest + i.missed if beat.leader == i.leader else beat.round
         newest = self.now - self.gone[1] if beat.leader == self.gone[0] else newest
         if not i.takes(beat, max(newest, beat.round), self.misses, self.readings):
             return None
-        waits = self.readings.next_hop == "patient" and i.hop in self.hears and not i.missed
-        if waits and i.hop != sender:
+        is_patient = self.readings.next_hop == "patient" and i.hop in self.hears and not i.missed
+        if is_patient and i.hop != sender:
             return LATER
         changes: list[Any] = []
         if i.hop != sender or not self.joined:
             changes = [*([Close(i.hop)] if self.joined and i.hop is not None else []), Open(sender)]
-        but = sender if self.readings.broadcast == "all-but-source" else None
+        excluded = sender if self.readings.broadcast == "all-but-source" else None
         now, member = max(self.now, beat.round), i.follows(beat, hop)
         after = replace(self, member=member, now=now, gone=("", 0), joined=True)
-        return after, [*changes, *((b, beat) for b in self.hears if b != but)]
+        return after, [*changes, *((b, beat) for b in self.hears if b != excluded)]
 
     def link_up(self, other: str) -> Station:
-        """Somebody is heard."""
         return replace(self, hears=tuple(sorted({*self.hears, other})))
 
     def link_down(self, other: str) -> tuple[Station, Sends]:
-        """Somebody is out of reach."""
+        """Forget the radio neighbour, and close the tree link if it is the next hop."""
         after = replace(self, hears=tuple(b for b in self.hears if b != other))
         if other != self.member.hop or not self.joined:
             return after, ()
         return replace(after, joined=False), [Close(other)]
 
 
-# ---- what must hold ------------------------------------------------------------------------------
+# ---- properties ----------------------------------------------------------------------------------
 
 Links = Iterable[tuple[BrokerId, BrokerId]]
 
 
 def no_hop_cycle(members: Sequence[Member]) -> Violation | None:
-    """Next hops never lead round, those over fallen links included."""
+    """Check that the next hops form no cycle, counting those over links that are down."""
     hop = {i.me: i.hop for i in members}
     for b in hop:
         path: list[BrokerId] = []
-        here: BrokerId | None = b
-        while here is not None and here not in path:
-            path.append(here)
-            here = hop[here]
-        if here is not None:
-            ring = " → ".join([*path[path.index(here) :], here])
-            return Violation("next hops never lead round", (("next hops", ring),))
+        current: BrokerId | None = b
+        while current is not None and current not in path:
+            path.append(current)
+            current = hop[current]
+        if current is not None:
+            cycle = " → ".join([*path[path.index(current) :], current])
+            return Violation("next hops never lead round", (("next hops", cycle),))
     return None
 
 
 def next_hops(members: Sequence[Member]) -> Violation:
-    """What is to stay as it is, from some point on."""
+    """Return the next hops, which `settles` requires to be eventually constant."""
     return Violation(
         "next hops stay as they are from some point on",
         tuple((i.me, i.hop or "leads") for i in members),
@@ -196,38 +193,38 @@ def next_hops(members: Sequence[Member]) -> Violation:
 
 
 def one_leader(members: Sequence[Member], links: Links) -> Violation | None:
-    """All who can hear of each other follow the best of them."""
+    """Check that every broker follows the highest-priority broker of its component."""
     for component in components(members, links):
         best = min(component, key=priority)
         for i in members:
             if i.me in component and i.leader != best:
-                where = (("broker", i.me), ("follows", i.leader), ("the best is", best))
-                return Violation("all who can hear of each other follow the best of them", where)
+                details = (("broker", i.me), ("follows", i.leader), ("the best is", best))
+                return Violation("all who can hear of each other follow the best of them", details)
     return None
 
 
 def spanning_tree(members: Sequence[Member], links: Links) -> Violation | None:
-    """Next hops go over links that are up, and lead to the leader."""
+    """Check that the next hops lead to the leader over links that are up."""
     up, hop = {frozenset(pair) for pair in links}, {i.me: i.hop for i in members}
     for i in members:
-        here, path = i.me, [i.me]
-        while here != i.leader:
-            there = hop[here]
-            if there is None or there in path or frozenset((here, there)) not in up:
-                where = (("broker", i.me), ("its leader", i.leader), ("path", " → ".join(path)))
+        current, path = i.me, [i.me]
+        while current != i.leader:
+            parent = hop[current]
+            if parent is None or parent in path or frozenset((current, parent)) not in up:
+                details = (("broker", i.me), ("its leader", i.leader), ("path", " → ".join(path)))
                 return Violation(
-                    "next hops go over links that are up, and lead to the leader", where
+                    "next hops go over links that are up, and lead to the leader", details
                 )
-            here = there
-            path.append(here)
+            current = parent
+            path.append(current)
     return None
 
 
 def components(members: Sequence[Member], links: Links) -> list[set[BrokerId]]:
-    """Who can hear of whom."""
-    found = {i.me: {i.me} for i in members}
+    """Return the connected components of the brokers."""
+    component_of = {i.me: {i.me} for i in members}
     for u, v in links:
-        if found[u] is not found[v]:
-            both = found[u] | found[v]
-            found |= dict.fromkeys(both, both)
-    return [*{id(component): component for component in found.values()}.values()]
+        if component_of[u] is not component_of[v]:
+            merged = component_of[u] | component_of[v]
+            component_of |= dict.fromkeys(merged, merged)
+    return [*{id(component): component for component in component_of.values()}.values()]

@@ -1,8 +1,7 @@
-"""Measures: how far brokers are from agreement with the overlay and with each other, as numbers
-that a guided search may follow.
+"""Heuristic scores for guided search: how far routing tables are from convergence.
 
-They are no properties: between a move and the last message that it causes, all of them are above
-zero in good runs too.
+These are not properties. Correct executions also have positive scores until the messages caused by
+a move have been handled.
 """
 
 from __future__ import annotations
@@ -16,9 +15,7 @@ from .state import Broker, Subscriber
 
 
 def staleness(view: View, s: Subscriber) -> int:
-    """Brokers of the component of s that have next hops for it of
-    which one does not lie towards it.
-    """
+    """Count the brokers in the subscriber's component that have a wrong next hop for it."""
     if not s.attached:
         return 0
     home = cast(BrokerId, s.broker)
@@ -32,8 +29,9 @@ def staleness(view: View, s: Subscriber) -> int:
 
 
 def disagreement(view: View, s: Subscriber) -> int:
-    """Links of the component of s whose ends know different filters of it,
-    or take each other for the next hop to it.
+    """Count the links in the subscriber's component whose ends disagree about it.
+
+    Two ends disagree if they store different filters, or each uses the other as next hop.
     """
     if not s.attached:
         return 0
@@ -52,9 +50,7 @@ def disagreement(view: View, s: Subscriber) -> int:
 
 
 def hop_count_error(view: View, s: Subscriber) -> int:
-    """How far T_i(s).h is from the distance + 1, over the brokers of the component
-    of s; at most the size of the component for each.
-    """
+    """Sum |T_i(s).h - (distance + 1)| over the component, capping each term at its size."""
     if not s.attached or not s.wants:
         return 0
     home = cast(BrokerId, s.broker)
@@ -66,5 +62,5 @@ def hop_count_error(view: View, s: Subscriber) -> int:
 
 
 def queued(brokers: Iterable[Broker]) -> int:
-    """Events that brokers keep for someone, each as often as it is kept."""
+    """Count the queued events at all brokers, including duplicates."""
     return sum(len(events) for i in brokers for _, events in i.queues)

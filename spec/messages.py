@@ -1,7 +1,7 @@
-"""The messages of the papers: TR19 Tables 1–4, RP16 Table 1.
+"""The messages of the papers: TR19 Tables 1–4 and RP16 Table 1.
 
-Each kind is a type of its own.  `t` numbers a subscriber's messages and `h` counts hops;
-protocols without timestamps send 0 for both.
+`t` is a subscriber's sequence number and `h` a hop count. Protocols without timestamps send 0 for
+both. Class and field names are stored in traces and must not change.
 """
 
 from __future__ import annotations
@@ -14,16 +14,16 @@ SubscriberId = NewType("SubscriberId", str)
 PublisherId = NewType("PublisherId", str)
 FilterId = NewType("FilterId", str)
 EventId = NewType("EventId", str)
-Interface = BrokerId | SubscriberId | PublisherId  # whom a broker can talk to: z ∈ I_i
+Interface = BrokerId | SubscriberId | PublisherId  # a broker's peer: z ∈ I_i
 
-NOBODY = SubscriberId("")  # the subscriber of a SUB that names none (RP16 Algorithm 1)
-# the next hop of a subscriber whose link has fallen (mft-pubsub-r); no broker can bear the name
+NOBODY = SubscriberId("")  # the subscriber of an anonymous SUB (RP16 Algorithm 1)
+# replaces a next hop whose link went down (mft-pubsub-r); not a valid broker name
 LOST = BrokerId("(lost)")
-INFINITE = 1_000_000_000  # the hop count ∞ of a subscriber never heard of
+INFINITE = 1_000_000_000  # the hop count ∞ of an unknown subscriber
 
 
 class Timestamp(NamedTuple):
-    """T_i(s) = (t, h): the newest message number heard of s, and the hop count it came with."""
+    """T_i(s) = (t, h): the latest known sequence number of s, and its hop count."""
 
     t: int
     h: int
@@ -32,9 +32,12 @@ class Timestamp(NamedTuple):
 UNKNOWN = Timestamp(0, INFINITE)
 
 
-def fresher(one: Timestamp, other: Timestamp) -> bool:
-    """(t, h) > (t', h'): newer, or as new and closer (TR19 leaves this open; Figure 4 fixes it)."""
-    return one.t > other.t or (one.t == other.t and one.h < other.h)
+def fresher(stamp: Timestamp, other: Timestamp) -> bool:
+    """Return whether `stamp` is newer than `other`, or equally new with fewer hops.
+
+    TR19 does not define (t, h) > (t', h'); this order follows from its Figure 4.
+    """
+    return stamp.t > other.t or (stamp.t == other.t and stamp.h < other.h)
 
 
 class Entry(NamedTuple):
@@ -75,17 +78,17 @@ class Uns:
 
 @dataclass(frozen=True, slots=True)
 class Pub:
-    """PUB: publish e.  `sent_for` is a ghost that only reading return-to = original fills."""
+    """PUB: publish e. The ghost field `sent_for` is set only under return-to = original."""
 
     event: EventId
     sent_for: tuple[SubscriberId, ...] = ()
-    # reading matching = first-broker: all for whom e is, as the publisher's broker has found
+    # under matching = first-broker: the subscribers that the publisher's broker matched
     matched: tuple[SubscriberId, ...] = field(default=(), metadata={"seldom": True})
 
 
 @dataclass(frozen=True, slots=True)
 class Mig:
-    """MIG: s has migrated from `previous`; `anew`: it does not want what it has missed."""
+    """MIG: s has migrated from `previous`. With `anew`, it declines the replay of missed events."""
 
     subscriber: SubscriberId
     previous: BrokerId
@@ -140,7 +143,7 @@ class Bmig:
 
 @dataclass(frozen=True, slots=True)
 class Bquery:
-    """BQUERY: what do you know of s that is newer than (t, h)?"""
+    """BQUERY: request the filters of s, if the receiver's are fresher than (t, h)."""
 
     subscriber: SubscriberId
     t: int
@@ -166,8 +169,9 @@ class Numbered(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class SubSince:
-    """SUB between the brokers of mft-pubsub-r: the filters of number `base` and
-    f are those of number t; base 0 is a claim.
+    """SUB between mft-pubsub-r brokers: filter version t is version `base` plus f.
+
+    Base 0 also claims that s is reached through the sender.
     """
 
     filter: FilterId
@@ -178,8 +182,9 @@ class SubSince:
 
 @dataclass(frozen=True, slots=True)
 class UnsSince:
-    """UNS between the brokers of mft-pubsub-r: the filters of number `base`
-    without f are those of number t; base 0 is a claim.
+    """UNS between mft-pubsub-r brokers: filter version t is version `base` minus f.
+
+    Base 0 also claims that s is reached through the sender.
     """
 
     filter: FilterId
@@ -190,17 +195,16 @@ class UnsSince:
 
 @dataclass(frozen=True, slots=True)
 class Turn:
-    """TURN: these subscribers are reached through the sender from now on; each with
-    the number of the message with which it came there.
-    """
+    """TURN (path reversal): these subscribers are now reached through the sender."""
 
-    turned: tuple[Numbered, ...]  # S; the number is 1 where the sender does not know it
+    turned: tuple[Numbered, ...]  # S, with attachment numbers; 1 if unknown
 
 
 @dataclass(frozen=True, slots=True)
 class BmigOnce:
-    """BMIG of mft-pubsub-r: who is reached through the sender, who the sender has
-    no way to, and the numbers of their filters.
+    """BMIG of mft-pubsub-r: the sender's subscribers with a route (C) and without one (O).
+
+    Each is listed with the version of its filters.
     """
 
     children: tuple[Numbered, ...]  # C
@@ -209,8 +213,9 @@ class BmigOnce:
 
 @dataclass(frozen=True, slots=True)
 class BsubClaim:
-    """BSUB of mft-pubsub-r: all filters of s and their number; and, if it is a
-    claim, that s is reached through the sender.
+    """BSUB of mft-pubsub-r: version t of all filters of s.
+
+    With `claim`, it also states that s is reached through the sender.
     """
 
     subscriber: SubscriberId
@@ -221,7 +226,7 @@ class BsubClaim:
 
 @dataclass(frozen=True, slots=True)
 class BqueryNumber:
-    """BQUERY of mft-pubsub-r: what do you know of s that is newer than number t?"""
+    """BQUERY of mft-pubsub-r: request the filters of s, if their version exceeds t."""
 
     subscriber: SubscriberId
     t: int
@@ -237,7 +242,7 @@ class PubFor:
 
 @dataclass(frozen=True, slots=True)
 class Frame:
-    """A message on an acknowledged link, with its number there."""
+    """A message on an acknowledged link, with its sequence number."""
 
     number: int
     message: Message
@@ -252,24 +257,21 @@ class Ack:
 
 @dataclass(frozen=True, slots=True)
 class Earlier:
-    """What was sent when sender and receiver were neighbours, and arrives when that is over.
-
-    Nobody handles it.
-    """
+    """A message from a tree link that has since been closed. The receiver discards it."""
 
     message: Message
 
 
 @dataclass(frozen=True, slots=True)
 class Got:
-    """GOT: the subscriber has e (custody)."""
+    """GOT: a subscriber acknowledges e (custody layer)."""
 
     event: EventId
 
 
 @dataclass(frozen=True, slots=True)
 class Done:
-    """DONE: s has e, and whoever e came from need keep it no longer (custody)."""
+    """DONE: s has received e, so upstream brokers may discard it (custody layer)."""
 
     event: EventId
     subscriber: SubscriberId
@@ -302,7 +304,7 @@ Message = (
     | Done
 )
 
-EVENTFUL = (Pub, PubFor, Rep)  # what comes back when it was not delivered
+EVENT_MESSAGES = (Pub, PubFor, Rep)  # returned to the sender if undelivered
 
 KINDS: dict[type, str] = {
     Sub: "SUB",
@@ -333,17 +335,17 @@ KINDS: dict[type, str] = {
 
 
 def kind(message: Message) -> str:
-    """The name that the papers print: "SUB", "BMIG", …"""
+    """Return the message's name in the papers, such as "SUB" or "BMIG"."""
     return KINDS[type(message)]
 
 
-def hops(h: int) -> str:
-    """A hop count as printed: ∞ for a subscriber never heard of."""
+def format_hops(h: int) -> str:
+    """Format a hop count, which is ∞ for an unknown subscriber."""
     return "∞" if h >= INFINITE else str(h)
 
 
 def describe(message: Message) -> str:
-    """A message in the notation of TR19's figures."""
+    """Format a message in the notation of TR19's figures."""
     match message:
         case Sub(f, s, t, h) | Uns(f, s, t, h):
             body = f"{f}, {s}" + (f", {t}, {h}" if t else "") if s else f
@@ -362,17 +364,17 @@ def describe(message: Message) -> str:
         case Fmig():
             body = ""
         case Bmig(c, o, h):
-            body = f"C=[{_stamped(c)}], O=[{_stamped(o)}], h={h}"
+            body = f"C=[{_format_stamped(c)}], O=[{_format_stamped(o)}], h={h}"
         case Bquery(s, t, h):
-            body = f"{s}, {t}, {hops(h)}"
+            body = f"{s}, {t}, {format_hops(h)}"
         case Bsub(s, fs, stamp, h):
-            body = f"{s}, [{', '.join(fs)}], ({stamp.t}, {hops(stamp.h)}), {h}"
+            body = f"{s}, [{', '.join(fs)}], ({stamp.t}, {format_hops(stamp.h)}), {h}"
         case SubSince(f, s, t, base) | UnsSince(f, s, t, base):
             body = f"{f}, {s}, {t}, {base}"
         case Turn(turned):
-            body = f"[{_numbered(turned)}]"
+            body = f"[{_format_numbered(turned)}]"
         case BmigOnce(c, o):
-            body = f"C=[{_numbered(c)}], O=[{_numbered(o)}]"
+            body = f"C=[{_format_numbered(c)}], O=[{_format_numbered(o)}]"
         case BsubClaim(s, fs, t, claim):
             body = f"{s}, [{', '.join(fs)}], {t}, {'claim' if claim else 'no claim'}"
         case BqueryNumber(s, t):
@@ -392,9 +394,9 @@ def describe(message: Message) -> str:
     return f"{kind(message)}({body})"
 
 
-def _stamped(subscribers: tuple[Stamped, ...]) -> str:
-    return ", ".join(f"({s}, {t}, {hops(h)})" for s, t, h in subscribers)
+def _format_stamped(subscribers: tuple[Stamped, ...]) -> str:
+    return ", ".join(f"({s}, {t}, {format_hops(h)})" for s, t, h in subscribers)
 
 
-def _numbered(subscribers: tuple[Numbered, ...]) -> str:
+def _format_numbered(subscribers: tuple[Numbered, ...]) -> str:
     return ", ".join(f"({s}, {t})" for s, t in subscribers)

@@ -1,38 +1,37 @@
-"""What a node is.  A protocol is what its nodes do, and everything else drives nodes.
+"""The node interface, shared by the checker, the simulator and the server.
 
-A node is a frozen value with pure methods, each only where it is needed:
+A node is an immutable value with pure event handlers, all of them optional:
 
     @dataclass(frozen=True)
     class Broker:
-        guests: tuple[str, ...] = ()
+        clients: tuple[str, ...] = ()
 
-        def link_up(self, guest):
-            return replace(self, guests=(*self.guests, guest))
+        def link_up(self, client):
+            return replace(self, clients=(*self.clients, client))
 
         def receive(self, sender, event):
-            return self, [(guest, event) for guest in self.guests]
+            return self, [(client, event) for client in self.clients]
 
-    start()                      at the beginning, and after a restart
-    receive(sender, message)     a message has arrived; `sender` is None for the outside
-    timers()                     what the node waits for, as it is now: {name: seconds}
-    timeout(name)                the wait is over; it begins anew if its name is still there
-    link_up(other)               the other has opened a link
-    opened(other, instead_of)    this node has opened one; it has left `instead_of`, or nobody
-    open_failed(other)           Open(other) failed, because the other is down
-    link_down(other)             the link has fallen: what is sent over it now comes back
-    returned(other, message)     what was sent did not arrive
-    restart()                    the node that is left after a crash; without it, the one at first
-    noted(word)                  somebody sent Note(this node, word): a ghost for its record
-    sent(sender, to, message)    a witness hears whatever is sent, and sends nothing
-    arrived(sender, to, message)     and whatever arrives
+    start()                       called initially and after a restart
+    receive(sender, message)      a message arrived; `sender` is None if it came from Tell
+    timers()                      return the active timers as {name: seconds}
+    timeout(name)                 a timer fired; it restarts if `timers` still lists it
+    link_up(other)                `other` opened a link to this node
+    opened(other, instead_of)     this node opened a link; `instead_of` is its old peer or None
+    open_failed(other)            Open(other) failed, because `other` is down
+    link_down(other)              the link went down; further sends over it are returned
+    returned(other, message)      a message to `other` was not delivered
+    restart()                     return the node after a crash; by default, the initial node
+    noted(word)                   update auxiliary state with the payload of a Note
+    sent(sender, to, message)     monitors only: observe every send; monitors cannot send
+    arrived(sender, to, message)  monitors only: observe every delivery
 
-A method answers with the node as it is now, or with (node, sends).  None says that the event is
-taken and changes nothing.  LATER says that it is not taken yet: it is offered again, and on a link
-in order what is behind it waits.  A method with several possible answers yields them.
+A handler returns the next node, or (node, sends). None consumes the event without a change. LATER
+defers the event, which on a FIFO channel also blocks the messages behind it. A nondeterministic
+handler yields its alternatives.
 
-Sends are a list of (to, message), also to itself, of `Note(to, word)`, and of `Open(other)` and
-`Close(other)`, by which a node changes its own links.  What is sent to
-somebody who is no neighbour any more comes back; a node without `returned` has lost it.
+`sends` lists (to, message) pairs, where `to` may be the node itself, and `Note`, `Open` and `Close`
+requests. A message to a former neighbour is passed to `returned`, or lost without that handler.
 """
 
 from __future__ import annotations
@@ -74,12 +73,12 @@ PARAMETERS: Final = {  # of each handler, after self
     "arrived": "sender, to, message",
 }
 METHODS: Final = tuple(PARAMETERS)
-MUST_ANSWER: Final = (
+REQUIRED_HANDLERS: Final = (
     "receive",
     "timeout",
     "noted",
-)  # to somebody who has no such method it is said
-MAY_WAIT: Final = ("receive", "timeout")  # LATER is an answer to these alone
+)  # these events are errors at a node without the handler
+MAY_DEFER: Final = ("receive", "timeout")  # only these may return LATER
 MAY_BRANCH: Final = ("start", "receive", "timeout")  # these may have several outcomes
 REQUESTS: Final = (Note, Open, Close)  # the sends that are not messages
 MAX_YIELDS: Final = 10_000  # outcomes or sends that one call may generate
@@ -118,7 +117,7 @@ class HandlerCall:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Place:
-    """A node, its neighbours, and whether it runs.  All drivers call nodes through `react`."""
+    """A node with its current neighbours and crash status. Drivers call it through `react`."""
 
     node: Any
     links: frozenset[str]
@@ -131,15 +130,13 @@ class Place:
         return hash(identity(self))
 
     def linked(self, other: str) -> bool:
-        """The node takes its link to the other for up."""
+        """Return whether the node considers its link to `other` up."""
         return other in self.links
 
     def with_link(self, other: str) -> Place:
-        """The link is up."""
         return replace(self, links=self.links | {other})
 
     def without_link(self, other: str) -> Place:
-        """The link is down."""
         return replace(self, links=self.links - {other})
 
     def react(
@@ -150,18 +147,19 @@ class Place:
         known: Collection[str] | None = None,
         order: SendOrder = FIFO,
     ) -> tuple[tuple[Place, Any], ...]:
-        """Each possible answer: the place as it is then, and what is sent from there.
+        """Call the handler for `event` and return each outcome as (next state, sends).
 
-        None at all means LATER.  `known` are those who may ever be neighbours.  Raises ModelError
-        for what is no answer, and whatever the node raises.
+        An empty result means LATER. `me` is the node's name, and `known` lists its potential
+        neighbours. Raises ModelError for an invalid return value, and HandlerError if the handler
+        raises.
         """
         where = HandlerCall(me, event, arguments)
         if method_of(self.node, event) is None:
-            if event in MUST_ANSWER:
+            if event in REQUIRED_HANDLERS:
                 kind = type(self.node).__name__
                 raise ModelError(f"{where}: {kind} has no method `{event}`; write one")
             return ((self, ()),)
-        found: list[tuple[Place, tuple[Any, ...]]] = []
+        outcomes: list[tuple[Place, tuple[Any, ...]]] = []
         if known is not None and method_of(self.node, "returned") is not None:
             order = SendOrder(order.is_fifo, {*order.observed, *({*known} - self.links)})
         for node, sends in handler_outcomes(where, self.node, order):
@@ -170,12 +168,12 @@ class Place:
                 raise ModelError(
                     f"{where} answers {node!r}, which is no {kind}; answer a node, or (node, sends)"
                 )
-            see_that_it_is_frozen(node, where)
-            possible: list[tuple[Place, tuple[Any, ...]]] = [(Place(node, self.links, self.up), ())]
+            require_hashable(node, where)
+            branches: list[tuple[Place, tuple[Any, ...]]] = [(Place(node, self.links, self.up), ())]
             for send in sends:
-                see_that_it_is_frozen(send, where)
+                require_hashable(send, where)
                 if isinstance(send, REQUESTS):
-                    possible = [(then, (*out, send)) for then, out in possible]
+                    branches = [(state, (*sent, send)) for state, sent in branches]
                     continue
                 if known is not None and send[0] not in known:
                     others = ", ".join(sorted({*known} - {me}))
@@ -184,26 +182,26 @@ class Place:
                         f"{where} sends {send!r}: {me} is never linked with anybody{but}"
                     )
                 if send[0] in self.links:
-                    possible = [(then, (*out, send)) for then, out in possible]
+                    branches = [(state, (*sent, send)) for state, sent in branches]
                 elif method_of(node, "returned") is not None:
-                    possible = [
-                        (last, (*out, *more))
-                        for then, out in possible
-                        for last, more in then.react(
+                    branches = [
+                        (after, (*sent, *resent))
+                        for state, sent in branches
+                        for after, resent in state.react(
                             me, "returned", *send, known=known, order=order
                         )
                     ]
-            found += possible
-        if not found and event not in MAY_WAIT:
+            outcomes += branches
+        if not outcomes and event not in MAY_DEFER:
             raise ModelError(f"{where} answers LATER, but only receive and timeout can be put off")
-        return tuple(found)
+        return tuple(outcomes)
 
 
-def encode_place(place: Place) -> str:
-    return f"Place({node_identity(place.node)},{identity(place.links)},{place.up})"
+def encode_node_state(state: Place) -> str:
+    return f"Place({node_identity(state.node)},{identity(state.links)},{state.up})"
 
 
-encoders[Place] = encode_place
+encoders[Place] = encode_node_state
 
 
 def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> list[Outcome]:
@@ -229,17 +227,17 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
     return outcomes
 
 
-def call_timers(place: Place) -> Any:
+def call_timers(state: Place) -> Any:
     """Return the node's timers, in an order that is the same in every process."""
 
     def key(timers: Any) -> frozenset[str]:
         return frozenset(map(identity, timers.items()) if isinstance(timers, Mapping) else ())
 
-    where, guard = f"{type(place.node).__name__}.timers()", MutationGuard(place.node, ())
-    timers = place.node.timers()
+    where, guard = f"{type(state.node).__name__}.timers()", MutationGuard(state.node, ())
+    timers = state.node.timers()
     guard.verify(where)
     if SET in guard.encoding:
-        return call_order_free(where, methodcaller("timers"), place.node, key)
+        return call_order_free(where, methodcaller("timers"), state.node, key)
     return timers
 
 
@@ -250,13 +248,13 @@ def outcome_key(outcome: Outcome) -> str:
 def require_repeatable(where: HandlerCall, first: list[Outcome], second: list[Outcome]) -> None:
     if is_copy((*first,), (*second,)) or [*map(outcome_key, first)] == [*map(outcome_key, second)]:
         return
-    if shown(first) == shown(second) or " at 0x" in shown(first):
+    if format_outcomes(first) == format_outcomes(second) or " at 0x" in format_outcomes(first):
         raise ModelError(
-            f"{where} returns a different object on each call, in {shown(first)}; define functions"
+            f"{where} returns a different object on each call, in {format_outcomes(first)}; define functions"
             " and sentinels outside the handler, and use frozen dataclasses with eq=True for data"
         )
     raise ModelError(
-        f"{where} answers {shown(first)}, and {shown(second)} when it is asked again: a node"
+        f"{where} answers {format_outcomes(first)}, and {format_outcomes(second)} when it is asked again: a node"
         " may depend on nothing but itself and what it is told"
     )
 
@@ -317,7 +315,7 @@ def call_handler(
 ) -> list[tuple[Any, tuple[Any, ...]]]:
     """Return the handler's outcomes. Raises HandlerError if it raises, ModelError on misuse."""
     try:
-        return answers(handler(*arguments), node, where)
+        return parse_outcomes(handler(*arguments), node, where)
     except (Exception, SystemExit) as error:
         raise handler_error(where, handler, arguments, error) from error
 
@@ -339,19 +337,23 @@ def handler_error(
 
 
 def method_of(node: Any, name: str) -> Any:
-    """Looked up on the class, since a field may be called `sent`."""
+    """Return the bound handler or None. Looks on the class, since a field may be called `sent`."""
     return getattr(node, name) if callable(getattr(type(node), name, None)) else None
 
 
-def answers(answer: Any, node: Any, where: HandlerCall | str) -> list[tuple[Any, tuple[Any, ...]]]:
-    """What a method answered, as (node, sends) for each possibility; none for LATER."""
+def parse_outcomes(
+    answer: Any, node: Any, where: HandlerCall | str
+) -> list[tuple[Any, tuple[Any, ...]]]:
+    """Normalize a handler's return value to a list of (node, sends), which is empty for LATER."""
     if answer is LATER:
         return []
     if answer is None:
         return [(node, ())]
     if isinstance(answer, GeneratorType):
         return [
-            one for each in yielded(answer, where) or [None] for one in answers(each, node, where)
+            outcome
+            for alternative in collect_alternatives(answer, where) or [None]
+            for outcome in parse_outcomes(alternative, node, where)
         ]
     if type(answer) in (CoroutineType, AsyncGeneratorType):
         if isinstance(answer, CoroutineType):
@@ -361,62 +363,66 @@ def answers(answer: Any, node: Any, where: HandlerCall | str) -> list[tuple[Any,
         return [(answer, ())]
     if len(answer) != 2:
         raise ModelError(f"{where} answers {answer!r}: a node, or (node, sends), is meant")
-    return [(answer[0], told(answer[1], where))]
+    return [(answer[0], validate_sends(answer[1], where))]
 
 
-def yielded(answer: GeneratorType[Any, None, Any], where: HandlerCall | str) -> list[Any]:
-    """All that a generator yields; what it returns would be lost."""
+def collect_alternatives(
+    answer: GeneratorType[Any, None, Any], where: HandlerCall | str
+) -> list[Any]:
+    """Return the values that a handler yields. Raises ModelError if it also returns one."""
 
-    def every() -> Iterator[Any]:
-        lost = yield from answer
-        if lost is not None:
-            raise ModelError(f"{where} yields its answers, so `return {lost!r}` is lost: yield it")
+    def alternatives() -> Iterator[Any]:
+        return_value = yield from answer
+        if return_value is not None:
+            raise ModelError(
+                f"{where} yields its answers, so `return {return_value!r}` is lost: yield it"
+            )
 
-    return bounded(every(), where, "alternatives")
+    return take_bounded(alternatives(), where, "alternatives")
 
 
-def bounded(items: Iterable[Any], where: HandlerCall | str, what: str) -> list[Any]:
+def take_bounded(items: Iterable[Any], where: HandlerCall | str, noun: str) -> list[Any]:
     """Return the items of an iterator. Raises ModelError if it does not seem to end."""
     taken = list(islice(items, MAX_YIELDS + 1))
     if len(taken) > MAX_YIELDS:
-        raise ModelError(f"{where} yields more than {MAX_YIELDS:,} {what}; does its loop end?")
+        raise ModelError(f"{where} yields more than {MAX_YIELDS:,} {noun}; does its loop end?")
     return taken
 
 
-def told(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
-    """The sends of an answer.  Raises ModelError for what is none."""
+def validate_sends(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
+    """Return a handler's sends as a tuple. Raises ModelError if they are malformed."""
     if type(sends) is not list and (isinstance(sends, str) or not isinstance(sends, Iterable)):
         raise ModelError(f"{where} sends {sends!r}: a list of (to, message) is meant")
-    found = tuple(sends if type(sends) in (list, tuple) else bounded(sends, where, "sends"))
+    items = tuple(sends if type(sends) in (list, tuple) else take_bounded(sends, where, "sends"))
     if type(sends) is set or type(sends) is frozenset:
-        found = tuple(sorted(found, key=identity))
-        receivers = [send[0] for send in found if isinstance(send, tuple) and send]
+        items = tuple(sorted(items, key=identity))
+        receivers = [send[0] for send in items if isinstance(send, tuple) and send]
         if len({*receivers}) < len(receivers):
             raise order_error(where, "because it returns its sends to one node as a set")
-    for send in found:
-        pair = isinstance(send, tuple) and len(send) == 2
-        if (pair and isinstance(send[0], str)) or isinstance(send, REQUESTS):
+    for send in items:
+        is_pair = isinstance(send, tuple) and len(send) == 2
+        if (is_pair and isinstance(send[0], str)) or isinstance(send, REQUESTS):
             continue
-        if pair and send[0] is None:
+        if is_pair and send[0] is None:
             raise ModelError(f"{where} answers the outside: who tells a node something is None")
-        raise ModelError(f"{where} sends {found!r}: a list of (to, message) is meant")
-    return found
+        raise ModelError(f"{where} sends {items!r}: a list of (to, message) is meant")
+    return items
 
 
-def see_that_it_is_frozen(value: Any, where: HandlerCall | str) -> None:
-    """Raises ModelError where something in it can change."""
+def require_hashable(value: Any, where: HandlerCall | str) -> None:
+    """Raise ModelError, naming the mutable part, if `value` is not hashable."""
     try:
         hash(value)
     except TypeError:
-        part, inside = culprit(value)
+        label, mutable = find_unhashable(value)
         raise ModelError(
-            f"{where}: {part}{inside!r} is a {type(inside).__name__}, which can change; use a"
+            f"{where}: {label}{mutable!r} is a {type(mutable).__name__}, which can change; use a"
             " tuple, a frozenset or a frozen dataclass"
         ) from None
 
 
-def culprit(value: Any, name: str = "") -> tuple[str, Any]:
-    """The innermost part that can change, and how it is called."""
+def find_unhashable(value: Any, name: str = "") -> tuple[str, Any]:
+    """Return the label and the value of the innermost unhashable part."""
     parts: list[tuple[str, Any]] = []
     if is_dataclass(value):
         parts = [(f"field {field.name}: ", getattr(value, field.name)) for field in fields(value)]
@@ -426,27 +432,28 @@ def culprit(value: Any, name: str = "") -> tuple[str, Any]:
         try:
             hash(part)
         except TypeError:
-            return culprit(part, label)
+            return find_unhashable(part, label)
     return name, value
 
 
-def shown(given: list[tuple[Any, tuple[Any, ...]]]) -> str:
-    """Answers in short."""
-    texts = [f"{node} and sends {list(sends)}" if sends else f"{node}" for node, sends in given]
+def format_outcomes(outcomes: list[tuple[Any, tuple[Any, ...]]]) -> str:
+    texts = [f"{node} and sends {list(sends)}" if sends else f"{node}" for node, sends in outcomes]
     return " or ".join(texts) or "LATER"
 
 
-def misspelt(kind: type) -> Iterator[str]:
+def misspelled_handlers(kind: type) -> Iterator[str]:
     """Yield an error for each unused method, also inherited, whose name resembles a handler's."""
     members = {name: value for base in kind.__mro__[-2::-1] for name, value in vars(base).items()}
     for name, value in members.items():
         if callable(value) and name not in METHODS and not name.startswith("__"):
-            near = get_close_matches(name, METHODS, 1, 0.8)
-            bare = name.lower().removeprefix("on").removeprefix("handle").strip("_")
-            missing = [method for method in (*near, bare) if method in PARAMETERS.keys() - members]
-            meant = missing or (near if name in vars(kind) else [])
-            if meant and not calls_method(kind, name):
-                yield f"{kind.__name__}.{name} is called by nobody; did you mean {meant[0]}?"
+            similar = get_close_matches(name, METHODS, 1, 0.8)
+            stem = name.lower().removeprefix("on").removeprefix("handle").strip("_")
+            missing = [
+                method for method in (*similar, stem) if method in PARAMETERS.keys() - members
+            ]
+            suggestions = missing or (similar if name in vars(kind) else [])
+            if suggestions and not calls_method(kind, name):
+                yield f"{kind.__name__}.{name} is called by nobody; did you mean {suggestions[0]}?"
 
 
 def uncalled_handlers(node: Any) -> Iterator[str]:
@@ -460,18 +467,18 @@ def uncalled_handlers(node: Any) -> Iterator[str]:
     for name, parameters in PARAMETERS.items():
         member = getattr(kind, name, None)
         if name in stored:
-            what, is_handler = "a field", callable(getattr(node, name)) != callable(member)
+            description, is_handler = "a field", callable(getattr(node, name)) != callable(member)
         elif member is None or callable(member) or isinstance(member, MemberDescriptorType):
             continue
         elif getter := getattr(member, "fget", None) or getattr(member, "func", None):
             has_parameters = hasattr(getter, "__code__") and getter.__code__.co_argcount > 1
-            what, is_handler = "a property", has_parameters or is_reaction(node, name)
+            description, is_handler = "a property", has_parameters or looks_like_handler(node, name)
         else:
-            what, is_handler = "a class attribute", False
+            description, is_handler = "a class attribute", False
         if is_handler or (name == "timers" and has_timeout and not callable(member)):
             expected = ", ".join(filter(None, ("self", parameters)))
             yield (
-                f"{kind.__name__}.{name} is {what}, so it is never called as a handler; write"
+                f"{kind.__name__}.{name} is {description}, so it is never called as a handler; write"
                 f" def {name}({expected}), and give data another name"
             )
     if has_timeout and not hasattr(node, "timers") and not calls_method(kind, "timeout"):
@@ -481,7 +488,7 @@ def uncalled_handlers(node: Any) -> Iterator[str]:
         )
 
 
-def is_reaction(node: Any, name: str) -> bool:
+def looks_like_handler(node: Any, name: str) -> bool:
     """Return whether a property evaluates to a handler, or to what a handler returns."""
     try:
         value = getattr(node, name)
@@ -499,23 +506,24 @@ def calls_method(kind: type, name: str) -> bool:
     return any(name in part.co_names for code in codes for part in nested_code(code))
 
 
-def dropped(kind: type) -> Iterator[str]:
-    """Answers that the methods of a node's class work out and drop, for want of a `return`."""
+def missing_returns(kind: type) -> Iterator[str]:
+    """Yield an error for each handler statement that builds a node and discards it."""
     for name in METHODS:
         try:
             source = ast.parse(dedent(getsource(getattr(kind, name))))
-        except (AttributeError, OSError, SyntaxError, TypeError):  # none there, or not in a file
+        except (AttributeError, OSError, SyntaxError, TypeError):  # no handler or no source
             continue
         names = [part for part in ast.walk(source) if isinstance(part, ast.Name)]
         read = {part.id for part in names if isinstance(part.ctx, ast.Load)}
-        for line in ast.walk(source):
-            if isinstance(line, ast.Assign):
-                if any(getattr(to, "id", None) in (None, "_", *read) for to in line.targets):
+        for statement in ast.walk(source):
+            if isinstance(statement, ast.Assign):
+                if any(getattr(to, "id", None) in (None, "_", *read) for to in statement.targets):
                     continue
-            elif not isinstance(line, ast.Expr):
+            elif not isinstance(statement, ast.Expr):
                 continue
-            made = next(iter(getattr(line.value, "elts", [line.value])), None)  # of (node, sends)
-            called = ast.unparse(made.func) if isinstance(made, ast.Call) else ""
+            # the node, if a pair
+            first = next(iter(getattr(statement.value, "elts", [statement.value])), None)
+            called = ast.unparse(first.func) if isinstance(first, ast.Call) else ""
             if called.split(".")[-1] in ("replace", kind.__name__):
-                answer = ast.unparse(line.value)
-                yield f"{kind.__name__}.{name} drops its answer: write `return {answer}`"
+                expression = ast.unparse(statement.value)
+                yield f"{kind.__name__}.{name} drops its answer: write `return {expression}`"

@@ -1,11 +1,8 @@
-"""What must hold: docs/semantics.md, section 6.  Properties are values; predicates are pure and
-return None or the Breach.
+"""The properties of the bundled protocols: their registry and predicates.
 
-Predicates see local values (a broker, a subscriber with the publishers, a channel) or, in
-quiescent states, a `View` of one subscriber's component.  Which are asked of which protocol is
-`applicable`.
-
-One file, since it is the list of them.
+A predicate is pure and returns a `Violation`, or None if it holds. Invariants read local values (a
+broker, a subscriber with the publishers, or a channel). Properties of quiescent states read a
+`View` of the network. Violation texts are stored in traces and must not change.
 """
 
 from __future__ import annotations
@@ -14,11 +11,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import pairwise
 from typing import Any, cast
-from typing import Protocol as Interface_
+from typing import Protocol as TypingProtocol
 
 from roamcheck.spec.repaired.state import ArrowBroker
 
-from .fields import names
+from .fields import identifiers
 from .messages import (
     LOST,
     NOBODY,
@@ -34,7 +31,7 @@ from .messages import (
     SubscriberId,
     Uns,
     describe,
-    hops,
+    format_hops,
 )
 from .protocols import OVERLAY, Protocol
 from .rules import Rules
@@ -44,81 +41,81 @@ from .violation import Violation
 
 @dataclass(frozen=True, slots=True)
 class PropertyInfo:
-    """A property as the registry lists it."""
+    """A property's entry in the registry."""
 
     name: str
-    scope: str  # "every state" | "every quiescent state" | "every run"
-    says: str
+    scope: str  # where it is evaluated; one of the constants below
+    description: str
     source: str
-    decisive: bool = True  # part of the exit code without being asked for by name
-    lasting: bool = False  # no later state satisfies it again
+    required: bool = True  # affects the exit code even if not selected by name
+    violation_persists: bool = False  # no later state satisfies it again
     needs_timestamps: bool = False
     needs_queues: bool = False
-    needs_names: bool = False  # of subscribers, in the routing tables
-    needs_hops: bool = False  # counted in the timestamps
-    only: str | None = None  # the one protocol that it is asked of
-    reading: str | None = None  # asked only where this reading is not as printed
+    needs_names: bool = False  # routing entries must name their subscriber
+    needs_hops: bool = False  # timestamps must include hop counts
+    only: str | None = None  # the only protocol that it applies to
+    reading: str | None = None  # applies only if this reading differs from the printed one
 
 
-EVERY, QUIESCENT, RUN = "every state", "every quiescent state", "every run"
-AGAIN = "every quiescent state that comes again and again"
-SAME = "from some point on in every run"
+EVERY_STATE, QUIESCENT, RUN = "every state", "every quiescent state", "every run"
+RECURRING_QUIESCENT = "every quiescent state that comes again and again"
+EVENTUALLY_CONSTANT = "from some point on in every run"
 
 PROPERTIES: dict[str, PropertyInfo] = {
     info.name: info
     for info in (
         PropertyInfo(
             "well-formed",
-            EVERY,
+            EVERY_STATE,
             "entries, messages and timestamps name what exists; one entry per (f, s)",
             "TR19 §3",
         ),
         PropertyInfo(
             "one-next-hop",
-            EVERY,
+            EVERY_STATE,
             "all entries of s at a broker have one interface",
             "TR19 §3.2",
             needs_names=True,
         ),
         PropertyInfo(
             "no-phantom",
-            EVERY,
+            EVERY_STATE,
             "a subscriber receives only what was published and matches a filter it had asked for",
             "TR19 §3",
-            lasting=True,
+            violation_persists=True,
         ),
         PropertyInfo(
             "no-duplicate",
-            EVERY,
+            EVERY_STATE,
             "a subscriber receives each event at most once",
             "TR19 §3",
-            lasting=True,
+            violation_persists=True,
         ),
         PropertyInfo(
             "no-replay",
-            EVERY,
+            EVERY_STATE,
             "nothing arrives that a subscriber had missed, and did not want, when it came back",
             "PF12 §2.2",
-            lasting=True,
+            violation_persists=True,
             reading="replay",
         ),
         PropertyInfo(
             "same-matching",
-            EVERY,
+            EVERY_STATE,
             "whoever takes an event sends it on to the subscribers that its own table matches",
             "PF12 §4.2",
             reading="matching",
         ),
         PropertyInfo(
             "timestamp-bound",
-            EVERY,
+            EVERY_STATE,
             "T_i(s).t is at most what s has sent; T_i(s).h ≥ 1",
             "TR19 §6",
             needs_timestamps=True,
         ),
         PropertyInfo(
             "arrow",
-            EVERY,
+            EVERY_STATE,
             "one end of each link points over it for each subscriber known to both, or one reversal"
             " is on its way",
             "MFTR",
@@ -164,39 +161,41 @@ PROPERTIES: dict[str, PropertyInfo] = {
         ),
         PropertyInfo(
             "publisher-order",
-            EVERY,
+            EVERY_STATE,
             "events of one publisher arrive in the order published",
             "not promised",
-            decisive=False,
-            lasting=True,
+            required=False,
+            violation_persists=True,
         ),
         PropertyInfo(
             "hop-count-exact",
             QUIESCENT,
             "T_i(s).h = distance + 1 within the component of s",
             "not promised",
-            decisive=False,
+            required=False,
             needs_timestamps=True,
             needs_hops=True,
         ),
-        PropertyInfo("no-hop-cycle", EVERY, "next hops never lead round", "TR19 §4", only=OVERLAY),
+        PropertyInfo(
+            "no-hop-cycle", EVERY_STATE, "next hops never lead round", "TR19 §4", only=OVERLAY
+        ),
         PropertyInfo(
             "settles",
-            SAME,
+            EVENTUALLY_CONSTANT,
             "next hops stay as they are from some point on",
             "TR19 §4",
             only=OVERLAY,
         ),
         PropertyInfo(
             "one-leader",
-            AGAIN,
+            RECURRING_QUIESCENT,
             "all who can hear of each other follow the best of them",
             "TR19 §4",
             only=OVERLAY,
         ),
         PropertyInfo(
             "spanning-tree",
-            AGAIN,
+            RECURRING_QUIESCENT,
             "next hops go over links that are up, and lead to the leader",
             "TR19 §4",
             only=OVERLAY,
@@ -206,7 +205,7 @@ PROPERTIES: dict[str, PropertyInfo] = {
 
 
 def not_applicable(info: PropertyInfo, protocol: Protocol) -> str | None:
-    """Why the property is not asked of the protocol; None when it is."""
+    """Return why the property does not apply to the protocol, or None if it does."""
     if protocol.name == OVERLAY and info.only != OVERLAY and info.name != "eventual-quiescence":
         return "there is no publish/subscribe"
     if info.only not in (None, protocol.name):
@@ -222,12 +221,12 @@ def not_applicable(info: PropertyInfo, protocol: Protocol) -> str | None:
     return None
 
 
-# ---- every state ---------------------------------------------------------------------------------
+# ---- invariants ----------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True)
 class Universe:
-    """All that exists."""
+    """All identifiers that a scenario declares."""
 
     brokers: frozenset[BrokerId]
     subscribers: frozenset[SubscriberId]
@@ -237,14 +236,16 @@ class Universe:
 
 
 def well_formed_broker(i: Broker, universe: Universe, rules: Rules) -> Violation | None:
-    """Conjuncts: names exist; at most one entry per (f, s); a client
-    interface is the entry's own subscriber.
+    """Check the type invariant of a broker's tables.
+
+    All identifiers are declared, each (f, s) has at most one entry, and a next hop that is a client
+    is the entry's own subscriber.
     """
     seen: set[tuple[FilterId, SubscriberId]] = set()
     for f, z, s in i.routing:
         entry = (("broker", str(i.me)), ("entry", f"({f}, {z}, {s})"))
         if not (
-            _entry_exists(Entry(f, z, s), universe, rules)
+            _is_entry_well_formed(Entry(f, z, s), universe, rules)
             or (z == LOST and isinstance(i, ArrowBroker))
         ):
             return Violation("an entry names things that exist", entry)
@@ -284,82 +285,86 @@ def well_formed_broker(i: Broker, universe: Universe, rules: Rules) -> Violation
 def well_formed_channel(
     messages: tuple[Message, ...], universe: Universe, rules: Rules
 ) -> Violation | None:
-    """Conjunct: messages name things that exist."""
+    """Check that the messages use only declared identifiers."""
     for m in messages:
-        if not _message_exists(m, universe, rules):
+        if not _is_message_well_formed(m, universe, rules):
             return Violation("a message names things that exist", (("message", describe(m)),))
     return None
 
 
-def _entry_exists(entry: Entry, universe: Universe, rules: Rules) -> bool:
+def _is_entry_well_formed(entry: Entry, universe: Universe, rules: Rules) -> bool:
     f, z, s = entry
     named = s in universe.subscribers if rules.names_subscribers else not s
     return f in universe.filters and named and (z in universe.brokers or z in universe.subscribers)
 
 
-def _message_exists(m: Message, universe: Universe, rules: Rules) -> bool:
+def _is_message_well_formed(m: Message, universe: Universe, rules: Rules) -> bool:
     named = rules.names_subscribers or not isinstance(m, Sub | Uns)
-    there: dict[Any, frozenset[Any]] = {
+    declared: dict[Any, frozenset[Any]] = {
         BrokerId: universe.brokers,
         SubscriberId: universe.subscribers if named else frozenset({NOBODY}),
         PublisherId: universe.publishers,
         FilterId: universe.filters,
         EventId: universe.events,
     }
-    return all(any(name in there[of] for of in kinds) for kinds, name in names(m))
+    return all(
+        any(name in declared[id_type] for id_type in id_types) for id_types, name in identifiers(m)
+    )
 
 
 def one_next_hop(i: Broker) -> Violation | None:
-    """All entries of s at a broker have the same interface."""
+    """Check that all of a broker's entries for one subscriber have the same next hop."""
     hop: dict[SubscriberId, Interface] = {}
     for _, z, s in i.routing:
         if hop.setdefault(s, z) != z:
-            where = (("broker", i.me), ("subscriber", s), ("next hops", f"{hop[s]}, {z}"))
-            return Violation("all entries of a subscriber have the same interface", where)
+            details = (("broker", i.me), ("subscriber", s), ("next hops", f"{hop[s]}, {z}"))
+            return Violation("all entries of a subscriber have the same interface", details)
     return None
 
 
 def timestamp_bound(i: Broker, s: Subscriber) -> Violation | None:
-    """T_i(s).t never exceeds what s has sent; T_i(s).h ≥ 1."""
+    """Check that T_i(s).t is at most the subscriber's last sequence number, and T_i(s).h ≥ 1."""
     stamp = i.stamp(s.me)
     if stamp.t > s.sent:
-        what, more = "T_i(s).t is at most what s has sent", [("sent", str(s.sent))]
+        conjunct, extra = "T_i(s).t is at most what s has sent", [("sent", str(s.sent))]
     elif stamp.h < 1:
-        what, more = "T_i(s).h is at least 1", []
+        conjunct, extra = "T_i(s).h is at least 1", []
     else:
         return None
-    where = [("broker", str(i.me)), ("subscriber", str(s.me))]
-    return Violation(what, (*where, ("T_i(s)", f"({stamp.t}, {hops(stamp.h)})"), *more))
+    details = [("broker", str(i.me)), ("subscriber", str(s.me))]
+    return Violation(
+        conjunct, (*details, ("T_i(s)", f"({stamp.t}, {format_hops(stamp.h)})"), *extra)
+    )
 
 
 def no_phantom(s: Subscriber, publishers: tuple[Publisher, ...], rules: Rules) -> Violation | None:
-    """Conjuncts: what arrives was published; and matches a filter that s had asked for."""
+    """Check that each received event was published and matches a past or present filter."""
     published = {e for p in publishers for e in p.published}
     for e in s.received:
-        what = (("subscriber", str(s.me)), ("event", str(e)))
+        details = (("subscriber", str(s.me)), ("event", str(e)))
         if e not in published:
-            return Violation("what arrives was published", what)
+            return Violation("what arrives was published", details)
         if not any(rules.matches(f, e) for f in s.asked):
             return Violation(
                 "what arrives matches a filter that was asked for",
-                (*what, ("asked for", ", ".join(s.asked))),
+                (*details, ("asked for", ", ".join(s.asked))),
             )
     return None
 
 
 def no_duplicate(s: Subscriber) -> Violation | None:
-    """Each event arrives at most once."""
+    """Check that the subscriber has received each event at most once."""
     if len(set(s.received)) == len(s.received):
         return None
-    twice = next(e for e in s.received if s.received.count(e) > 1)
+    duplicate = next(e for e in s.received if s.received.count(e) > 1)
     return Violation(
         "each event arrives at most once",
-        (("subscriber", s.me), ("event", twice), ("received", ", ".join(s.received))),
+        (("subscriber", s.me), ("event", duplicate), ("received", ", ".join(s.received))),
     )
 
 
 def no_replay(s: Subscriber) -> Violation | None:
-    """Nothing arrives that s had missed, and did not want, when it came back."""
+    """Check that the subscriber has received no missed event whose replay it declined."""
     for e in s.unwanted:
         if e in s.received:
             return Violation(
@@ -370,7 +375,7 @@ def no_replay(s: Subscriber) -> Violation | None:
 
 
 def same_matching(i: Broker, z: Interface, m: Message, rules: Rules) -> Violation | None:
-    """i sends PUB(e, S), which comes from z, on to those of its subscribers that match e."""
+    """Check that routing PUB(e, S) by S selects the same subscribers as matching e at broker i."""
     if not isinstance(m, Pub) or not m.matched:
         return None
     onward = [(f, s) for f, y, s in i.routing if y != z]
@@ -390,10 +395,10 @@ def same_matching(i: Broker, z: Interface, m: Message, rules: Rules) -> Violatio
 
 
 def publisher_order(s: Subscriber, publishers: tuple[Publisher, ...]) -> Violation | None:
-    """Whatever arrives from one publisher was published no earlier than what arrived before it."""
+    """Check that each publisher's events were received in publication order."""
     for p in publishers:
-        mine = [e for e in s.received if e in p.published]
-        for earlier, later in pairwise(mine):
+        received = [e for e in s.received if e in p.published]
+        for earlier, later in pairwise(received):
             if p.published.index(earlier) > p.published.index(later):
                 return Violation(
                     "events of one publisher arrive in the order published",
@@ -401,7 +406,7 @@ def publisher_order(s: Subscriber, publishers: tuple[Publisher, ...]) -> Violati
                         ("subscriber", s.me),
                         ("publisher", p.me),
                         ("published", ", ".join(p.published)),
-                        ("received", ", ".join(mine)),
+                        ("received", ", ".join(received)),
                     ),
                 )
     return None
@@ -410,38 +415,36 @@ def publisher_order(s: Subscriber, publishers: tuple[Publisher, ...]) -> Violati
 # ---- quiescent states ----------------------------------------------------------------------------
 
 
-class View(Interface_):
-    """What a quiescent property sees: the brokers, and the overlay as it really is."""
+class View(TypingProtocol):
+    """The brokers and the actual overlay topology, as read by properties of quiescent states."""
 
     @property
     def brokers(self) -> Mapping[BrokerId, Broker]:
         """All brokers' local states."""
 
     def component(self, b: BrokerId) -> tuple[BrokerId, ...]:
-        """The brokers that b can reach, itself among them, in order."""
+        """Return the sorted brokers that are connected to b, including b."""
 
     def towards(self, b: BrokerId, home: BrokerId) -> BrokerId:
-        """The overlay's next hop from b to home, both in one component and different."""
+        """Return the next hop from b to `home`, another broker of the same component."""
 
     def distance(self, b: BrokerId, home: BrokerId) -> int:
-        """Links between b and home."""
+        """Return the number of links between b and `home`."""
 
 
 def routing_converged(view: View, s: Subscriber) -> Violation | None:
-    """Conjuncts, for each broker of the component of s: exactly the
-    filters of s; the next hop is the overlay's.
-    """
+    """Check that each broker connected to s has exactly its filters and the correct next hop."""
     if not s.attached:
         return None
     home = cast(BrokerId, s.broker)
     for b in view.component(home):
         i = view.brokers[b]
-        where = (("broker", str(b)), ("subscriber", str(s.me)))
+        details = (("broker", str(b)), ("subscriber", str(s.me)))
         if i.filters(s.me) != s.wants:
             return Violation(
                 "every broker of the component has exactly the subscriber's filters",
                 (
-                    *where,
+                    *details,
                     ("has", ", ".join(i.filters(s.me)) or "none"),
                     ("wanted", ", ".join(s.wants) or "none"),
                 ),
@@ -450,15 +453,13 @@ def routing_converged(view: View, s: Subscriber) -> Violation | None:
         if any(y != hop for y in i.next_hops(s.me)):
             return Violation(
                 "the next hop is the overlay's",
-                (*where, ("next hop", ", ".join(i.next_hops(s.me))), ("overlay", hop)),
+                (*details, ("next hop", ", ".join(i.next_hops(s.me))), ("overlay", hop)),
             )
     return None
 
 
 def routing_converged_static(view: View, subscribers: tuple[Subscriber, ...]) -> Violation | None:
-    """For tables that name no subscriber: every broker of a component knows
-    each filter wanted in it and nothing else.
-    """
+    """Check that each anonymous table holds exactly the filters subscribed to in its component."""
     for b in view.brokers:
         component = view.component(b)
         wanted = {f for s in subscribers if s.attached and s.broker in component for f in s.wants}
@@ -476,27 +477,29 @@ def routing_converged_static(view: View, subscribers: tuple[Subscriber, ...]) ->
 
 
 def no_routing_loop(view: View, s: Subscriber) -> Violation | None:
-    """Following next hops for s, from every broker of its component that has one, ends at s."""
+    """Check that the next hops for s lead to s from every connected broker that has one."""
     if not s.attached:
         return None
-    ending: set[str] = set()
+    verified: set[str] = set()
     for b in view.component(cast(BrokerId, s.broker)):
-        if b not in ending and (path := _lost_walk(view, s, b, ending)):
-            where = (
+        if b not in verified and (path := _find_broken_route(view, s, b, verified)):
+            details = (
                 ("subscriber", s.me),
                 ("attached to", str(s.broker)),
                 ("path", " → ".join(path)),
             )
-            return Violation("following next hops ends at the subscriber", where)
+            return Violation("following next hops ends at the subscriber", details)
     return None
 
 
-def _lost_walk(view: View, s: Subscriber, start: BrokerId, ending: set[str]) -> tuple[str, ...]:
-    """The first walk along next hops from `start` that does not end at s, if there is one.
+def _find_broken_route(
+    view: View, s: Subscriber, start: BrokerId, verified: set[str]
+) -> tuple[str, ...]:
+    """Return a next-hop path from `start` that does not end at s, or (), by depth-first search.
 
-    From those in `ending` all walks do; if there is none, so they do from all that are passed here.
+    Brokers in `verified` are known to reach s. If no path fails, the visited brokers are added.
     """
-    passed: set[str] = set()
+    visited: set[str] = set()
     stack: list[tuple[tuple[str, ...], BrokerId]] = [((start,), start)]
     while stack:
         path, b = stack.pop()
@@ -508,15 +511,15 @@ def _lost_walk(view: View, s: Subscriber, start: BrokerId, ending: set[str]) -> 
                 continue
             if y in path or y not in view.brokers or y not in view.brokers[b].neighbours:
                 return (*path, y if y in path else f"{y} (down)")
-            if y not in ending:
+            if y not in verified:
                 stack.append(((*path, y), cast(BrokerId, y)))
-        passed.add(b)
-    ending |= passed
+        visited.add(b)
+    verified |= visited
     return ()
 
 
 def no_stranded_event(view: View, s: Subscriber) -> Violation | None:
-    """No broker of the component of s still queues an event for it."""
+    """Check that no broker connected to s still queues an event for it."""
     if not s.attached:
         return None
     for b in view.component(cast(BrokerId, s.broker)):
@@ -529,7 +532,7 @@ def no_stranded_event(view: View, s: Subscriber) -> Violation | None:
 
 
 def delivered(view: View, s: Subscriber) -> Violation | None:
-    """Every event owed to s has arrived, unless a broker outside its component still holds it."""
+    """Check that s has received every event owed to it, unless another partition queues it."""
     if not s.attached:
         return None
     component = view.component(cast(BrokerId, s.broker))
@@ -544,7 +547,7 @@ def delivered(view: View, s: Subscriber) -> Violation | None:
 
 
 def hop_count_exact(view: View, s: Subscriber) -> Violation | None:
-    """T_i(s).h = distance + 1 at every broker of the component of s."""
+    """Check that T_i(s).h = distance + 1 at every broker connected to s."""
     if not s.attached or not s.wants:
         return None
     home = cast(BrokerId, s.broker)
@@ -556,7 +559,7 @@ def hop_count_exact(view: View, s: Subscriber) -> Violation | None:
                 (
                     ("broker", b),
                     ("subscriber", s.me),
-                    ("T_i(s).h", hops(stamp.h)),
+                    ("T_i(s).h", format_hops(stamp.h)),
                     ("distance", str(distance)),
                 ),
             )

@@ -1,6 +1,4 @@
-"""The registry of protocols: which algorithm handles which message,
-what a protocol knows and what it keeps.
-"""
+"""The registry of bundled protocols: their message handlers, supported moves and features."""
 
 from __future__ import annotations
 
@@ -61,9 +59,9 @@ from .state import Broker
 
 Handler = Callable[[Broker, Interface, Any, Rules], Reaction]
 Migrate = Callable[[Broker, BrokerId | None, BrokerId, Rules], Reaction]
-Fall = Callable[[Broker, Interface, Rules], Broker]
+LinkDown = Callable[[Broker, Interface, Rules], Broker]
 
-# In an order in which each module comes after those that it calls.
+# Topologically sorted: each module comes after those that it calls.
 ALGORITHMS: dict[str, ModuleType] = {
     module.__name__.rpartition(".")[2]: module
     for module in (
@@ -95,35 +93,35 @@ NO_REPLAY = frozenset({"attach-without-replay"})
 
 @dataclass(frozen=True, slots=True)
 class Protocol:
-    """A protocol of the papers.
+    """A bundled protocol.
 
-    Functions are named "module.function", to be looked up among ALGORITHMS (or a mutant of them).
+    Handlers are given as "module.function", so that they resolve in ALGORITHMS or a mutated copy.
     """
 
     name: str
     title: str
     source: str
-    margin: str  # how the algorithms' margins number its lines: "" (their own) or "WN23"
+    margin: str  # whose line numbers to cite: "" (the original paper's) or "WN23"
     handlers: Mapping[type, str]
     migrate: str | None
-    moves: frozenset[str]  # the environment's moves that it knows
+    moves: frozenset[str]  # the supported environment moves
     timestamps: bool  # keeps T_i
-    queues: bool  # keeps Q_i, and asks that PUB and REP come back when a link falls
+    queues: bool  # keeps Q_i; PUB and REP are returned when a link goes down
     names_subscribers: bool = True  # entries are (f, z, s), not (f, z)
     hops: bool = True  # timestamps count hops
-    spins: bool = False  # reading flush = spin is what its text says
-    asks: bool = False  # a broker may send FILTERS to a subscriber that has said nothing
+    spins: bool = False  # its paper prescribes the reading flush = spin
+    asks: bool = False  # a broker may send FILTERS unsolicited
     broker: type[Broker] = Broker  # the local state of a broker
-    # what a broker does when a link of its has fallen, before anything comes back
+    # the handler for a link going down, called before any message is returned
     fall: str | None = None
-    returned: str = "returns.on_return"  # what it does with a PUB or REP that comes back
-    # what handles the messages of optional layers
+    returned: str = "returns.on_return"  # the handler for an undelivered PUB or REP
+    # handlers for the messages of optional layers
     layers: Mapping[type, Any] = field(default_factory=dict)
-    # may a next hop that turns round over an old link be a migration?  Reading reroot says whether
+    # reversing a next hop over an existing link can count as a migration (reading reroot)
     turns_migrate: bool = True
 
     def printed(self) -> dict[str, str]:
-        """The readings that its own text prints differently from TR19's."""
+        """Return the readings in which this protocol's paper differs from TR19."""
         return {"flush": "spin"} if self.spins else {}
 
 
@@ -273,7 +271,7 @@ PROTOCOLS: dict[str, Protocol] = {
             hops=False,
             asks=True,
             broker=ArrowBroker,
-            fall="mftr_alg1_turns.fall",
+            fall="mftr_alg1_turns.on_link_down",
             returned="mftr_alg2_events.on_return",
             turns_migrate=False,
             layers={Got: custody.on_got, Done: custody.on_done},
@@ -301,24 +299,21 @@ KNOWN_PROTOCOLS = {
 
 @dataclass(frozen=True, slots=True)
 class Behaviour:
-    """A protocol's functions, looked up."""
+    """A protocol's handlers, resolved to functions."""
 
     handlers: dict[type, Handler]
     migrate: Migrate | None
-    fall: Fall | None
+    fall: LinkDown | None
     on_return: Handler
     clients: ModuleType
 
     def handle(self, i: Broker, z: Interface, m: Message, rules: Rules) -> Reaction:
-        """When receive m from z ∈ I_i: one step of broker i.
-
-        Raises KeyError for a kind the protocol does not know.
-        """
+        """Handle message m from z at broker i. Raises KeyError for an unsupported message type."""
         return self.handlers[type(m)](i, z, m, rules)
 
 
 def behaviour(protocol: Protocol, algorithms: Mapping[str, ModuleType] | None = None) -> Behaviour:
-    """Look the protocol's functions up among `algorithms` (default: those printed)."""
+    """Resolve the protocol's handlers in `algorithms`, by default the unmodified modules."""
     modules = ALGORITHMS if algorithms is None else algorithms
 
     def function(path: str) -> Any:

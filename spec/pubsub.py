@@ -1,8 +1,7 @@
-"""The papers' brokers, subscribers and publishers as nodes: their printed functions, called by what
-happens to a node.
+"""Adapters that run the papers' brokers, subscribers and publishers as nodes.
 
-The local states are those of `state.py`.  A node is such a state and its `Family`, which is the
-same for all of them.  Where links are acknowledged, each end numbers what it sends (`frames.py`).
+A node pairs a local state from `state.py` with the shared `Family`, and dispatches events to the
+transcribed algorithms. Acknowledged links add the go-back-N layer of `repaired/frames.py`.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from types import ModuleType
 from typing import Any, Generic, NamedTuple, Self, TypeVar
 
 from .messages import (
-    EVENTFUL,
+    EVENT_MESSAGES,
     Ack,
     BrokerId,
     Earlier,
@@ -39,30 +38,30 @@ from .state import Broker, Owed, Publisher, Received, Subscriber
 
 State = TypeVar("State", bound=Broker | Subscriber | Publisher)
 Sends = Sequence[Any]  # (to, message) and notes
-RETRY = 0.2  # seconds, outside of the checker
+RETRY = 0.2  # the retransmission timeout in seconds; the checker ignores durations
 
 
 @dataclass(frozen=True, slots=True)
 class Family:
-    """What all nodes of a network share: the protocol, its functions, and who is a client."""
+    """The configuration that all nodes of a network share: protocol, handlers and clients."""
 
     protocol: Protocol
     acts: Behaviour
     rules: Rules
     subscribers: tuple[SubscriberId, ...]
     publishers: tuple[PublisherId, ...]
-    returns: bool = True  # what was under way on a link that falls comes back
-    at_once: bool = False  # what passes between a client and its broker needs no frames
-    notes: bool = True  # who is owed what is noted, for properties
+    returns: bool = True  # in-flight messages are returned when their link goes down
+    at_once: bool = False  # client links are instantaneous and need no frames
+    notes: bool = True  # record delivery obligations for the properties
 
     @property
     def framed(self) -> bool:
-        """Reading acknowledged-links: frames go over the links."""
+        """Whether the acknowledged-links layer is enabled."""
         return self.rules.readings.acknowledged_links == "on"
 
     @property
     def in_custody(self) -> bool:
-        """Reading custody: a subscriber says that it has an event."""
+        """Whether the custody layer is enabled, in which subscribers acknowledge events."""
         return self.rules.readings.custody == "on"
 
 
@@ -76,34 +75,43 @@ def family(
     returns: bool = True,
     at_once: bool = False,
 ) -> Family:
-    """The family of a protocol, by its name; `matching` says which filters match an event.
+    """Build the shared node configuration for the named protocol.
 
-    `algorithms` replaces those printed.
+    `matching` maps each event to the filters that match it. `algorithms` replaces the algorithm
+    modules, for example with mutated copies.
     """
-    known = KNOWN_PROTOCOLS[protocol]
-    rules = Rules(readings, dict(matching), known.timestamps, known.queues, known.names_subscribers)
-    acts = behaviour(known, algorithms)
-    return Family(known, acts, rules, tuple(subscribers), tuple(publishers), returns, at_once)
+    definition = KNOWN_PROTOCOLS[protocol]
+    rules = Rules(
+        readings,
+        dict(matching),
+        definition.timestamps,
+        definition.queues,
+        definition.names_subscribers,
+    )
+    handlers = behaviour(definition, algorithms)
+    return Family(
+        definition, handlers, rules, tuple(subscribers), tuple(publishers), returns, at_once
+    )
 
 
 class Gone(NamedTuple):
-    """A ghost for a broker whose clients are told at once: s has gone, which it does not know."""
+    """A ghost note for instantaneous client links: the subscriber left, unnoticed by its broker."""
 
     subscriber: SubscriberId
 
 
 class Due(NamedTuple):
-    """A ghost for one end of an acknowledged link: whether its timer is going to run out."""
+    """A ghost note that enables or disables the retransmission timer for the link to `other`."""
 
     other: str
     due: bool
 
 
-ANEW = "(anew)"  # in place of whom a subscriber leaves: it does not want what it has missed
+ANEW = "(anew)"  # passed as `instead_of` by a subscriber that declines the replay
 
 
 class Wish(NamedTuple):
-    """What a subscriber is told from outside: "subscribe" or "unsubscribe"."""
+    """An application's request to a subscriber: "subscribe" or "unsubscribe"."""
 
     do: str
     filter: FilterId
@@ -111,7 +119,7 @@ class Wish(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Party(Generic[State]):
-    """What the nodes have in common: their ends of the links."""
+    """The base class of brokers and clients: the local state `own`, and the link layer."""
 
     own: State
     family: Family = field(compare=False, repr=False)
@@ -121,92 +129,92 @@ class Party(Generic[State]):
     @property
     @abstractmethod
     def links(self) -> frozenset[str]:
-        """Those whom the node takes for linked with it."""
+        """The peers whose links this node considers up."""
 
     def with_own(self, own: Any) -> Self:
-        """The node with another local state."""
+        """Return the node with a new local state."""
         return type(self)(own, self.family)
 
     def linked(self, other: str) -> bool:
-        """The node takes its link to the other for up."""
+        """Return whether the node considers its link to `other` up."""
         return bool(self.own.is_up(other))  # type: ignore[union-attr,arg-type]
 
     def framed(self, other: str) -> bool:
-        """Frames go over the link, which is up."""
-        of = self.family
-        clients = (*of.subscribers, *of.publishers) if of.at_once else ()
+        """Return whether the link to `other` is up and can carry frames."""
+        config = self.family
+        clients = (*config.subscribers, *config.publishers) if config.at_once else ()
         return self.linked(other) and other not in clients and self.own.me not in clients
 
     def with_link(self, other: str) -> Self:
-        """The node learns by itself that a link is up, or down."""
+        """Return the node unchanged, since its own handlers track its links."""
         return self
 
     without_link = with_link
 
     def line(self, other: str) -> Line:
-        """The node's end of an acknowledged link."""
+        """Return this node's end of the acknowledged link to `other`."""
         return self.own.line  # type: ignore[union-attr,no-any-return]
 
     def with_line(self, other: str, line: Line) -> Self:
-        """The same, changed."""
+        """Return the node with its end of the link to `other` replaced."""
         return self.with_own(replace(self.own, line=line))  # type: ignore[call-arg]
 
     def handle(self, sender: str, message: Message) -> tuple[Self, Sends]:
-        """A message has arrived, out of its frame."""
+        """Handle a protocol message that the link layer has unwrapped."""
         return self, ()
 
     def answer(self, own: Any, sends: Sends = ()) -> tuple[Self, Sends]:
-        """The node as it is now; what it sends goes in frames where links are acknowledged."""
-        me = self.with_own(own)
+        """Build a handler's (node, sends) result, wrapping messages in frames where required."""
+        node = self.with_own(own)
         if not self.family.framed:
-            return me, sends
-        out: list[Any] = []
+            return node, sends
+        outgoing: list[Any] = []
         for send in sends:
-            if not isinstance(send, Note) and me.framed(send[0]):
-                line, frame = frames.send(me.line(send[0]), send[1])
-                me, send = me.with_line(send[0], line), (send[0], frame)
-            out.append(send)
-        return me, out
+            if not isinstance(send, Note) and node.framed(send[0]):
+                line, frame = frames.send(node.line(send[0]), send[1])
+                node, send = node.with_line(send[0], line), (send[0], frame)
+            outgoing.append(send)
+        return node, outgoing
 
     def receive(self, sender: str, message: Message) -> tuple[Self, Sends]:
-        """A message has arrived."""
+        """Process acknowledgements and frames, and pass protocol messages to `handle`."""
         if isinstance(message, Earlier):
             return self, ()
         if isinstance(message, Ack):
-            line = frames.acknowledged(self.line(sender), message)
+            line = frames.apply_ack(self.line(sender), message)
             return self.with_line(sender, line), ()
         if not isinstance(message, Frame):
             return self.handle(sender, message)
-        line, ack, inner = frames.take(self.line(sender), message)
-        me = self.with_line(sender, line)
+        line, ack, inner = frames.receive(self.line(sender), message)
+        node = self.with_line(sender, line)
         if inner is None:
-            return me, [(sender, ack)]
-        me, sends = me.handle(sender, inner)
-        return me, [(sender, ack), *sends]
+            return node, [(sender, ack)]
+        node, sends = node.handle(sender, inner)
+        return node, [(sender, ack), *sends]
 
     def timers(self) -> dict[str, float]:
-        """Whom it waits for, on acknowledged links."""
+        """Return a retransmission timer for each link with unacknowledged frames."""
         others = self.links if self.family.framed else ()
         return {z: RETRY for z in others if self.framed(z) and self.line(z).unacknowledged}
 
     def timeout(self, other: str) -> tuple[Self, Sends]:
-        """What the other has not acknowledged is sent again."""
+        """Retransmit all unacknowledged frames to `other`."""
         return self, [(other, frame) for frame in self.line(other).frames()]
 
     def noted(self, word: Any) -> Self:
-        """A ghost."""
+        """Apply a `Due` note to a retransmission timer."""
         assert isinstance(word, Due)
         line = self.line(word.other)
         due = word.due and bool(line.unacknowledged)
         return self.with_line(word.other, replace(line, due=due))
 
     def returned(self, other: str, message: Message) -> tuple[Self, Sends]:
-        """Clients do not mind."""
+        """Ignore an undelivered message; only brokers handle them."""
         return self, ()
 
 
 class BrokerNode(Party[Broker]):
-    """A broker: what arrives is handled by the protocol's algorithms."""
+    """A broker, which dispatches messages to the protocol's algorithms."""
 
     __slots__ = ()
 
@@ -221,29 +229,30 @@ class BrokerNode(Party[Broker]):
         return self.with_own(self.own.with_line(other, line))  # type: ignore[attr-defined]
 
     def answer(self, own: Broker, sends: Sends = ()) -> tuple[Self, Sends]:
-        for gone in [s for s, _ in own.unreached]:
-            lost = [send for send in sends if not isinstance(send, Note) and send[0] == gone]
-            own = own.left_by(gone, *(message for _, message in lost))
+        for departed in [s for s, _ in own.unreached]:
+            lost = [send for send in sends if not isinstance(send, Note) and send[0] == departed]
+            own = own.left_by(departed, *(message for _, message in lost))
             sends = [send for send in sends if send not in lost]
         return super().answer(own, sends)
 
     def handle(self, sender: str, message: Message) -> tuple[Self, Sends]:
-        owes = self.family.notes and sender in self.family.publishers
-        debts = self.debts(message) if owes else ()
+        is_publication = self.family.notes and sender in self.family.publishers
+        obligations = self.debts(message) if is_publication else ()
         own, sends = self.family.acts.handle(self.own, sender, message, self.family.rules)  # type: ignore[arg-type]
-        return self.answer(own, [*debts, *sends] if debts else sends)
+        return self.answer(own, [*obligations, *sends] if obligations else sends)
 
     def debts(self, message: Message) -> list[Note]:
-        """When the publisher's broker handles PUB(e), e is owed to each s with a matching entry in
-        its table at that moment.
+        """Return the delivery obligations that a publisher's PUB(e) creates, as notes.
+
+        The event is owed to each subscriber that has a matching entry at this broker right now.
         """
         assert isinstance(message, Pub)
         i, rules, e = self.own, self.family.rules, message.event
-        known = tuple(sorted({f for f, _, _ in i.routing if rules.matches(f, e)}))
-        if known and not rules.names_subscribers:
-            return [Note(s, Owed(e, known)) for s in self.family.subscribers]
-        there = [s for s in i.known() if s in self.family.subscribers]
-        return [Note(s, Owed(e)) for s in there if any(f in known for f in i.filters(s))]
+        matching = tuple(sorted({f for f, _, _ in i.routing if rules.matches(f, e)}))
+        if matching and not rules.names_subscribers:
+            return [Note(s, Owed(e, matching)) for s in self.family.subscribers]
+        subscribers = [s for s in i.known() if s in self.family.subscribers]
+        return [Note(s, Owed(e)) for s in subscribers if any(f in matching for f in i.filters(s))]
 
     def link_up(self, other: str) -> Self:
         i, clients = self.own, self.family
@@ -254,37 +263,37 @@ class BrokerNode(Party[Broker]):
         return self.with_own(i.linked(other))  # type: ignore[arg-type]
 
     def opened(self, other: BrokerId, instead_of: BrokerId | None) -> tuple[Self, Sends]:
-        """The broker has migrated."""
+        """Run the protocol's migration from `instead_of` to `other`."""
         i, migrate = self.own.linked(other), self.family.acts.migrate
         if migrate is None:
             return self.answer(i)
         return self.answer(*migrate(i, instead_of, other, self.family.rules))
 
     def link_down(self, other: str) -> tuple[Self, Sends]:
-        """The broker sends once more what it knows not to have arrived, so that it comes back."""
-        under_way: Iterable[Message] = ()
+        """Remove the link, and resend its undelivered messages so that `returned` receives them."""
+        in_flight: Iterable[Message] = ()
         if self.family.in_custody:
-            under_way = custody.comes_back(self.own, other)  # type: ignore[arg-type]
+            in_flight = custody.pending_messages(self.own, other)  # type: ignore[arg-type]
         elif self.family.framed:
-            under_way = self.line(other).unacknowledged
+            in_flight = self.line(other).unacknowledged
         elif self.family.returns:
-            under_way = self.own.under_way(other)  # type: ignore[arg-type]
-        return self.answer(self.dropped(other), [(other, message) for message in under_way])
+            in_flight = self.own.in_flight_to(other)  # type: ignore[arg-type]
+        return self.answer(self.dropped(other), [(other, message) for message in in_flight])
 
     def dropped(self, other: str) -> Broker:
-        """The local state without the link."""
-        i, fall = self.own.unlinked(other), self.family.acts.fall  # type: ignore[arg-type]
-        return i if fall is None else fall(i, other, self.family.rules)  # type: ignore[arg-type]
+        """Return the local state after the link to `other` has gone down."""
+        i, on_link_down = self.own.unlinked(other), self.family.acts.fall  # type: ignore[arg-type]
+        return i if on_link_down is None else on_link_down(i, other, self.family.rules)  # type: ignore[arg-type]
 
     def returned(self, other: str, message: Message) -> tuple[Self, Sends]:
-        """Only events are sent again, or kept."""
-        if not self.family.protocol.queues or not isinstance(message, EVENTFUL):
+        """Reroute or queue an undelivered event. Control messages are dropped."""
+        if not self.family.protocol.queues or not isinstance(message, EVENT_MESSAGES):
             return self, ()
         on_return = self.family.acts.on_return
         return self.answer(*on_return(self.own, other, message, self.family.rules))  # type: ignore[arg-type]
 
     def restart(self) -> Self:
-        """The broker has lost its memory."""
+        """Return the broker with all its state lost."""
         return self.with_own(self.family.protocol.broker.fresh(self.own.me, (), (), (), None))
 
     def noted(self, word: Any) -> Self:
@@ -294,31 +303,31 @@ class BrokerNode(Party[Broker]):
 
 
 class Client(Party[State]):
-    """A client is linked with one broker at most."""
+    """A subscriber or publisher, attached to at most one broker."""
 
     __slots__ = ()
 
     @property
     def links(self) -> frozenset[str]:
-        """Its broker, or nobody."""
-        here: Any = self.own
-        return frozenset({here.broker} if here.attached else ())
+        """The client's broker, if it is attached."""
+        client: Any = self.own
+        return frozenset({client.broker} if client.attached else ())
 
     def linked(self, other: str) -> bool:
         return other in self.links
 
     def hung_up(self, own: Any) -> Self:
-        """The next link begins anew."""
+        """Return the node with local state `own` and its link layer reset."""
         return self.with_own(replace(own, line=FRESH) if hasattr(own, "line") else own)
 
 
 class SubscriberNode(Client[Subscriber]):
-    """A subscriber: it says what it wants, and remembers what has arrived."""
+    """A subscriber, which manages its subscriptions and records received events."""
 
     __slots__ = ()
 
     def says(self, turn: Any) -> tuple[Self, Sends]:
-        """The subscriber speaks to its broker."""
+        """Convert a client algorithm's result to (node, sends), addressed to the broker."""
         return self.answer(turn.subscriber, [(turn.subscriber.broker, m) for m in turn.sends])
 
     def receive(self, sender: str | None, message: Any) -> Any:
@@ -334,10 +343,10 @@ class SubscriberNode(Client[Subscriber]):
             return self.says(
                 self.family.acts.clients.on_filters(self.own, message, self.family.rules)
             )
-        if not isinstance(message, Pub | Rep):  # what only brokers understand
+        if not isinstance(message, Pub | Rep):  # ignore messages meant for brokers
             return self, ()
-        me = self.noted(Received(message.event))
-        return me.answer(me.own, [(sender, Got(message.event))] * self.family.in_custody)
+        node = self.noted(Received(message.event))
+        return node.answer(node.own, [(sender, Got(message.event))] * self.family.in_custody)
 
     def opened(self, other: BrokerId, instead_of: str | None) -> tuple[Self, Sends]:
         attach, rules = self.family.acts.clients.attach, self.family.rules
@@ -347,7 +356,7 @@ class SubscriberNode(Client[Subscriber]):
         return self.hung_up(self.family.acts.clients.detach(self.own))
 
     def noted(self, word: Any) -> Self:
-        """Ghosts: debts and arrivals.  Over a layer an event may come again: it is thrown away."""
+        """Record an obligation or a delivery. With a reliability layer, discard duplicates."""
         s = self.own
         match word:
             case Received(e) if isinstance(s, LayeredSubscriber):
@@ -365,7 +374,7 @@ class SubscriberNode(Client[Subscriber]):
 
 
 class PublisherNode(Client[Publisher]):
-    """A publisher: it hands its events to its broker."""
+    """A publisher, which sends its events to its broker."""
 
     __slots__ = ()
 
@@ -387,7 +396,7 @@ class PublisherNode(Client[Publisher]):
 
 
 def party(own: Broker | Subscriber | Publisher, of: Family) -> Party[Any]:
-    """The node with this local state."""
+    """Wrap a local state in the matching node class, with the configuration `of`."""
     if isinstance(own, Broker):
         return BrokerNode(own, of)
     return SubscriberNode(own, of) if isinstance(own, Subscriber) else PublisherNode(own, of)

@@ -1,8 +1,8 @@
-"""Readings: the choices where the papers are silent or contradict themselves.
+"""Readings: named interpretations of passages where the papers are silent or contradictory.
 
-Every choice has a name, a question and its values, the printed one first.  A verdict is always a
-verdict under readings. Those with one value record how the text had to be read to mean anything; no
-code asks for them.
+The first value of a reading is the printed one, which takes the text literally. Every verdict is
+relative to the chosen readings. A reading with a single value only documents an interpretation that
+the text forces; no code depends on it.
 """
 
 from __future__ import annotations
@@ -17,25 +17,28 @@ from roamcheck.spec.errors import (
 
 @dataclass(frozen=True, slots=True)
 class Reading:
-    """One open question of the papers."""
+    """An ambiguity in the papers, and its possible resolutions."""
 
     name: str
     source: str
     question: str
     values: tuple[str, ...]  # the printed value first
     amended: str | None = None  # None: amended = printed
-    # the protocols that ask for it, or an overlay by messages; (): any protocol does
+    # the protocols that it applies to, or HEARTBEATS; empty for all protocols
     only: tuple[str, ...] = ()
-    # it came late: what was written before names it only where it is not as printed
-    late: bool = False
+    # added after traces were first stored, so it is recorded only when it is not the printed value
+    omit_if_printed: bool = False
 
     @property
     def printed(self) -> str:
-        """What the text says, taken at its word."""
+        """The value that takes the paper literally."""
         return self.values[0]
 
-    def asked_by(self, protocol: str | None, by_messages: bool) -> bool:
-        """The protocol asks for it, or any if there is none; or the overlay, if by messages."""
+    def applies_to(self, protocol: str | None, by_messages: bool) -> bool:
+        """Return whether the reading applies to `protocol`, or to any protocol if that is None.
+
+        The readings of the heartbeat overlay apply only if `by_messages`.
+        """
         if self.only == HEARTBEATS:
             return by_messages
         return protocol is None or not self.only or protocol in self.only
@@ -43,7 +46,7 @@ class Reading:
 
 REPAIRED = "mft-pubsub-r"
 HEARTBEATS = ("an overlay by messages",)
-PHOENIX = ("phoenix", "mft-pubsub")  # those that the framework of 2012 speaks of, and their heir
+PHOENIX = ("phoenix", "mft-pubsub")  # the protocol of PF12 and its successor
 
 
 READINGS: tuple[Reading, ...] = (
@@ -197,7 +200,7 @@ READINGS: tuple[Reading, ...] = (
         " subscribers to the others?",
         ("every-broker", "first-broker"),
         only=PHOENIX,
-        late=True,
+        omit_if_printed=True,
     ),
     Reading(
         "replay",
@@ -205,7 +208,7 @@ READINGS: tuple[Reading, ...] = (
         "does a subscriber that comes back want what it has missed, where its move does not say?",
         ("wanted", "unwanted"),
         only=PHOENIX,
-        late=True,
+        omit_if_printed=True,
     ),
     Reading(
         "next-hop",
@@ -283,7 +286,7 @@ ABLATIONS: dict[str, Reading] = {
         ("in", "taken-out"),
         None,
         (REPAIRED,),
-        late=True,
+        omit_if_printed=True,
     )
     for name, lines, text in (
         ("pub-targets", "Alg. 2 l.29", "PUB names its targets"),
@@ -310,7 +313,7 @@ ALL_READINGS = (*READINGS, *ABLATIONS.values())
 
 
 class ReadingError(UsageError):
-    """No such reading or value; the message names the choices."""
+    """A reading or value is unknown, or does not apply to the protocol."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -351,7 +354,7 @@ class Readings:
     removed: frozenset[str] = frozenset()  # the ABLATIONS whose value is "taken-out"
 
     def with_values(self, values: Mapping[str, str]) -> Readings:
-        """These readings with some of them (by printed name) replaced; raises ReadingError."""
+        """Return a copy with these values, keyed by reading name. Raises ReadingError."""
         for name, value in values.items():
             check_reading(name, value)
         changes = {_field(name): value for name, value in values.items() if name not in ABLATIONS}
@@ -359,14 +362,14 @@ class Readings:
         return replace(self, **changes, removed=self.removed.difference(values) | removed)
 
     def as_dict(self, protocol: str | None = None, by_messages: bool = False) -> dict[str, str]:
-        """Printed name → value, in the registry's order; for one protocol,
-        without those that only others ask for; and those of an overlay by messages.
-        """
-        asked = (reading for reading in ALL_READINGS if reading.asked_by(protocol, by_messages))
-        return {reading.name: self.value(reading.name) for reading in asked}
+        """Return the value of each applicable reading, by name and in registry order."""
+        applicable = (
+            reading for reading in ALL_READINGS if reading.applies_to(protocol, by_messages)
+        )
+        return {reading.name: self.value(reading.name) for reading in applicable}
 
     def value(self, name: str) -> str:
-        """The value of the reading with this printed name."""
+        """Return the value of a reading, such as "hop-test"."""
         if name in ABLATIONS:
             return "taken-out" if name in self.removed else "in"
         return str(getattr(self, _field(name)))
@@ -384,13 +387,11 @@ def check_reading(name: str, value: str) -> None:
         )
 
 
-def check_asked(protocol: str, readings: Readings, by_messages: bool) -> None:
-    """Raise ReadingError if a reading is not as printed that only another protocol asks for, or an
-    overlay by messages.
-    """
+def require_applicable(protocol: str, readings: Readings, by_messages: bool) -> None:
+    """Raise ReadingError if an inapplicable reading differs from its printed value."""
     for reading in ALL_READINGS:
-        asked = reading.asked_by(protocol, by_messages)
-        if not asked and readings.value(reading.name) != reading.printed:
+        applies = reading.applies_to(protocol, by_messages)
+        if not applies and readings.value(reading.name) != reading.printed:
             other = "" if reading.only == HEARTBEATS else f", not of {protocol}"
             raise ReadingError(
                 f"reading {reading.name} is one of {' and '.join(reading.only)} alone{other};"
@@ -410,7 +411,7 @@ NAMED_SETS: dict[str, Readings] = {"printed": PRINTED, "amended": AMENDED}
 
 
 def named_set(name: str, by_messages: bool) -> Readings:
-    """The readings of a named set, those of an overlay by messages among them if there is one."""
+    """Return the "printed" or "amended" set; `by_messages` includes the heartbeat readings."""
     amended = {r.name: r.amended for r in READINGS if r.amended and r.only == HEARTBEATS}
     return NAMED_SETS[name].with_values(amended if by_messages and name == "amended" else {})
 

@@ -1,6 +1,4 @@
-"""What every transition function is given besides local state: the
-readings, and which event matches which filter.
-"""
+"""The configuration, result type and helpers that all transition functions share."""
 
 from __future__ import annotations
 
@@ -15,22 +13,20 @@ from .state import Broker, Send
 
 @dataclass(frozen=True, slots=True)
 class Rules:
-    """The frame of a run: fixed, the same at every broker."""
+    """The constants of an execution, identical at every broker."""
 
     readings: Readings
     matching: dict[EventId, frozenset[FilterId]] = field(default_factory=dict)  # e → {f : f(e)}
-    timestamps: bool = True  # messages of subscribers are numbered
-    queues: bool = True  # brokers keep what was not delivered
-    names_subscribers: bool = True  # SUB and UNS say whose they are
+    timestamps: bool = True  # subscribers number their messages
+    queues: bool = True  # brokers queue undelivered events
+    names_subscribers: bool = True  # SUB and UNS identify their subscriber
 
     def matches(self, f: FilterId, e: EventId) -> bool:
-        """f(e)."""
+        """Return f(e): whether filter f matches event e."""
         return f in self.matching[e]
 
     def pub(self, e: EventId, subscribers: Iterable[SubscriberId]) -> Pub:
-        """PUB(e) for these subscribers; it names them only where reading
-        return-to asks for whom it was sent.
-        """
+        """Build PUB(e). It records its subscribers only under the reading return-to = original."""
         return (
             Pub(e, tuple(sorted(set(subscribers))))
             if self.readings.return_to == "original"
@@ -39,25 +35,23 @@ class Rules:
 
 
 class Reaction(NamedTuple):
-    """What a handler returns: the broker's new local state and its sends, in order."""
+    """A handler's result: the broker's new local state and its sends, in order."""
 
     broker: Broker
     sends: tuple[Send, ...] = ()
 
 
 def broadcast(i: Broker, z: Interface, message: Message) -> list[Send]:
-    """Foreach b ∈ N_i where b ≠ z: send the message to b."""
+    """Address the message to every neighbour except z: "foreach b ∈ N_i where b ≠ z"."""
     return [Send(b, message) for b in i.neighbours if b != z]
 
 
 def neighbour_towards(
     i: Broker, s: SubscriberId, besides: Interface | None = None
 ) -> BrokerId | None:
-    """y ∈ N_i where (_, y, s) ∈ R_i (reading mig-next-hop), other than
-    `besides`; None when there is none.
-    """
+    """Return a neighbour other than `besides` that is a next hop for s (reading mig-next-hop)."""
     return next((b for y in i.next_hops(s) for b in i.neighbours if b == y != besides), None)
 
 
 class EndlessStep(Exception):
-    """A step that does not terminate: reading flush = spin, over an interface that is down."""
+    """A handler would not terminate: it flushes to a down interface under flush = spin."""

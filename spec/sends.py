@@ -11,9 +11,9 @@ from .identity import identity
 
 @dataclass(frozen=True, slots=True)
 class Note:
-    """Among the sends: a ghost for another node's record, such as "this is owed to you".
+    """A send that calls `noted(word)` on node `to` within the same step.
 
-    Only properties read what it leaves there.
+    It updates auxiliary (ghost) state, which only properties should read.
     """
 
     to: str
@@ -22,14 +22,14 @@ class Note:
 
 @dataclass(frozen=True, slots=True)
 class Open:
-    """Among the sends: the node opens a link, in a step of its own."""
+    """A request, listed among the sends, to open a link. It takes effect in a separate step."""
 
     other: str
 
 
 @dataclass(frozen=True, slots=True)
 class Close:
-    """Among the sends: the node closes a link; with an Open beside it, it goes over."""
+    """A request, listed among the sends, to close a link. With an `Open`, it is a hand-over."""
 
     other: str
 

@@ -64,7 +64,7 @@ def classify(node: ast.AST, parent: ast.AST) -> tuple[Usage, str]:
             return Usage.AGGREGATE, ""
         case ast.Call(ast.Name(name), [argument], keywords) if name in ORDER_FREE:
             is_direct = isinstance(argument, ast.Name | ast.Attribute | ast.BinOp | ast.Subscript)
-            has_key = any(word.arg not in ("default", "reverse") for word in keywords)
+            has_key = any(keyword.arg not in ("default", "reverse") for keyword in keywords)
             if (is_direct or argument is node) and not has_key:
                 return Usage.AGGREGATE, name
     match node:

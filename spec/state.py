@@ -1,7 +1,8 @@
-"""The state variables of the papers: what a broker, a subscriber and a publisher hold.
+"""The local states of brokers, subscribers and publishers, as defined in the papers.
 
-Every value is immutable and in one canonical form: sets and maps are sorted tuples, so equal
-states compare, hash and print equal.
+Values are immutable and canonical: sets and maps are sorted tuples, so equal states compare, hash
+and print alike. Update methods return a copy. Class and field names are stored in traces and must
+not change.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from .messages import (
 
 
 class Send(NamedTuple):
-    """One send of a handler: "send(message) to `to`"."""
+    """An outgoing message and its receiver."""
 
     to: Interface
     message: Message
@@ -39,13 +40,13 @@ class Broker:
 
     me: BrokerId  # b_i
     neighbours: tuple[BrokerId, ...]  # N_i
-    subscribers: tuple[SubscriberId, ...]  # C_i: those attached now
-    publishers: tuple[PublisherId, ...]  # those attached now; I_i = N_i ∪ C_i ∪ these
+    subscribers: tuple[SubscriberId, ...]  # C_i: currently attached
+    publishers: tuple[PublisherId, ...]  # currently attached; I_i = N_i ∪ C_i ∪ publishers
     routing: tuple[Entry, ...] = ()  # R_i
     timestamps: tuple[tuple[SubscriberId, Timestamp], ...] = ()  # T_i, where known
     queues: tuple[tuple[SubscriberId, tuple[EventId, ...]], ...] = ()  # Q_i, where not empty
-    # Ghost, where client links are instant: what is under way to clients that have gone and that
-    # b_i takes for attached.
+    # Ghost variable for instantaneous client links: the messages in flight to subscribers that have
+    # left without b_i noticing.
     unreached: tuple[tuple[SubscriberId, tuple[Message, ...]], ...] = field(
         default=(), metadata={"seldom": True}
     )
@@ -59,47 +60,47 @@ class Broker:
         publishers: tuple[PublisherId, ...],
         parent: BrokerId | None,
     ) -> Self:
-        """b_i as it starts, with nothing known; `parent` is its next hop to its leader."""
+        """Return a broker with empty tables. `parent` is its next hop to the leader."""
         return cls(me, neighbours, subscribers, publishers)
 
     def is_up(self, z: Interface) -> bool:
-        """z ∈ I_i."""
+        """Return whether the link to z is up: z ∈ I_i."""
         return z in self.neighbours or z in self.subscribers or z in self.publishers
 
     # ---- R_i -------------------------------------------------------------------------------------
 
     def entries(self, s: SubscriberId) -> tuple[Entry, ...]:
-        """{(_, _, s) ∈ R_i}, in order."""
+        """Return the sorted routing entries of s: {(_, _, s) ∈ R_i}."""
         return tuple(entry for entry in self.routing if entry.subscriber == s)
 
     def has_entry(self, f: FilterId, s: SubscriberId) -> bool:
-        """∃ (f, _, s) ∈ R_i."""
+        """Return whether s has a routing entry for filter f: ∃ (f, _, s) ∈ R_i."""
         return any(entry.filter == f and entry.subscriber == s for entry in self.routing)
 
     def filters(self, s: SubscriberId) -> tuple[FilterId, ...]:
-        """{f : (f, _, s) ∈ R_i}, in order."""
+        """Return the sorted filters of s: {f : (f, _, s) ∈ R_i}."""
         return tuple(sorted({entry.filter for entry in self.routing if entry.subscriber == s}))
 
     def next_hops(self, s: SubscriberId) -> tuple[Interface, ...]:
-        """{y : (_, y, s) ∈ R_i}, in the order of the entries; one unless something went wrong."""
+        """Return the next hops for s in entry order. A consistent table has at most one."""
         return tuple(
             dict.fromkeys([entry.next_hop for entry in self.routing if entry.subscriber == s])
         )
 
     def known(self) -> tuple[SubscriberId, ...]:
-        """{s : (_, _, s) ∈ R_i}, in order."""
+        """Return the sorted subscribers that have a routing entry."""
         return tuple(sorted({entry.subscriber for entry in self.routing}))
 
     def with_entry(self, f: FilterId, z: Interface, s: SubscriberId = NOBODY) -> Self:
-        """R_i ← R_i ∪ {(f, z, s)}."""
+        """Add a routing entry: R_i ← R_i ∪ {(f, z, s)}."""
         entry = Entry(f, z, s)
         if entry in self.routing:
             return self
-        at = bisect(self.routing, entry)
-        return replace(self, routing=(*self.routing[:at], entry, *self.routing[at:]))
+        index = bisect(self.routing, entry)
+        return replace(self, routing=(*self.routing[:index], entry, *self.routing[index:]))
 
     def without_entry(self, f: FilterId, s: SubscriberId) -> Self:
-        """R_i ← R_i \\ {(f, _, s)}."""
+        """Remove the entries (f, _, s) from the routing table."""
         return replace(
             self,
             routing=tuple(
@@ -108,17 +109,17 @@ class Broker:
         )
 
     def without(self, entry: Entry) -> Self:
-        """R_i ← R_i \\ {entry}."""
+        """Remove exactly this entry from the routing table."""
         return replace(self, routing=tuple(other for other in self.routing if other != entry))
 
     def without_entries(self, s: SubscriberId) -> Self:
-        """R_i ← R_i \\ {(_, _, s)}."""
+        """Remove all entries of s from the routing table."""
         return replace(
             self, routing=tuple([entry for entry in self.routing if entry.subscriber != s])
         )
 
     def rerouted(self, s: SubscriberId, z: Interface) -> Self:
-        """Replace (_, _, s) with (_, z, s) in R_i."""
+        """Make z the next hop for s: replace (_, _, s) with (_, z, s) in R_i."""
         moved = [
             Entry(entry.filter, z, s) if entry.subscriber == s else entry for entry in self.routing
         ]
@@ -127,44 +128,44 @@ class Broker:
     # ---- T_i -------------------------------------------------------------------------------------
 
     def stamp(self, s: SubscriberId) -> Timestamp:
-        """T_i(s); (0, ∞) for a subscriber never heard of."""
+        """Return the timestamp T_i(s), which is (0, ∞) for an unknown subscriber."""
         for subscriber, stamp in self.timestamps:
             if subscriber == s:
                 return stamp
         return UNKNOWN
 
-    def heard(self, s: SubscriberId, t: int, h: int) -> Self:
-        """T_i(s) ← (t, h)."""
+    def with_stamp(self, s: SubscriberId, t: int, h: int) -> Self:
+        """Set the timestamp of s: T_i(s) ← (t, h)."""
         others = [item for item in self.timestamps if item[0] != s]
         return replace(self, timestamps=tuple(sorted([*others, (s, Timestamp(t, h))])))
 
     # ---- Q_i -------------------------------------------------------------------------------------
 
     def queue(self, s: SubscriberId) -> tuple[EventId, ...]:
-        """Q_i(s), oldest first."""
+        """Return Q_i(s), the events queued for s, oldest first."""
         for subscriber, events in self.queues:
             if subscriber == s:
                 return events
         return ()
 
     def with_queue(self, s: SubscriberId, events: Iterable[EventId]) -> Self:
-        """Q_i(s) ← events."""
-        kept = tuple(events)
+        """Replace the queue of s: Q_i(s) ← events."""
+        queue = tuple(events)
         others = tuple(item for item in self.queues if item[0] != s)
-        return replace(self, queues=tuple(sorted((*others, (s, kept)))) if kept else others)
+        return replace(self, queues=tuple(sorted((*others, (s, queue)))) if queue else others)
 
     def enqueued(self, e: EventId, s: SubscriberId) -> Self:
-        """Enqueue {e} in Q_i(s)."""
+        """Append event e to the queue of s."""
         return self.with_queue(s, (*self.queue(s), e))
 
     # ---- I_i -------------------------------------------------------------------------------------
 
     def linked(self, z: BrokerId) -> Self:
-        """The link to broker z comes up."""
+        """Add broker z to the neighbours."""
         return replace(self, neighbours=tuple(sorted({*self.neighbours, z})))
 
     def unlinked(self, z: Interface) -> Self:
-        """The link to z, broker or client, is down."""
+        """Remove the link to z, a broker or a client."""
         return replace(
             self,
             neighbours=tuple(b for b in self.neighbours if b != z),
@@ -174,41 +175,41 @@ class Broker:
         )
 
     def left_by(self, s: SubscriberId, *messages: Message) -> Self:
-        """s has gone, and b_i does not know; these messages are under way to it."""
+        """Record that s has left unnoticed, and that these messages are in flight to it."""
         others = (item for item in self.unreached if item[0] != s)
         return replace(
             self,
             unreached=tuple(
-                sorted((*others, (s, (*self.under_way(s), *messages))), key=lambda item: item[0])
+                sorted((*others, (s, (*self.in_flight_to(s), *messages))), key=lambda item: item[0])
             ),
         )
 
-    def under_way(self, s: Interface) -> tuple[Message, ...]:
-        """What b_i has sent to s since that has gone."""
+    def in_flight_to(self, s: Interface) -> tuple[Message, ...]:
+        """Return the messages sent to s since it left unnoticed."""
         return next((messages for client, messages in self.unreached if client == s), ())
 
     def joined_by(self, s: SubscriberId) -> Self:
-        """Subscriber s attaches."""
+        """Attach subscriber s."""
         return replace(self, subscribers=tuple(sorted({*self.subscribers, s})))
 
     def joined_by_publisher(self, p: PublisherId) -> Self:
-        """Publisher p attaches."""
+        """Attach publisher p."""
         return replace(self, publishers=tuple(sorted({*self.publishers, p})))
 
 
 @dataclass(frozen=True, slots=True)
 class Subscriber:
-    """The local state of subscriber s, and (last four) its ghosts, which no guard reads."""
+    """A subscriber's local state. The last four fields are ghosts, which no guard reads."""
 
     me: SubscriberId
-    broker: BrokerId | None  # where it is, or was last
+    broker: BrokerId | None  # its current or most recent broker
     attached: bool
     wants: tuple[FilterId, ...]
-    sent: int  # t of its last message; stays 0 where messages carry none
-    asked: tuple[FilterId, ...]  # every filter it ever wanted
-    owed: tuple[EventId, ...]
+    sent: int  # its last sequence number; 0 in protocols without timestamps
+    asked: tuple[FilterId, ...]  # every filter it has ever subscribed to
+    owed: tuple[EventId, ...]  # events that must be delivered to it
     received: tuple[EventId, ...]  # in order of arrival
-    # what it had missed, and did not want, when it came back
+    # missed events whose replay it declined on reattaching
     unwanted: tuple[EventId, ...] = field(default=(), metadata={"seldom": True})
 
 
@@ -219,13 +220,14 @@ class Publisher:
     me: PublisherId
     broker: BrokerId | None
     attached: bool
-    published: tuple[EventId, ...]  # ghost: in order
+    published: tuple[EventId, ...]  # ghost, in publication order
 
 
 @dataclass(frozen=True, slots=True)
 class Owed:
-    """Ghost word for a subscriber: its next event is owed, if it still wants a
-    filter that matches (and, in `via`, is known).
+    """A ghost note: the event must be delivered if the subscriber still has a matching filter.
+
+    If `via` is given, only the filters in it count.
     """
 
     event: EventId
@@ -234,6 +236,6 @@ class Owed:
 
 @dataclass(frozen=True, slots=True)
 class Received:
-    """Ghost word for a subscriber: an event has arrived."""
+    """A ghost note: the subscriber has received the event."""
 
     event: EventId

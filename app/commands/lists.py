@@ -70,9 +70,9 @@ def property_rows() -> list[dict[str, Any]]:
         {
             "name": p.name,
             "asked in": p.scope,
-            "says": p.says,
+            "says": p.description,
             "source": p.source,
-            "in exit code": p.decisive,
+            "in exit code": p.required,
         }
         for p in PROPERTIES.values()
     ]

@@ -18,7 +18,7 @@ from roamcheck.model.network import Network
 from roamcheck.spec.errors import (
     ModelError,
 )
-from roamcheck.spec.node import see_that_it_is_frozen
+from roamcheck.spec.node import require_hashable
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -55,7 +55,7 @@ def adapt_model(model: Model) -> Model:
         )
     if len(set(names)) < len(names):
         raise ModelError(f"{model.name}: property names must be unique, got {', '.join(names)}")
-    see_that_it_is_frozen(tuple(model.initial_states), model.name)
+    require_hashable(tuple(model.initial_states), model.name)
     return replace(
         model,
         steps=tuple(adapt_step(model, step) for step in model.steps),
@@ -87,7 +87,7 @@ def apply_effect(step: Step, at: StepContext) -> Disabled | None:
         raise ModelError(
             f"{step} must return Disabled or an Effect with {len(values)} values, got {effect!r}"
         )
-    see_that_it_is_frozen(effect, str(step))
+    require_hashable(effect, str(step))
     at.update(zip(step.footprint.reads, effect.values, strict=True))
     for slot, messages in effect.appended:
         at.send(slot, *messages)

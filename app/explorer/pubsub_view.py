@@ -12,8 +12,8 @@ from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.outlook import Lookahead
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.instrumentation import source
-from roamcheck.checker.pubsub.coverage.line_tags import claimed, executed
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
+from roamcheck.checker.pubsub.coverage.line_tags import executable_tags, executed
 from roamcheck.checker.pubsub.presenter import explanations
 from roamcheck.checker.pubsub.presenter.trace import config_of, executed_lines
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
@@ -24,7 +24,7 @@ from roamcheck.model.interface import PropertyKind, State
 from roamcheck.model.pubsub.heartbeats import Heartbeats
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.model.scenario.data import BROKERS_APART
-from roamcheck.spec.messages import KINDS, describe, hops
+from roamcheck.spec.messages import KINDS, describe, format_hops
 from roamcheck.spec.protocols import OVERLAY
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
@@ -234,7 +234,7 @@ def collect_code_lines(step: TraceStep, code: dict[str, str]) -> tuple[str, ...]
     """Add the executed pseudocode lines to `code`, and return their keys, grouped by algorithm."""
     by_algorithm: dict[str, set[int]] = {}
     for module, line in executed(step.step, step.before):
-        for printed in claimed(module).get(line, ())[:1]:
+        for printed in executable_tags(module).get(line, ())[:1]:
             algorithm = f"{printed.paper} Alg. {printed.number}"
             by_algorithm.setdefault(algorithm, set()).add(printed.first)
             text = re.sub(r"\s*# l\..*", "", source(module).split("\n")[line - 1])[4:]
@@ -375,7 +375,10 @@ def node_table(value: Any) -> Table:
         ("subscribers here · C", list(value.subscribers)),
         ("publishers here", list(value.publishers)),
         ("routes · R", [f"{f} of {s or 'any subscriber'} → {z}" for f, z, s in value.routing]),
-        ("timestamps · T", [f"{s}: t = {t.t}, {hops(t.h)} hops" for s, t in value.timestamps]),
+        (
+            "timestamps · T",
+            [f"{s}: t = {t.t}, {format_hops(t.h)} hops" for s, t in value.timestamps],
+        ),
         ("queues · Q", [f"{e} for {s}" for s, events in value.queues for e in events]),
     ]
     extra_fields = [name for name in ("directions", "greeted", "custody") if hasattr(value, name)]

@@ -39,7 +39,7 @@ class ScenarioFile(pytest.File):
         variant = "-".join(filter(None, (protocol, readings)))
         listed = {expected.property: expected for expected in expectation.properties}
         for name, info in PROPERTIES.items():
-            is_required = info.decisive and name in config.properties
+            is_required = info.required and name in config.properties
             if name in listed or (is_required and config.not_applicable(name) is None):
                 yield ScenarioItem.from_parent(
                     self,

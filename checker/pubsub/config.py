@@ -27,9 +27,9 @@ from roamcheck.spec.readings import (
     NAMED_SETS,
     PRINTED,
     Readings,
-    check_asked,
     check_reading,
     named_set,
+    require_applicable,
 )
 
 # Heartbeat periods to explore if the overlay never converges and the state space may be infinite.
@@ -146,7 +146,7 @@ def make_config(
     base = PRINTED if readings is None else named_set(readings, has_heartbeats)
     values = base.with_values(overrides)
     try:
-        check_asked(name, values, has_heartbeats)
+        require_applicable(name, values, has_heartbeats)
     except ValueError as error:
         raise UsageError(str(error)) from None
     if values.removed:

@@ -31,7 +31,7 @@ from roamcheck.model.pubsub.build import build
 from roamcheck.spec.errors import (
     UsageError,
 )
-from roamcheck.spec.fields import hints
+from roamcheck.spec.fields import field_hints
 from roamcheck.spec.messages import KINDS, EventId, Frame, Message, PubFor, Rep, kind
 
 from .config import ScenarioConfig
@@ -313,7 +313,7 @@ def map_events(value: Any, hint: Any, function: Callable[[str], str]) -> Any:
     if is_dataclass(value_type) or hasattr(value_type, "_fields"):
         parts = {
             name: map_events(getattr(value, name), part, function)
-            for name, part in hints(value_type)
+            for name, part in field_hints(value_type)
             if can_contain_event(part)
         }
         return replace(value, **parts) if is_dataclass(value_type) else value._replace(**parts)
@@ -332,5 +332,5 @@ def can_contain_event(hint: Any) -> bool:
     if hint in (EventId, Message):
         return True
     if is_dataclass(hint) or hasattr(hint, "_fields"):
-        return any(can_contain_event(part) for _, part in hints(hint))
+        return any(can_contain_event(part) for _, part in field_hints(hint))
     return any(map(can_contain_event, get_args(hint)))

@@ -27,7 +27,7 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 
 from . import trace_format
 from .config import ScenarioConfig, select_properties
-from .coverage.guards import GuardCoverage, never
+from .coverage.guards import GuardCoverage, uncovered_guards
 from .presenter.labels import assumptions_text, readings_label, readings_text
 from .presenter.trace import PubSubPresenter
 
@@ -119,7 +119,7 @@ class ScenarioSystem(System):
         }
 
     def is_required(self, name: str) -> bool:
-        return name not in PROPERTIES or PROPERTIES[name].decisive
+        return name not in PROPERTIES or PROPERTIES[name].required
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
         yield from scenario_warnings(self.config.effective_scenario())
@@ -147,7 +147,7 @@ class ScenarioSystem(System):
     def guard_coverage(self) -> dict[str, list[str]] | None:
         if self.coverage is None:
             return None
-        guards = never(self.coverage, KNOWN_PROTOCOLS[self.config.protocol])
+        guards = uncovered_guards(self.coverage, KNOWN_PROTOCOLS[self.config.protocol])
         return dict(
             zip(("never_true", "never_false", "never_asked"), map(list, guards), strict=True)
         )

@@ -246,7 +246,7 @@ def _readings_data(header: Header) -> dict[str, JSON]:
 
     A reading that was added later is omitted at its printed value, so that older traces round-trip.
     """
-    late = {reading.name: reading.printed for reading in ALL_READINGS if reading.late}
+    late = {reading.name: reading.printed for reading in ALL_READINGS if reading.omit_if_printed}
     applicable = header.readings.as_dict(header.protocol, header.scenario.overlay is not None)
     return {name: value for name, value in applicable.items() if late.get(name) != value}
 

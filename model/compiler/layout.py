@@ -20,11 +20,11 @@ from roamcheck.spec.node import (
     METHODS,
     Place,
     call_timers,
-    dropped,
     handler_error,
     method_of,
-    misspelt,
-    see_that_it_is_frozen,
+    missing_returns,
+    misspelled_handlers,
+    require_hashable,
     uncalled_handlers,
 )
 from roamcheck.spec.sends import FIFO, SendOrder
@@ -81,12 +81,12 @@ class NodeLayout:
         for kind in dict.fromkeys(type(node) for nodes in initial_nodes for node in nodes.values()):
             if is_dataclass(kind) and not kind.__dataclass_params__.frozen:  # type: ignore[attr-defined]
                 raise ModelError(f"{kind.__name__} can change: write @dataclass(frozen=True)")
-            for problem in (*misspelt(kind), *dropped(kind)):
+            for problem in (*misspelled_handlers(kind), *missing_returns(kind)):
                 raise ModelError(problem)
             if not any(callable(getattr(kind, method, None)) for method in METHODS):
                 raise ModelError(f"{kind.__name__} is no node: it has none of {', '.join(METHODS)}")
         for name, node in [item for nodes in initial_nodes for item in nodes.items()]:
-            see_that_it_is_frozen(node, name)
+            require_hashable(node, name)
             for problem in uncalled_handlers(node):
                 raise ModelError(problem)
         self.moves, self.predecessors = flatten_moves(net.moves)

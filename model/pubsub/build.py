@@ -25,7 +25,7 @@ from roamcheck.model.interface import (
     extend,
 )
 from roamcheck.model.scenario import Scenario
-from roamcheck.spec.messages import EVENTFUL, Earlier, Frame, kind
+from roamcheck.spec.messages import EVENT_MESSAGES, Earlier, Frame, kind
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.pubsub import Due
 
@@ -301,4 +301,4 @@ def has_armed_timer(value: Any) -> bool:
 
 def keep_latest_event(value: Value, messages: tuple[Any, ...]) -> Value:
     """Append to an "in doubt" slot, which holds the last handled message if that is returnable."""
-    return messages[-1:] if isinstance(messages[-1], EVENTFUL) else ()
+    return messages[-1:] if isinstance(messages[-1], EVENT_MESSAGES) else ()

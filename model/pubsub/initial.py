@@ -82,5 +82,5 @@ def with_flooded_subscriptions(world: World, overlay: Overlay, i: Broker, s: Sub
     for f in s.wants:
         i = i.with_entry(f, hop, s.me if world.rules.names_subscribers else NOBODY)
     if world.rules.timestamps and s.wants:
-        i = i.heard(s.me, len(s.wants), overlay.distance(i.me, home) + 1)
+        i = i.with_stamp(s.me, len(s.wants), overlay.distance(i.me, home) + 1)
     return i

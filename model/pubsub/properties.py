@@ -31,11 +31,11 @@ SUBSCRIBER_PREDICATES: dict[str, SubscriberPredicate] = {
     "eventual-delivery": p.delivered,
 }
 PROPERTY_KINDS = {
-    p.EVERY: PropertyKind.EVERY_STATE,
+    p.EVERY_STATE: PropertyKind.EVERY_STATE,
     p.QUIESCENT: PropertyKind.QUIESCENT,
     p.RUN: PropertyKind.RUN,
-    p.AGAIN: PropertyKind.RECURRENT,
-    p.SAME: PropertyKind.STABILIZATION,
+    p.RECURRING_QUIESCENT: PropertyKind.RECURRENT,
+    p.EVENTUALLY_CONSTANT: PropertyKind.STABILIZATION,
 }
 OVERLAY_PREDICATES: dict[str, Callable[[Heartbeats], Violation | None]] = {
     "no-hop-cycle": lambda o: h.no_hop_cycle(o.members),
@@ -62,8 +62,8 @@ def bind_properties(world: World, names: tuple[str, ...]) -> Iterator[Property]:
                 info.name,
                 PROPERTY_KINDS[info.scope],
                 tuple(predicates(world, info.name)),
-                info.decisive,
-                info.lasting,
+                info.required,
+                info.violation_persists,
                 premise,
                 vacuity_note,
             )
@@ -192,7 +192,7 @@ def _timestamp_bound(values: Values) -> Violation | None:
 def _arrow(framed: bool, values: Values) -> Violation | None:
     i, j, forward, backward = values
     if framed:  # a lost frame counts as in flight, because it will be retransmitted
-        forward, backward = i.untaken(j), j.untaken(i)
+        forward, backward = i.unreceived_by(j), j.unreceived_by(i)
     return arrow(i, j, forward, backward)
 
 

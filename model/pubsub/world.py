@@ -20,7 +20,7 @@ from roamcheck.model.scenario import Assumptions, Scenario
 from roamcheck.model.scenario.data import BROKERS_APART
 from roamcheck.spec.filters import matches
 from roamcheck.spec.messages import (
-    EVENTFUL,
+    EVENT_MESSAGES,
     BrokerId,
     Earlier,
     EventId,
@@ -193,12 +193,12 @@ class World(NetworkCompiler):
 
     def is_returnable(self, message: Any) -> bool:
         """Brokers handle only returned PUB and REP messages."""
-        return self.protocol.queues and isinstance(message, EVENTFUL)
+        return self.protocol.queues and isinstance(message, EVENT_MESSAGES)
 
     def after_graceful_close(self, message: Any) -> Any:
         """Under the reading old-link = numbered, mark all but events as from an earlier link."""
         numbered = self.rules.readings.old_link == "numbered"
-        kept = not numbered or isinstance(message, (*EVENTFUL, Earlier))
+        kept = not numbered or isinstance(message, (*EVENT_MESSAGES, Earlier))
         return message if kept else Earlier(message)
 
     def volatile_slots(self, name: str) -> list[SlotName]:

@@ -1,7 +1,9 @@
-"""One module per printed algorithm, transcribed: functions in the paper's order, named after the
-event that they handle.
+"""Line-by-line transcriptions of the published algorithms, one module per algorithm.
 
-Each docstring cites its source, and each guard and effect ends in the tag of the printed line
-that it stands for (`# l.16`). Where the text can be read in more than one way, the choice is a
-named reading, declared in the registry and cited where it acts.
+Functions follow the paper's order and notation: broker `i` handles message `m` from interface `z`.
+Each guard and effect ends in a tag with its line number in the paper (`# l.16`), and `NOT_MODELLED`
+lists the remaining lines. Each ambiguous passage is a named reading (`readings.py`).
+
+`checker/pubsub/coverage/` parses the tags and the first paragraph of each module docstring, and its
+mutants quote source text and function names from these modules.
 """

@@ -13,24 +13,24 @@ NOT_MODELLED: dict[str, str] = {}
 
 
 def on_sub(i: Broker, z: Interface, m: Sub, rules: Rules) -> Reaction:  # l.1
-    """When receive SUB(f, s): lines 1–5."""
+    """Handle SUB(f, s): store the subscription and flood it (lines 1–5)."""
     if not i.has_entry(m.filter, m.subscriber):  # l.2
         i = i.with_entry(m.filter, z, m.subscriber)  # l.3
     return Reaction(i, tuple(broadcast(i, z, m)))  # l.4–5
 
 
 def on_uns(i: Broker, z: Interface, m: Uns, rules: Rules) -> Reaction:  # l.6
-    """When receive UNS(f, s): lines 6–10."""
+    """Handle UNS(f, s): remove the subscription and flood the message (lines 6–10)."""
     if i.has_entry(m.filter, m.subscriber):  # l.7
         i = i.without_entry(m.filter, m.subscriber)  # l.8
     return Reaction(i, tuple(broadcast(i, z, m)))  # l.9–10
 
 
 def on_pub(i: Broker, z: Interface, m: Pub, rules: Rules) -> Reaction:  # l.11
-    """When receive PUB(e): lines 11–21.
+    """Handle PUB(e): forward e along matching entries, or queue it (lines 11–21).
 
-    Reading queue: lines 18–19 once per entry, or once per subscriber.  Reading matching: line 14
-    at the first broker alone.
+    The reading queue runs lines 18–19 per entry or per subscriber. The reading matching can
+    restrict line 14 to the first broker.
     """
     if rules.readings.matching == "first-broker":
         return on_pub_once(i, z, m, rules)
@@ -51,9 +51,9 @@ def on_pub(i: Broker, z: Interface, m: Pub, rules: Rules) -> Reaction:  # l.11
 
 
 def on_mig(i: Broker, z: Interface, m: Mig, rules: Rules) -> Reaction:  # l.22
-    """When receive MIG(s, b): lines 22–34.
+    """Handle MIG(s, b): reroute s, notify its old path and replay its queue (lines 22–34).
 
-    Readings mig-stop (line 28) and mig-next-hop (line 30); replay: s may not want line 34.
+    Readings: mig-stop (line 28), mig-next-hop (line 30) and replay (line 34).
     """
     s, sends = m.subscriber, []
     by_table = rules.readings.mig_stop == "routing-table"

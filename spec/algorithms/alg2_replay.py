@@ -2,7 +2,7 @@
 Algorithm 2 (lines 39–56).
 
 The two differ in one place, reading flush: TR19 line 40 returns when the interface is down, WN23
-goes round for ever.
+loops forever.
 """
 
 from __future__ import annotations
@@ -39,9 +39,9 @@ def send_queued_messages(  # l.35 | WN23 l.39
 
 
 def on_rep(i: Broker, z: Interface, m: Rep, rules: Rules) -> Reaction:  # l.43 | WN23 l.49
-    """When receive REP(e, s).
+    """Handle REP(e, s): forward the replayed event towards s, or queue it.
 
-    Reading rep-route: y is the next hop of R_i, which may be absent, down, or the sender.
+    Reading rep-route: y is the next hop in R_i, which may be absent, down, or the sender.
     """
     y = next(iter(i.next_hops(m.subscriber)), None)  # l.44 | WN23 l.50
     if y is None or not i.is_up(y):  # l.45 | WN23 l.51

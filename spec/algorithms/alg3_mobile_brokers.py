@@ -15,14 +15,12 @@ NOT_MODELLED: dict[str, str] = {}
 
 
 def migrate(i: Broker, b_o: BrokerId | None, b_n: BrokerId, rules: Rules) -> Reaction:
-    """TR19 §5: "whenever a broker migrates it will send a BMIG message"
-    with the subscribers attached to it.
-    """
+    """Send BMIG with the attached subscribers to the new parent b_n (TR19 §5)."""
     return Reaction(i, (Send(b_n, BmigModular(i.subscribers, i.me)),))
 
 
 def on_bmig(i: Broker, z: Interface, m: BmigModular, rules: Rules) -> Reaction:  # l.1
-    """When receive BMIG(C_j, b_j): lines 1–12."""
+    """Handle BMIG(C_j, b_j): reroute C_j, and send the table to an adjacent b_j (lines 1–12)."""
     X = set()  # l.2
     sends = []
     for s in m.attached:  # l.3
@@ -38,7 +36,7 @@ def on_bmig(i: Broker, z: Interface, m: BmigModular, rules: Rules) -> Reaction: 
 
 
 def on_btab(i: Broker, z: BrokerId, m: Btab, rules: Rules) -> Reaction:  # l.13
-    """When receive BTAB(R_j) from b_j = z: lines 13–25."""
+    """Handle BTAB(R_j): reconcile the tables and force the branch to migrate (lines 13–25)."""
     sends = []
     for s in i.known():
         if s not in i.subscribers:  # l.14
@@ -46,9 +44,9 @@ def on_btab(i: Broker, z: BrokerId, m: Btab, rules: Rules) -> Reaction:  # l.13
     for f, _, s in m.table:
         if s not in i.subscribers:  # l.16
             i = i.with_entry(f, z, s)  # l.17
-    here, there = {(f, s) for f, _, s in i.routing}, {(f, s) for f, _, s in m.table}
-    sends += [Send(z, Sub(f, s)) for f, s in sorted(here - there)]  # l.18–19
-    sends += [Send(z, Uns(f, s)) for f, s in sorted(there - here)]  # l.20–21
+    local, remote = {(f, s) for f, _, s in i.routing}, {(f, s) for f, _, s in m.table}
+    sends += [Send(z, Sub(f, s)) for f, s in sorted(local - remote)]  # l.18–19
+    sends += [Send(z, Uns(f, s)) for f, s in sorted(remote - local)]  # l.20–21
     sends += broadcast(i, z, Fmig())  # l.22–23
     for s in sorted({s for _, _, s in m.table}):
         if s not in i.subscribers:  # l.24
@@ -58,5 +56,5 @@ def on_btab(i: Broker, z: BrokerId, m: Btab, rules: Rules) -> Reaction:  # l.13
 
 
 def on_fmig(i: Broker, z: BrokerId, m: Fmig, rules: Rules) -> Reaction:  # l.26
-    """When receive FMIG: lines 26–27."""
+    """Handle FMIG, a forced migration, by replying with BMIG (lines 26–27)."""
     return Reaction(i, (Send(z, BmigModular(i.subscribers, i.me)),))  # l.27

@@ -31,48 +31,48 @@ NOT_MODELLED: dict[str, str] = {
 }
 
 
-def is_news(i: Broker, s: SubscriberId, t: int, h: int, rules: Rules) -> bool:
-    """(t, h) > T_i(s), the guard of all three handlers.
+def is_fresh(i: Broker, s: SubscriberId, t: int, h: int, rules: Rules) -> bool:
+    """Return whether (t, h) > T_i(s), the guard of all three handlers.
 
-    Reading guard-hop: h as sent, or as it would be stored.
+    The reading guard-hop compares h either as sent or as it would be stored.
     """
     return fresher(Timestamp(t, h + 1 if rules.readings.guard_hop == "path" else h), i.stamp(s))
 
 
 def on_sub(i: Broker, z: Interface, m: Sub, rules: Rules) -> Reaction:
-    """When receive SUB(f, s, t, h): lines 1–6."""
+    """Handle SUB(f, s, t, h): if fresh, store the subscription and flood it (lines 1–6)."""
     f, s, t, h = m.filter, m.subscriber, m.t, m.h
-    if not is_news(i, s, t, h, rules):  # l.1 | WN23 l.1
+    if not is_fresh(i, s, t, h, rules):  # l.1 | WN23 l.1
         return Reaction(i)
-    i = i.heard(s, t, h + 1)  # l.2 | WN23 l.2
+    i = i.with_stamp(s, t, h + 1)  # l.2 | WN23 l.2
     if not i.has_entry(f, s):  # l.3 | WN23 l.3
         i = i.with_entry(f, z, s)  # l.4 | WN23 l.4
     return Reaction(i, tuple(broadcast(i, z, Sub(f, s, t, h + 1))))  # l.5–6 | WN23 l.6–7
 
 
 def on_uns(i: Broker, z: Interface, m: Uns, rules: Rules) -> Reaction:
-    """When receive UNS(f, s, t, h): lines 7–12."""
+    """Handle UNS(f, s, t, h): if fresh, remove the subscription and flood it (lines 7–12)."""
     f, s, t, h = m.filter, m.subscriber, m.t, m.h
-    if not is_news(i, s, t, h, rules):  # l.7 | WN23 l.10
+    if not is_fresh(i, s, t, h, rules):  # l.7 | WN23 l.10
         return Reaction(i)
-    i = i.heard(s, t, h + 1)  # l.8 | WN23 l.11
+    i = i.with_stamp(s, t, h + 1)  # l.8 | WN23 l.11
     if i.has_entry(f, s):  # l.9 | WN23 l.12
         i = i.without_entry(f, s)  # l.10 | WN23 l.13
     return Reaction(i, tuple(broadcast(i, z, Uns(f, s, t, h + 1))))  # l.11–12 | WN23 l.15–16
 
 
 def on_mig(i: Broker, z: Interface, m: Mig, rules: Rules) -> Reaction:
-    """When receive MIG(s, b, t, h): lines 13–26.  Readings stale-mig (line 13), mig-stop (line 20),
-    mig-next-hop (line 22); replay: s may not want line 26.
+    """Handle MIG(s, b, t, h): if fresh, reroute s and replay its queue (lines 13–26).
 
-    WN23 line 19 prints MIG(f, s, …) where the body needs b: reading mig-argument.
+    Readings: stale-mig (line 13), mig-stop (line 20), mig-next-hop (line 22) and replay (line 26).
+    WN23 line 19 prints MIG(f, s, …) although the body needs b (reading mig-argument).
     """
     s, b, t, h = m.subscriber, m.previous, m.t, m.h
     by_table = rules.readings.mig_stop == "routing-table"
     sends = []
-    if not is_news(i, s, t, h, rules):  # l.13 | WN23 l.19
+    if not is_fresh(i, s, t, h, rules):  # l.13 | WN23 l.19
         return answer_stale(i, z, s, t, rules)
-    i = i.heard(s, t, h + 1)  # l.14 | WN23 l.20
+    i = i.with_stamp(s, t, h + 1)  # l.14 | WN23 l.20
     if z == s:  # l.15 | WN23 l.21
         X = i.filters(s)  # l.16–18 | WN23 l.22–24
         sends.append(Send(s, Filters(X)))  # l.19 | WN23 l.26

@@ -20,9 +20,9 @@ NOT_MODELLED: dict[str, str] = {
 def migrate(  # l.1 | WN23 l.57
     i: Broker, b_o: BrokerId | None, b_n: BrokerId, rules: Rules
 ) -> Reaction:
-    """Function migrate(b_o, b_n): the link to b_n is up.
+    """Migrate from parent b_o to b_n, whose link is up: send BMIG and replay the queues of O.
 
-    Readings announce (line 4), old-set (line 5), children (line 8).
+    Readings: announce (line 4), old-set (line 5) and children (line 8).
     """
     C, O = set(), set()  # l.2–3 | WN23 l.58–59
     before = i
@@ -41,15 +41,16 @@ def migrate(  # l.1 | WN23 l.57
 
 
 def announced(i: Broker, rules: Rules) -> list[tuple[SubscriberId, Interface | None]]:
-    """The (s, z) that line 4 walks; reading announce = known adds who was
-    heard of and has no entry, with no next hop.
+    """Return the (subscriber, next hop) pairs that line 4 iterates over.
+
+    The reading announce = known adds (s, None) for subscribers with a timestamp but no entry.
     """
-    walked: list[tuple[SubscriberId, Interface | None]] = [
+    pairs: list[tuple[SubscriberId, Interface | None]] = [
         (s, z) for s, z in dict.fromkeys((s, z) for _, z, s in i.routing)
     ]
     if rules.readings.announce == "known":
-        walked += [(s, None) for s, _ in i.timestamps if not i.entries(s)]
-    return walked
+        pairs += [(s, None) for s, _ in i.timestamps if not i.entries(s)]
+    return pairs
 
 
 def is_old(
@@ -60,7 +61,7 @@ def is_old(
     b_n: BrokerId,
     rules: Rules,
 ) -> bool:
-    """Line 5: is s among the rest, O?  Reading old-set."""
+    """Return whether s belongs in O, outside the migrating branch (line 5, reading old-set)."""
     if z is None:
         return True
     if rules.readings.old_set == "parent":
@@ -69,7 +70,7 @@ def is_old(
 
 
 def is_child(i: Broker, s: SubscriberId, z: Interface | None, b_n: BrokerId, rules: Rules) -> bool:
-    """Line 8: is s, not in O, a child?  Reading children."""
+    """Return whether s, which is not in O, belongs in C (line 8, reading children)."""
     match rules.readings.children:
         case "neither-old-nor-new":
             return z != b_n
@@ -80,5 +81,5 @@ def is_child(i: Broker, s: SubscriberId, z: Interface | None, b_n: BrokerId, rul
 
 
 def has_live_hop(i: Broker, s: SubscriberId, z: Interface, b_n: BrokerId) -> bool:
-    """z is a client, attached or not, or a neighbour other than the new one."""
+    """Return whether z is s itself, attached or not, or a neighbour other than b_n."""
     return z == s or (z in i.neighbours and z != b_n)

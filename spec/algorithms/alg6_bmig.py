@@ -26,9 +26,9 @@ NOT_MODELLED: dict[str, str] = {
 
 
 def on_bmig(i: Broker, b_j: BrokerId, m: Bmig, rules: Rules) -> Reaction:  # l.13 | WN23 l.73
-    """When receive BMIG(C_j, O_j, h) from b_j: lines 13–47.
+    """Handle BMIG(C_j, O_j, h): compare timestamps and reroute accepted children (lines 13–47).
 
-    Readings newer-child (lines 16–19), hop-test (lines 24, 28).
+    Readings: newer-child (lines 16–19) and hop-test (lines 24, 28).
     """
     C_j, O_j, h = m.children, m.others, m.h
     C_i: list[Stamped] = []  # l.14 | WN23 l.74
@@ -42,7 +42,7 @@ def on_bmig(i: Broker, b_j: BrokerId, m: Bmig, rules: Rules) -> Reaction:  # l.1
             sends += send_subscriptions(i, s, b_j, rules)  # l.22 | WN23 l.80
         elif is_closer(i, s, h, h_j, rules):  # l.23–24 | WN23 l.81–82
             C_i.append(Stamped(s, i.stamp(s).t, h_j))  # l.26 | WN23 l.83
-            i = i.heard(s, t, h + h_j + 1)  # l.27 | WN23 l.84
+            i = i.with_stamp(s, t, h + h_j + 1)  # l.27 | WN23 l.84
         else:  # l.28 | WN23 l.85
             sends += send_subscriptions(i, s, b_j, rules)  # l.30 | WN23 l.86
     for s, t, _ in O_j:  # l.31 | WN23 l.90
@@ -67,7 +67,7 @@ def on_bmig(i: Broker, b_j: BrokerId, m: Bmig, rules: Rules) -> Reaction:  # l.1
 
 
 def is_closer(i: Broker, s: SubscriberId, h: int, h_j: int, rules: Rules) -> bool:
-    """Lines 24 and 28, with equal t: does i believe that j is closer to s?  Reading hop-test."""
+    """Return whether BMIG's sender seems closer to s, given equal t (lines 24 and 28)."""
     match rules.readings.hop_test:
         case "path":
             return h + h_j + 1 <= i.stamp(s).h

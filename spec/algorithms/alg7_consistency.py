@@ -30,9 +30,9 @@ NOT_MODELLED: dict[str, str] = {
 
 
 def on_bsub(i: Broker, z: BrokerId, m: Bsub, rules: Rules) -> Reaction:
-    """When receive BSUB(s, S_j, T_j(s), h): lines 48–56; line 48 means T_j(s) > T_i(s).
+    """Handle BSUB(s, S_j, T_j(s), h): if fresher, replace the entries of s (lines 48–56).
 
-    Reading stale-mig.
+    Line 48 is read as T_j(s) > T_i(s). The reading stale-mig covers the other case.
     """
     s, S_j, T_j, h = m.subscriber, m.filters, m.stamp, m.h
     if not fresher(T_j, i.stamp(s)):  # l.48 | WN23 l.116
@@ -40,14 +40,14 @@ def on_bsub(i: Broker, z: BrokerId, m: Bsub, rules: Rules) -> Reaction:
     i = i.without_entries(s)  # l.49–50 | WN23 l.117–118
     for f in S_j:  # l.51 | WN23 l.120
         i = i.with_entry(f, z, s)  # l.52 | WN23 l.121
-    i = i.heard(s, T_j.t, T_j.h + h + 1)  # l.53 | WN23 l.123
+    i = i.with_stamp(s, T_j.t, T_j.h + h + 1)  # l.53 | WN23 l.123
     forwarded = broadcast(i, z, Bsub(s, S_j, T_j, h + 1))  # l.54–55 | WN23 l.124–125
     i, replayed = send_queued_messages(i, s, z, rules)  # l.56 | WN23 l.127
     return Reaction(i, (*forwarded, *replayed))
 
 
 def on_bquery(i: Broker, z: BrokerId, m: Bquery, rules: Rules) -> Reaction:
-    """When receive BQUERY(s, t, h): lines 57–58."""
+    """Handle BQUERY(s, t, h): reply with BSUB if the local timestamp is fresher (lines 57–58)."""
     if not fresher(i.stamp(m.subscriber), Timestamp(m.t, m.h)):  # l.57 | WN23 l.129
         return Reaction(i)
     return Reaction(i, tuple(send_subscriptions(i, m.subscriber, z, rules)))  # l.58 | WN23 l.130
@@ -56,9 +56,9 @@ def on_bquery(i: Broker, z: BrokerId, m: Bquery, rules: Rules) -> Reaction:
 def send_subscriptions(  # l.59 | WN23 l.132
     i: Broker, s: SubscriberId, z: BrokerId, rules: Rules
 ) -> list[Send]:
-    """Function sendSubscriptions(s, z): lines 59–63.
+    """Function sendSubscriptions(s, z): send all filters of s to z in a BSUB (lines 59–63).
 
-    Reading split-horizon: nothing is said to the next hop of s itself.
+    Under split-horizon = on, nothing is sent if z is the next hop for s.
     """
     if rules.readings.split_horizon == "on" and z in i.next_hops(s):
         return []
@@ -67,9 +67,7 @@ def send_subscriptions(  # l.59 | WN23 l.132
 
 
 def answer_stale(i: Broker, z: Interface, s: SubscriberId, t: int, rules: Rules) -> Reaction:
-    """Reading stale-mig: a neighbour whose MIG or BSUB carries an
-    older t is told better, or not.
-    """
+    """Drop a stale MIG or BSUB; under stale-mig = answer, correct the neighbour with BSUB."""
     if rules.readings.stale_mig == "answer" and t < i.stamp(s).t:
         for b in i.neighbours:
             if b == z:

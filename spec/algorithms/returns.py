@@ -1,8 +1,8 @@
-"""What a broker does with a PUB or REP that was not delivered (TR19 §5: "if an error occurs, the
-broker will store the message as undelivered").
+"""Handling of an undelivered PUB or REP.
 
-Readings return-to (for whom is a PUB that comes back?) and on-return (queued, or sent again at
-once?).  RP16's protocols have no queues: what is not delivered is lost.
+TR19 §5 says only: "if an error occurs, the broker will store the message as undelivered". The
+reading return-to selects the affected subscribers, and on-return chooses between queueing and
+rerouting. The RP16 protocols have no queues and lose the event.
 """
 
 from __future__ import annotations
@@ -15,21 +15,21 @@ from .alg2_replay import on_rep
 
 
 def on_return(i: Broker, y: Interface, m: Message, rules: Rules) -> Reaction:
-    """m, sent to y, comes back."""
+    """Queue or reroute the event in message m, which could not be delivered to y."""
     if not rules.queues or not isinstance(m, Pub | Rep):
         return Reaction(i)
     sends: list[Send] = []
     for s in concerned(i, y, m, rules):
         if rules.readings.on_return == "reroute":
-            i, again = on_rep(i, y, Rep(m.event, s), rules)
-            sends += again
+            i, resent = on_rep(i, y, Rep(m.event, s), rules)
+            sends += resent
         else:
             i = i.enqueued(m.event, s)
     return Reaction(i, tuple(sends))
 
 
 def concerned(i: Broker, y: Interface, m: Pub | Rep, rules: Rules) -> tuple[SubscriberId, ...]:
-    """For whom the message was, each once, in order."""
+    """Return the sorted, distinct subscribers that an undelivered message was meant for."""
     if isinstance(m, Rep):
         return (m.subscriber,)
     if rules.readings.return_to == "original":

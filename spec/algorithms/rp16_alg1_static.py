@@ -1,6 +1,6 @@
 """RP16 Algorithm 1: Simple Routing (lines 1–15).
 
-Nobody moves; entries are (f, z) and name no subscriber.
+There is no mobility; entries are (f, z) and name no subscriber.
 """
 
 from __future__ import annotations
@@ -13,19 +13,19 @@ NOT_MODELLED: dict[str, str] = {}
 
 
 def on_sub(i: Broker, z: Interface, m: Sub, rules: Rules) -> Reaction:  # l.1
-    """When receive SUB(f): lines 1–4."""
+    """Handle SUB(f): store the subscription and flood it (lines 1–4)."""
     i = i.with_entry(m.filter, z, NOBODY)  # l.2
     return Reaction(i, tuple(broadcast(i, z, m)))  # l.3–4
 
 
 def on_uns(i: Broker, z: Interface, m: Uns, rules: Rules) -> Reaction:  # l.5
-    """When receive UNS(f): lines 5–8."""
+    """Handle UNS(f): remove the sender's entry and flood the message (lines 5–8)."""
     i = i.without(Entry(m.filter, z, NOBODY))  # l.6
     return Reaction(i, tuple(broadcast(i, z, m)))  # l.7–8
 
 
 def on_pub(i: Broker, z: Interface, m: Pub, rules: Rules) -> Reaction:  # l.9
-    """When receive PUB(e): lines 9–15."""
+    """Handle PUB(e): forward e along all matching entries (lines 9–15)."""
     X = set()  # l.10
     for f, y, _ in i.routing:
         if y != z:  # l.11

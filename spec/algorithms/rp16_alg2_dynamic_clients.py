@@ -1,6 +1,6 @@
 """RP16 Algorithm 2: Simple Routing with dynamic clients (lines 1–29).
 
-There are no queues: what cannot be sent is lost.
+There are no queues: an undeliverable event is lost.
 """
 
 from __future__ import annotations
@@ -13,21 +13,21 @@ NOT_MODELLED: dict[str, str] = {}
 
 
 def on_sub(i: Broker, z: Interface, m: Sub, rules: Rules) -> Reaction:  # l.1
-    """When receive SUB(f, s): lines 1–5."""
+    """Handle SUB(f, s): store the subscription and flood it (lines 1–5)."""
     if not i.has_entry(m.filter, m.subscriber):  # l.2
         i = i.with_entry(m.filter, z, m.subscriber)  # l.3
     return Reaction(i, tuple(broadcast(i, z, m)))  # l.4–5
 
 
 def on_uns(i: Broker, z: Interface, m: Uns, rules: Rules) -> Reaction:  # l.6
-    """When receive UNS(f, s): lines 6–10."""
+    """Handle UNS(f, s): remove the subscription and flood the message (lines 6–10)."""
     if i.has_entry(m.filter, m.subscriber):  # l.7
         i = i.without_entry(m.filter, m.subscriber)  # l.8
     return Reaction(i, tuple(broadcast(i, z, m)))  # l.9–10
 
 
 def on_pub(i: Broker, z: Interface, m: Pub, rules: Rules) -> Reaction:  # l.11
-    """When receive PUB(e): lines 11–17."""
+    """Handle PUB(e): forward e along all matching entries (lines 11–17)."""
     X = set()  # l.12
     for f, y, _ in i.routing:
         if y != z:  # l.13
@@ -37,9 +37,9 @@ def on_pub(i: Broker, z: Interface, m: Pub, rules: Rules) -> Reaction:  # l.11
 
 
 def on_mig(i: Broker, z: Interface, m: Mig, rules: Rules) -> Reaction:  # l.18
-    """When receive MIG(s, b): lines 18–29.
+    """Handle MIG(s, b): reroute s and notify its old path (lines 18–29).
 
-    Readings mig-stop (line 24) and mig-next-hop (line 26).
+    Readings: mig-stop (line 24) and mig-next-hop (line 26).
     """
     s, sends = m.subscriber, []
     by_table = rules.readings.mig_stop == "routing-table"

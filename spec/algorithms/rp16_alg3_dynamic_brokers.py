@@ -13,14 +13,12 @@ NOT_MODELLED: dict[str, str] = {}
 
 
 def migrate(i: Broker, b_o: BrokerId | None, b_n: BrokerId, rules: Rules) -> Reaction:
-    """RP16 §3.3: the migrating broker connects to b_n and sends BMIG
-    with the subscribers attached to it.
-    """
+    """Send BMIG with the attached subscribers to the new parent b_n (RP16 §3.3)."""
     return Reaction(i, (Send(b_n, BmigModular(i.subscribers, i.me)),))
 
 
 def on_bmig(i: Broker, z: Interface, m: BmigModular, rules: Rules) -> Reaction:  # l.30
-    """When receive BMIG(C_j, b_j): lines 30–39."""
+    """Handle BMIG(C_j, b_j): reroute C_j, and send the table to an adjacent b_j (lines 30–39)."""
     X = set()  # l.31
     sends = []
     for s in m.attached:  # l.32
@@ -33,7 +31,7 @@ def on_bmig(i: Broker, z: Interface, m: BmigModular, rules: Rules) -> Reaction: 
 
 
 def on_btab(i: Broker, z: BrokerId, m: Btab, rules: Rules) -> Reaction:  # l.40
-    """When receive BTAB(R_j) from b_j = z: lines 40–50."""
+    """Handle BTAB(R_j): reconcile the tables and force the branch to migrate (lines 40–50)."""
     sends = []
     for s in i.known():
         if s not in i.subscribers:  # l.41
@@ -41,13 +39,13 @@ def on_btab(i: Broker, z: BrokerId, m: Btab, rules: Rules) -> Reaction:  # l.40
     for f, _, s in m.table:
         if s not in i.subscribers:  # l.43
             i = i.with_entry(f, z, s)  # l.44
-    here, there = {(f, s) for f, _, s in i.routing}, {(f, s) for f, _, s in m.table}
-    sends += [Send(z, Sub(f, s)) for f, s in sorted(here - there)]  # l.45–46
-    sends += [Send(z, Uns(f, s)) for f, s in sorted(there - here)]  # l.47–48
+    local, remote = {(f, s) for f, _, s in i.routing}, {(f, s) for f, _, s in m.table}
+    sends += [Send(z, Sub(f, s)) for f, s in sorted(local - remote)]  # l.45–46
+    sends += [Send(z, Uns(f, s)) for f, s in sorted(remote - local)]  # l.47–48
     sends += broadcast(i, z, Fmig())  # l.49–50
     return Reaction(i, tuple(sends))
 
 
 def on_fmig(i: Broker, z: BrokerId, m: Fmig, rules: Rules) -> Reaction:  # l.51
-    """When receive FMIG: lines 51–52."""
+    """Handle FMIG, a forced migration, by replying with BMIG (lines 51–52)."""
     return Reaction(i, (Send(z, BmigModular(i.subscribers, i.me)),))  # l.52

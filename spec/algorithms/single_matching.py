@@ -1,8 +1,8 @@
-"""Single matching (PF12 §4.2), reading matching = first-broker: the publisher's broker matches an
-event, and the others route it by the names of the subscribers.
+"""Single matching (PF12 §4.2), selected by the reading matching = first-broker.
 
-Every PUB names all of them, so that a broker sends an event to the neighbours to which it would
-send it if it matched.  Only a SUB or UNS that is still under way makes a difference.
+Only the publisher's broker matches an event. Every PUB lists all matching subscribers, and the
+other brokers route by that list. The result differs from matching at every broker only while a SUB
+or UNS is in flight.
 """
 
 from __future__ import annotations
@@ -17,9 +17,7 @@ NOT_MODELLED: dict[str, str] = {}
 
 
 def on_pub(i: Broker, z: Interface, m: Pub, rules: Rules) -> Reaction:
-    """When receive PUB(e) from a publisher, or PUB(e, S) from a broker: TR19 Alg. 1 l.11–21 with
-    s ∈ S in place of f(e).
-    """
+    """Handle PUB(e) or PUB(e, S) as in TR19 Alg. 1 lines 11–21, with s ∈ S in place of f(e)."""
     e, sends = m.event, []
     S = m.matched or matching(i, m, rules)
     for y in sorted({y for _, y, s in i.routing if s in S and y != z}):
@@ -33,5 +31,5 @@ def on_pub(i: Broker, z: Interface, m: Pub, rules: Rules) -> Reaction:
 
 
 def matching(i: Broker, m: Pub, rules: Rules) -> tuple[SubscriberId, ...]:
-    """{s : ∃ (f, _, s) ∈ R_i: f(e)}, in order."""
+    """Return the sorted subscribers with a routing entry that matches the event."""
     return tuple(sorted({s for f, _, s in i.routing if rules.matches(f, m.event)}))

@@ -1,10 +1,9 @@
-"""The invariant of mft-pubsub-r, which is that of the arrow protocol (Raymond; Demmer and Herlihy):
-one end of each link points over it.
+"""The arrow invariant (Raymond; Demmer and Herlihy), as it applies to mft-pubsub-r.
 
-For a link between j, its joiner, and h, its host, and a subscriber whose filters both know,
-exactly one of these is there: the next hop of j, the next hop of h, a TURN on the link, a BMIG that
-lists s in C, a claim of j.  What h claims does not count: j, who knows s, ignores it, since a claim
-of its own, or the BMIG, was on its way before.
+For each link and each subscriber s whose filters both ends know, exactly one of these exists: a
+next hop of either end across the link, a TURN in flight, a BMIG that lists s in C, or a claim by
+the joiner. The host's claims do not count: a joiner that knows s ignores them, because its own
+claim or BMIG was sent earlier.
 """
 
 from __future__ import annotations
@@ -26,45 +25,46 @@ from .state import JOINER, ArrowBroker
 
 
 def arrow(
-    i: ArrowBroker, j: ArrowBroker, there: Sequence[Message], back: Sequence[Message]
+    i: ArrowBroker, j: ArrowBroker, forward: Sequence[Message], backward: Sequence[Message]
 ) -> Violation | None:
-    """Of a link that both ends take for up, with what is on its way there and back: for
-    each s known to both one end points over it, or will.
+    """Check the invariant on the link between i and j, if both ends consider it up.
+
+    `forward` holds the messages in flight from i to j, and `backward` those from j to i.
     """
     if j.me not in i.neighbours or i.me not in j.neighbours:
         return None
     for s in i.numbered():
         if j.number(s) > 0:
-            pointing = [
-                f"{one.me} → {other.me}"
-                for one, other in ((i, j), (j, i))
-                if one.direction(s) == other.me
+            arrows = [
+                f"{source.me} → {target.me}"
+                for source, target in ((i, j), (j, i))
+                if source.direction(s) == target.me
             ]
-            pointing += [name for m in there if (name := reversal(m, s, i.role(j.me) == JOINER))]
-            pointing += [name for m in back if (name := reversal(m, s, j.role(i.me) == JOINER))]
-            if len(pointing) != 1:
-                where = (
+            arrows += [name for m in forward if (name := reversal(m, s, i.role(j.me) == JOINER))]
+            arrows += [name for m in backward if (name := reversal(m, s, j.role(i.me) == JOINER))]
+            if len(arrows) != 1:
+                details = (
                     ("link", f"{i.me}–{j.me}"),
                     ("subscriber", str(s)),
-                    ("found", ", ".join(pointing) or "nothing"),
+                    ("found", ", ".join(arrows) or "nothing"),
                 )
                 return Violation(
-                    "one end of each link points over it, or one reversal is on its way", where
+                    "one end of each link points over it, or one reversal is on its way", details
                 )
     return None
 
 
-def reversal(m: Message, s: SubscriberId, of_joiner: bool) -> str | None:
-    """What makes the receiver of m, which knows s, point back over the link
-    that it comes by; None where nothing does.
-    """
+def reversal(m: Message, s: SubscriberId, from_joiner: bool) -> str | None:
+    """Describe m if it makes a receiver that knows s point at the sender; otherwise return None."""
     match m:
-        case Turn(turned) if any(one == s for one, _ in turned):
+        case Turn(turned) if any(listed == s for listed, _ in turned):
             return "a TURN"
         case BmigOnce(children, _) if any(child == s for child, _ in children):
             return "a BMIG"
-        case SubSince(_, whose, _, 0) | UnsSince(_, whose, _, 0) if whose == s and of_joiner:
+        case SubSince(_, subscriber, _, 0) | UnsSince(_, subscriber, _, 0) if (
+            subscriber == s and from_joiner
+        ):
             return "a claim"
-        case BsubClaim(whose, _, _, True) if whose == s and of_joiner:
+        case BsubClaim(subscriber, _, _, True) if subscriber == s and from_joiner:
             return "a claim"
     return None

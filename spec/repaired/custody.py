@@ -1,9 +1,9 @@
-"""Custody, a layer of mft-pubsub-r for brokers that crash and forget (reading custody).
+"""Custody: an optional layer of mft-pubsub-r that tolerates crashes with loss of state.
 
-A broker keeps (e, s, from, to) of what it sends or queues until it hears that s has it: s says
-GOT(e) to its broker, and DONE(e, s) goes back hop by hop.  When the link to `to` falls, the event
-comes back and is routed again; a subscriber throws away what it has.  What the publisher's broker
-alone holds is gone with it.
+A broker records (e, s, from, to) for each event that it sends or queues, until s acknowledges it: s
+sends GOT(e) to its broker, and DONE(e, s) travels back hop by hop. If the link to `to` goes down,
+the event is routed again, and subscribers discard duplicates. An event held only by the publisher's
+broker is still lost when that broker crashes.
 """
 
 from __future__ import annotations
@@ -17,61 +17,63 @@ from roamcheck.spec.state import Send
 from .state import ArrowBroker, Kept
 
 
-def on(rules: Rules) -> bool:
-    """The layer is there."""
+def is_enabled(rules: Rules) -> bool:
     return rules.readings.custody == "on"
 
 
 def hold(i: ArrowBroker, e: EventId, s: SubscriberId, z: Interface, y: Interface) -> ArrowBroker:
-    """e for s, which came from z, goes to y, or waits where y is LOST."""
+    """Record that event e for s came from z and goes to y, or is queued if y is LOST."""
     return replace(i, custody=tuple(sorted({*i.custody, Kept(e, s, z, y)})))
 
 
-def passed_on(
+def redirect(
     i: ArrowBroker, e: EventId, s: SubscriberId, x: Interface, y: Interface
 ) -> ArrowBroker:
-    """e for s, which had gone to x or waited there, goes to y."""
+    """Change the destination of the custody records of (e, s) from x to y."""
     moved = {
-        replaced(kept, y) if (kept.event, kept.subscriber, kept.to) == (e, s, x) else kept
-        for kept in i.custody
+        with_destination(record, y)
+        if (record.event, record.subscriber, record.to) == (e, s, x)
+        else record
+        for record in i.custody
     }
     return replace(i, custody=tuple(sorted(moved)))
 
 
-def replaced(kept: Kept, y: Interface) -> Kept:
-    """The same, gone to y."""
-    return kept._replace(to=y)
+def with_destination(record: Kept, y: Interface) -> Kept:
+    return record._replace(to=y)
 
 
-def is_with(i: ArrowBroker, e: EventId, s: SubscriberId, y: Interface) -> bool:
-    """e for s has gone to y and is not done."""
-    return any((kept.event, kept.subscriber, kept.to) == (e, s, y) for kept in i.custody)
+def is_pending(i: ArrowBroker, e: EventId, s: SubscriberId, y: Interface) -> bool:
+    """Return whether event e for s was sent to y and is still unacknowledged."""
+    return any((record.event, record.subscriber, record.to) == (e, s, y) for record in i.custody)
 
 
-def settle(i: ArrowBroker, e: EventId, s: SubscriberId) -> Reaction:
-    """s has e: whoever e came from is told, and it is kept no longer, queued or not."""
-    mine = [kept for kept in i.custody if (kept.event, kept.subscriber) == (e, s)]
-    i = replace(i, custody=tuple(kept for kept in i.custody if kept not in mine))
+def release(i: ArrowBroker, e: EventId, s: SubscriberId) -> Reaction:
+    """Drop the records and queued copies of an event that s has received, and send DONE
+    upstream.
+    """
+    released = [record for record in i.custody if (record.event, record.subscriber) == (e, s)]
+    i = replace(i, custody=tuple(record for record in i.custody if record not in released))
     i = i.with_queue(s, (other for other in i.queue(s) if other != e))
-    back = sorted({kept.sender for kept in mine} & set(i.neighbours))
-    return Reaction(i, tuple(Send(z, Done(e, s)) for z in back))
+    upstream = sorted({record.sender for record in released} & set(i.neighbours))
+    return Reaction(i, tuple(Send(z, Done(e, s)) for z in upstream))
 
 
 def on_got(i: ArrowBroker, s: SubscriberId, m: Message, rules: Rules) -> Reaction:
-    """When receive GOT(e) from s."""
-    return settle(i, m.event, s)  # type: ignore[union-attr]
+    """Handle GOT(e), a subscriber's acknowledgement."""
+    return release(i, m.event, s)  # type: ignore[union-attr]
 
 
 def on_done(i: ArrowBroker, z: Interface, m: Done, rules: Rules) -> Reaction:
-    """When receive DONE(e, s) from z."""
-    return settle(i, m.event, m.subscriber)
+    """Handle DONE(e, s), an acknowledgement relayed by a broker."""
+    return release(i, m.event, m.subscriber)
 
 
-def comes_back(i: ArrowBroker, y: Interface) -> tuple[PubFor, ...]:
-    """What i has sent to y and is not done, now that the link has fallen."""
+def pending_messages(i: ArrowBroker, y: Interface) -> tuple[PubFor, ...]:
+    """Return the unacknowledged events sent to y, to be rerouted when that link goes down."""
     return tuple(
         PubFor(e, (s,))
         for e, s in dict.fromkeys(
-            (kept.event, kept.subscriber) for kept in i.custody if kept.to == y
+            (record.event, record.subscriber) for record in i.custody if record.to == y
         )
     )

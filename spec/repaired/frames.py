@@ -1,11 +1,9 @@
-"""Acknowledged links, a layer below mft-pubsub-r for a radio that loses messages unseen (reading
-acknowledged-links).
+"""Acknowledged links: an optional go-back-N layer that protects mft-pubsub-r from silent loss.
 
-On every link, to clients too, frames are numbered, acknowledged and sent again when the timer
-runs out: go-back-n, from 1 whenever the link comes up.  What was sent and not acknowledged when the
-link falls comes back, though it may have arrived; so a subscriber throws away what it has. The
-timer runs out only when nothing of its link is under way, which is so only after a loss: `due` says
-that there was one.
+Frames on every link, including client links, are numbered from 1 each time the link comes up. When
+it goes down, unacknowledged messages are returned even if they did arrive, so subscribers discard
+duplicates. The retransmission timer fires only when nothing is in flight on its link. That implies
+a loss, which `Line.due` records.
 """
 
 from __future__ import annotations
@@ -19,25 +17,23 @@ from roamcheck.spec.state import Publisher, Subscriber
 
 @dataclass(frozen=True, slots=True)
 class Line:
-    """One end of a link."""
+    """The go-back-N state of one end of a link."""
 
     first: int = 1  # the number of the oldest message that is not acknowledged
     unacknowledged: tuple[Message, ...] = ()  # oldest first
-    expected: int = 1  # the number of the next frame to be taken
-    due: bool = False  # something was lost: the timer will run out
+    expected: int = 1  # the number of the next frame to accept
+    due: bool = False  # a frame or ACK was lost, so the timer will fire
 
     def frames(self) -> tuple[Frame, ...]:
-        """All that is not acknowledged."""
+        """Return the unacknowledged frames, oldest first."""
         return tuple(Frame(n, m) for n, m in enumerate(self.unacknowledged, self.first))
 
 
 FRESH = Line()
 
 
-class Taken(NamedTuple):
-    """What comes of a frame: the acknowledgement, and the message
-    unless the frame is thrown away.
-    """
+class Receipt(NamedTuple):
+    """The result of receiving a frame. `message` is None if the frame was discarded."""
 
     line: Line
     ack: Ack
@@ -45,33 +41,29 @@ class Taken(NamedTuple):
 
 
 def send(line: Line, m: Message) -> tuple[Line, Frame]:
-    """m is sent, and kept until it is acknowledged."""
+    """Wrap m in the next frame, and keep it until it is acknowledged."""
     line = replace(line, unacknowledged=(*line.unacknowledged, m))
     return line, line.frames()[-1]
 
 
-def take(line: Line, frame: Frame) -> Taken:
-    """A frame arrives: out of turn it is thrown away, and what has been
-    taken is acknowledged in any case.
-    """
+def receive(line: Line, frame: Frame) -> Receipt:
+    """Accept the frame if it is next in sequence. Always acknowledge cumulatively."""
     if frame.number != line.expected:
-        return Taken(line, Ack(line.expected), None)
+        return Receipt(line, Ack(line.expected), None)
     line = replace(line, expected=line.expected + 1)
-    return Taken(line, Ack(line.expected), frame.message)
+    return Receipt(line, Ack(line.expected), frame.message)
 
 
-def acknowledged(line: Line, ack: Ack) -> Line:
-    """All before the number of the acknowledgement has arrived."""
-    done = max(0, ack.number - line.first)
-    rest = line.unacknowledged[done:]
-    return replace(line, first=line.first + done, unacknowledged=rest, due=line.due and bool(rest))
+def apply_ack(line: Line, ack: Ack) -> Line:
+    """Discard the messages that a cumulative acknowledgement covers."""
+    count = max(0, ack.number - line.first)
+    rest = line.unacknowledged[count:]
+    return replace(line, first=line.first + count, unacknowledged=rest, due=line.due and bool(rest))
 
 
 @dataclass(frozen=True, slots=True)
 class LayeredSubscriber(Subscriber):
-    """A subscriber over a layer: its end of the link to its broker, and
-    what it has, which it does not take twice.
-    """
+    """A subscriber with link-layer state and, in `has`, the events used to detect duplicates."""
 
     line: Line = FRESH
     has: tuple[EventId, ...] = ()  # in order of arrival
@@ -79,6 +71,6 @@ class LayeredSubscriber(Subscriber):
 
 @dataclass(frozen=True, slots=True)
 class LayeredPublisher(Publisher):
-    """A publisher over a layer: its end of the link to its broker."""
+    """A publisher with link-layer state."""
 
     line: Line = FRESH

@@ -1,6 +1,4 @@
-"""The local state of a broker of mft-pubsub-r: one next hop per subscriber, kept
-apart from its filters, and who opened which link.
-"""
+"""The broker state of mft-pubsub-r, which stores next hops separately from filters."""
 
 from __future__ import annotations
 
@@ -28,7 +26,7 @@ JOINER, HOST = "joiner", "host"
 
 
 class Kept(NamedTuple):
-    """(e, s, from, to) in custody: `to` is LOST while e is queued."""
+    """A custody record (e, s, from, to). `to` is LOST while the event is queued."""
 
     event: EventId
     subscriber: SubscriberId
@@ -38,22 +36,21 @@ class Kept(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ArrowBroker(Broker):
-    """The local state of broker b_i.
+    """The local state of broker b_i in mft-pubsub-r.
 
-    R_i is {(f, P_i(s), s) : f ∈ F_i(s)} at any time; T_i(s) is a number, shown with the hop count
-    1.
+    R_i always equals {(f, P_i(s), s) : f ∈ F_i(s)}, for next hops P_i and filters F_i. T_i(s) is a
+    version number, stored with a constant hop count of 1.
     """
 
-    # P_i: a neighbour, s or LOST, for each s that i has heard of
+    # P_i: the next hop (a neighbour, s or LOST) of each known subscriber s
     directions: tuple[tuple[SubscriberId, Interface], ...] = ()
-    # A_i, where P_i(s) = s: the number of the message with which s came; its first one, 1, is not
-    # noted.
+    # A_i, where P_i(s) = s: the sequence number with which s attached; omitted if it is 1
     came: tuple[tuple[SubscriberId, int], ...] = field(default=(), metadata={"seldom": True})
-    # for each greeted neighbour: JOINER, i opened the link, or HOST, it was opened to i
+    # this broker's role on each link after the BMIG handshake: JOINER if it opened it, else HOST
     greeted: tuple[tuple[BrokerId, str], ...] = ()
     # acknowledged-links: i's end of each link that is in use
     lines: tuple[tuple[Interface, Line], ...] = ()
-    custody: tuple[Kept, ...] = ()  # custody: what i has sent or queued and is not done
+    custody: tuple[Kept, ...] = ()  # events sent or queued, and not yet acknowledged
 
     @classmethod
     def fresh(
@@ -64,88 +61,86 @@ class ArrowBroker(Broker):
         publishers: tuple[PublisherId, ...],
         parent: BrokerId | None,
     ) -> Self:
-        """b_i as it starts: every link greeted, the child its joiner."""
+        """Return an empty broker with all handshakes complete; the child is each link's joiner."""
         roles = tuple((n, JOINER if n == parent else HOST) for n in neighbours)
         return cls(me, neighbours, subscribers, publishers, greeted=roles)
 
     # ---- P_i -------------------------------------------------------------------------------------
 
     def direction(self, s: SubscriberId) -> Interface | None:
-        """P_i(s); None for a subscriber never heard of."""
+        """Return the next hop P_i(s), or None for an unknown subscriber."""
         for subscriber, z in self.directions:
             if subscriber == s:
                 return z
         return None
 
-    def directed(self, s: SubscriberId, z: Interface, t: int = 1) -> Self:
-        """P_i(s) ← z; if z = s, A_i(s) ← t."""
+    def with_direction(self, s: SubscriberId, z: Interface, t: int = 1) -> Self:
+        """Set the next hop P_i(s) ← z and, if z = s, the attachment number A_i(s) ← t."""
         directions = tuple(sorted((*(item for item in self.directions if item[0] != s), (s, z))))
-        came = tuple(item for item in self.came if item[0] != s)
+        arrivals = tuple(item for item in self.came if item[0] != s)
         if z == s and t > 1:
-            came = tuple(sorted((*came, (s, t)), key=lambda item: item[0]))
+            arrivals = tuple(sorted((*arrivals, (s, t)), key=lambda item: item[0]))
         return replace(
             self,
             directions=directions,
-            came=came,
-            routing=_table((s, self.filters(s), z), self.routing),
+            came=arrivals,
+            routing=_replace_entries((s, self.filters(s), z), self.routing),
         )
 
     def arrival(self, s: SubscriberId) -> int:
-        """A_i(s)."""
+        """Return A_i(s), the sequence number with which s attached here."""
         return next((t for subscriber, t in self.came if subscriber == s), 1)
 
     def rerouted(self, s: SubscriberId, z: Interface) -> Self:
-        """The same, by the name that it has in the papers: replace
-        (_, _, s) with (_, z, s) in R_i.
-        """
-        return self.directed(s, z)
+        """Make z the next hop for s, in both P_i and R_i."""
+        return self.with_direction(s, z)
 
-    def forgotten(self, s: SubscriberId) -> Self:
-        """i has no next hop for s any more, as if it had never heard of it."""
+    def without_direction(self, s: SubscriberId) -> Self:
+        """Remove the next hop for s, as if the subscriber were unknown."""
         return replace(self, directions=tuple(item for item in self.directions if item[0] != s))
 
     def is_home(self, s: SubscriberId) -> bool:
-        """s is here: P_i(s) = s and s ∈ C_i."""
+        """Return whether s is attached here and routed directly: P_i(s) = s and s ∈ C_i."""
         return self.direction(s) == s and s in self.subscribers
 
     # ---- F_i, T_i --------------------------------------------------------------------------------
 
     def with_entry(self, f: FilterId, z: Interface, s: SubscriberId = NOBODY) -> Self:
-        """F_i(s) ← F_i(s) ∪ {f}, P_i(s) ← z."""
-        return self.directed(s, z).with_filters(s, (*self.filters(s), f))
+        """Add filter f to s, and make z its next hop."""
+        return self.with_direction(s, z).with_filters(s, (*self.filters(s), f))
 
     def with_filters(self, s: SubscriberId, filters: Iterable[FilterId]) -> Self:
-        """F_i(s) ← filters, of an s that i has heard of."""
+        """Replace the filters of s, which must have a next hop."""
         z = self.direction(s)
         assert z is not None
-        return replace(self, routing=_table((s, tuple(filters), z), self.routing))
+        return replace(self, routing=_replace_entries((s, tuple(filters), z), self.routing))
 
-    def heard(self, s: SubscriberId, t: int, h: int = 1) -> Self:
-        """T_i(s) ← t; no hops are counted."""
+    def with_stamp(self, s: SubscriberId, t: int, h: int = 1) -> Self:
+        """Set the filter version T_i(s) ← t. The hop count is ignored."""
         others = (item for item in self.timestamps if item[0] != s)
         return replace(self, timestamps=tuple(sorted((*others, (s, Timestamp(t, 1))))))
 
     def number(self, s: SubscriberId) -> int:
-        """T_i(s): the number of the message that made F_i(s); 0 while i has none."""
+        """Return T_i(s), the version of the filters of s, or 0 if they are unknown."""
         return self.stamp(s).t
 
     def numbered(self) -> tuple[SubscriberId, ...]:
-        """{s : T_i(s) > 0}, in order."""
+        """Return the sorted subscribers whose filters are known."""
         return tuple(s for s, stamp in self.timestamps if stamp.t > 0)
 
     # ---- N_i -------------------------------------------------------------------------------------
 
     def role(self, z: Interface) -> str | None:
-        """What i is on the link to z: JOINER, HOST, or None before they have greeted."""
+        """Return JOINER or HOST for the link to z, or None before the BMIG handshake."""
         return next((role for b, role in self.greeted if b == z), None)
 
-    def greeting(self, z: BrokerId, role: str) -> Self:
-        """The link to z is greeted."""
+    def with_role(self, z: BrokerId, role: str) -> Self:
+        """Record that the BMIG handshake with z is complete, with this broker in `role`."""
         others = (item for item in self.greeted if item[0] != z)
         return replace(self, greeted=tuple(sorted((*others, (z, role)))))
 
     def unlinked(self, z: Interface) -> Self:
-        """The link to z, broker or client, is down."""
+        """Remove the link to z, including its role and its link-layer state."""
         return replace(
             self,
             neighbours=tuple(b for b in self.neighbours if b != z),
@@ -159,16 +154,16 @@ class ArrowBroker(Broker):
     # ---- layers ----------------------------------------------------------------------------------
 
     def line(self, z: Interface) -> Line:
-        """i's end of the acknowledged link to z."""
+        """Return this broker's end of the acknowledged link to z."""
         return next((line for other, line in self.lines if other == z), FRESH)
 
-    def untaken(self, other: ArrowBroker) -> tuple[Message, ...]:
-        """What i has sent to another broker and that has not taken yet."""
+    def unreceived_by(self, other: ArrowBroker) -> tuple[Message, ...]:
+        """Return the messages sent to `other` that it has not accepted yet."""
         line = self.line(other.me)
         return line.unacknowledged[other.line(self.me).expected - line.first :]
 
     def with_line(self, z: Interface, line: Line) -> Self:
-        """The same, changed."""
+        """Replace this broker's end of the acknowledged link to z."""
         return replace(
             self,
             lines=tuple(
@@ -180,10 +175,10 @@ class ArrowBroker(Broker):
         )
 
 
-def _table(
-    of: tuple[SubscriberId, Iterable[FilterId], Interface], routing: tuple[Entry, ...]
+def _replace_entries(
+    subscription: tuple[SubscriberId, Iterable[FilterId], Interface], routing: tuple[Entry, ...]
 ) -> tuple[Entry, ...]:
-    """R_i with the entries of one subscriber replaced by these filters, all by one next hop."""
-    s, filters, z = of
+    """Replace a subscriber's entries in `routing`, given as (subscriber, filters, next hop)."""
+    s, filters, z = subscription
     others = (entry for entry in routing if entry.subscriber != s)
     return tuple(sorted((*others, *(Entry(f, z, s) for f in set(filters)))))

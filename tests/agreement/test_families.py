@@ -30,7 +30,7 @@ FAMILIES = [
 def fails(scenario, readings):
     verdicts = check(load(scenario, readings=readings, world="ideal")).verdicts
     return any(
-        isinstance(verdict, Violated) and PROPERTIES[name].decisive
+        isinstance(verdict, Violated) and PROPERTIES[name].required
         for name, verdict in verdicts.items()
     )
 

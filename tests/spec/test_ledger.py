@@ -8,7 +8,12 @@ from collections import Counter
 
 import pytest
 
-from roamcheck.checker.pubsub.coverage.instrumentation import Printed, claims, source, tags
+from roamcheck.checker.pubsub.coverage.instrumentation import (
+    LineRange,
+    source,
+    tags,
+    transcribed_ranges,
+)
 from roamcheck.spec.protocols import ALGORITHMS
 
 PRINTED = {  # the algorithms as printed, with their first and last line
@@ -32,11 +37,15 @@ PRINTED = {  # the algorithms as printed, with their first and last line
     "MFTR Alg. 3": (33, 71),
     "MFTR Alg. 4": (72, 96),
 }
-MODULES = {claim.algorithm: (module, claim) for module in ALGORITHMS for claim in claims(module)}
+MODULES = {
+    claim.algorithm: (module, claim)
+    for module in ALGORITHMS
+    for claim in transcribed_ranges(module)
+}
 EXCUSE = re.compile(r"(?:(WN23) )?(\d+)(?:–(\d+))?")
 
 
-def tagged(module: str, claim: Printed) -> list[int]:
+def tagged(module: str, claim: LineRange) -> list[int]:
     """The lines of the claim that tags stand for, once for each tag."""
     return [
         line
@@ -47,13 +56,13 @@ def tagged(module: str, claim: Printed) -> list[int]:
     ]
 
 
-def excused(module: str, claim: Printed) -> list[int]:
+def excused(module: str, claim: LineRange) -> list[int]:
     """The lines of the claim that are listed as not modelled."""
     lines: list[int] = []
     for key in ALGORITHMS[module].NOT_MODELLED:
         match = EXCUSE.fullmatch(key)
         assert match, key
-        if (match[1] or claims(module)[0].paper) == claim.paper:
+        if (match[1] or transcribed_ranges(module)[0].paper) == claim.paper:
             lines += range(int(match[2]), int(match[3] or match[2]) + 1)
     return lines
 
@@ -81,7 +90,7 @@ def test_every_excuse_has_a_reason() -> None:
 
 
 def test_what_the_papers_only_describe_bears_no_tag() -> None:
-    assert [module for module in ALGORITHMS if not claims(module)] == [
+    assert [module for module in ALGORITHMS if not transcribed_ranges(module)] == [
         "single_matching",
         "clients",
         "returns",

@@ -16,7 +16,7 @@ from roamcheck.spec.errors import UsageError
 from roamcheck.spec.messages import LOST, Ack, Done, Frame, Pub, PubFor
 from roamcheck.spec.readings import REPAIRED
 from roamcheck.spec.repaired import custody, frames
-from roamcheck.spec.repaired.frames import FRESH, Line, Taken, acknowledged, send, take
+from roamcheck.spec.repaired.frames import FRESH, Line, Receipt, apply_ack, receive, send
 from roamcheck.spec.repaired.state import ArrowBroker, Kept
 from roamcheck.spec.state import Send
 from support.ideal_world import ideal_config
@@ -62,20 +62,20 @@ def test_frames_are_numbered_and_kept_until_an_acknowledgement_goes_beyond_them(
     line, second = send(line, TWO)
     assert (first, second) == (Frame(1, ONE), Frame(2, TWO))
     assert line.frames() == (first, second)
-    line = acknowledged(replace(line, due=True), Ack(2))
+    line = apply_ack(replace(line, due=True), Ack(2))
     assert (line.frames(), line.due) == ((second,), True)
-    assert acknowledged(line, Ack(1)) == line  # an old one says nothing new
-    line = acknowledged(line, Ack(3))
+    assert apply_ack(line, Ack(1)) == line  # an old one says nothing new
+    line = apply_ack(line, Ack(3))
     assert (line.frames(), line.due) == ((), False)
     assert send(line, THREE)[1] == Frame(3, THREE)
 
 
 def test_a_frame_out_of_turn_is_thrown_away_and_what_has_been_taken_is_acknowledged() -> None:
-    taken = take(FRESH, Frame(2, TWO))
+    taken = receive(FRESH, Frame(2, TWO))
     assert taken == (FRESH, Ack(1), None)
-    taken = take(FRESH, Frame(1, ONE))
+    taken = receive(FRESH, Frame(1, ONE))
     assert taken == (replace(FRESH, expected=2), Ack(2), ONE)
-    assert take(taken.line, Frame(1, ONE)) == (taken.line, Ack(2), None)  # again
+    assert receive(taken.line, Frame(1, ONE)) == (taken.line, Ack(2), None)  # again
 
 
 # ---- custody -------------------------------------------------------------------------------------
@@ -85,14 +85,14 @@ def test_what_is_in_custody_moves_on_comes_back_and_is_settled_towards_where_it_
     i = custody.hold(ArrowBroker("b1", ("b2", "b3"), (), ()), "e1", "s1", "b2", LOST).enqueued(
         "e1", "s1"
     )  # type: ignore[arg-type]
-    assert custody.comes_back(i, "b3") == ()  # type: ignore[arg-type]
-    i = custody.passed_on(i, "e1", "s1", LOST, "b3")  # type: ignore[arg-type]
+    assert custody.pending_messages(i, "b3") == ()  # type: ignore[arg-type]
+    i = custody.redirect(i, "e1", "s1", LOST, "b3")  # type: ignore[arg-type]
     assert i.custody == (Kept("e1", "s1", "b2", "b3"),)  # type: ignore[arg-type]
-    assert custody.comes_back(i, "b3") == (PubFor("e1", ("s1",)),)  # type: ignore[arg-type]
-    settled = custody.settle(i, "e1", "s1")  # type: ignore[arg-type]
+    assert custody.pending_messages(i, "b3") == (PubFor("e1", ("s1",)),)  # type: ignore[arg-type]
+    settled = custody.release(i, "e1", "s1")  # type: ignore[arg-type]
     assert settled.sends == (Send("b2", Done("e1", "s1")),)  # type: ignore[arg-type]
     assert (settled.broker.queues, settled.broker.custody) == ((), ())  # type: ignore[attr-defined]
-    assert custody.settle(i.unlinked("b2"), "e1", "s1").sends == ()  # type: ignore[arg-type]
+    assert custody.release(i.unlinked("b2"), "e1", "s1").sends == ()  # type: ignore[arg-type]
 
 
 # ---- what they are for ---------------------------------------------------------------------------
@@ -137,10 +137,12 @@ def test_a_timer_may_run_out_too_early(scenario: str, repeats: int) -> None:
 
 @pytest.mark.integration
 def test_what_is_repeated_is_told_by_its_number_alone(monkeypatch: pytest.MonkeyPatch) -> None:
-    def credulous(line: Line, frame: Frame) -> Taken:
-        return Taken(replace(line, expected=frame.number + 1), Ack(frame.number + 1), frame.message)
+    def credulous(line: Line, frame: Frame) -> Receipt:
+        return Receipt(
+            replace(line, expected=frame.number + 1), Ack(frame.number + 1), frame.message
+        )
 
-    monkeypatch.setattr(frames, "take", credulous)
+    monkeypatch.setattr(frames, "receive", credulous)
     assert not violated(asked("client-there-and-back", "acknowledged-links"))
     assert violated(asked("client-there-and-back", "acknowledged-links", repeats=1)) == {"arrow"}
 

@@ -20,9 +20,9 @@ FILTERS, LINKS = "mftr_alg3_filters", "mftr_alg4_links"
 
 KEEP_FAILED_HOP: Edit = (TURNS, "if y == z:  # l.19", "if False:  # l.19")
 # Without base numbers or a lasting next hop, filters can arrive for an unknown subscriber.
-REGISTER = "i = i.directed(s, i.direction(s) or LOST); "
+REGISTER = "i = i.with_direction(s, i.direction(s) or LOST); "
 REGISTER_UNKNOWN: tuple[Edit, ...] = (
-    (FILTERS, "i = changed(i, m)", f"{REGISTER}i = changed(i, m)"),
+    (FILTERS, "i = apply_change(i, m)", f"{REGISTER}i = apply_change(i, m)"),
     (FILTERS, "i = i.with_filters(s, m.filters)", f"{REGISTER}i = i.with_filters(s, m.filters)"),
 )
 
@@ -39,7 +39,7 @@ EDITS: dict[str, tuple[Edit, ...]] = {
     "fallen-is-lost": (KEEP_FAILED_HOP,),
     "greet-first": ((FILTERS, "greeted(i)", "i.neighbours"),),
     "lost-in-o": (KEEP_FAILED_HOP, (LINKS, "y is None or not i.is_up(y)", "y == b_o")),
-    "o-to-host": ((LINKS, "i.directed(s, b_n)", "i"),),
+    "o-to-host": ((LINKS, "i.with_direction(s, b_n)", "i"),),
     "host-claims": ((LINKS, "s not in named", "False"),),
     "host-accepts": (
         (TURNS, "import JOINER", "import HOST, JOINER"),
@@ -47,7 +47,7 @@ EDITS: dict[str, tuple[Edit, ...]] = {
     ),
     "joiner-ignores": ((TURNS, "i.role(z) == JOINER", "False"),),
     "bmig-notes": (
-        (FILTERS, "i.directed(s, LOST)", "i.directed(s, z)"),
+        (FILTERS, "i.with_direction(s, LOST)", "i.with_direction(s, z)"),
         (LINKS, "i.direction(s) is None", "False"),
     ),
     "reroot-is-nothing": (),  # changes the overlay's steps (`model/pubsub/moves.py`)
@@ -58,7 +58,7 @@ EDITS: dict[str, tuple[Edit, ...]] = {
         (
             FILTERS,
             "NOT_MODELLED:",
-            "drop = lambda i, s: i if i.filters(s) else i.forgotten(s); NOT_MODELLED:",
+            "drop = lambda i, s: i if i.filters(s) else i.without_direction(s); NOT_MODELLED:",
         ),
     ),
     "base-number": (*REGISTER_UNKNOWN, (FILTERS, "m.base != i.number(s)", "False")),

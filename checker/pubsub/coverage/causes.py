@@ -1,7 +1,4 @@
-"""What counterexamples have in common: the printed lines that their steps pass.
-
-Those of one cause go wrong by the same lines.
-"""
+"""Group counterexamples by the lines of the papers' algorithms that they execute."""
 
 from __future__ import annotations
 
@@ -13,16 +10,14 @@ from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import Disabled, Model, State, Step, fire, step_input
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
-from .line_tags import Lines, Passed, claimed, describe, executed, in_margin
+from .line_tags import Lines, SourceLine, describe, executable_tags, executed, select_numbering
 
-MOST = 1 << 16  # reactions whose lines are remembered
+MAX_CACHED_STEPS = 1 << 16
 
 
 @dataclass(frozen=True, slots=True)
 class Cause:
-    """Of a violation: the protocol, the property, the conjunct that failed,
-    and the lines passed on the way there.
-    """
+    """A violation's signature: protocol, property, failed conjunct and executed lines."""
 
     protocol: str
     property: str
@@ -34,52 +29,53 @@ class Cause:
 
 
 class CauseFinder:
-    """Remembers which lines a reaction passes, so that scenarios that
-    share their names are told quickly.
-    """
+    """Computes causes, caching each step's lines across scenarios that use the same names."""
 
     def __init__(self) -> None:
-        self.known: dict[Any, tuple[Passed, ...]] = {}
+        self.cache: dict[Any, tuple[SourceLine, ...]] = {}
 
     def cause(
         self,
-        question: ScenarioConfig,
+        config: ScenarioConfig,
         model: Model,
         name: str,
-        found: Counterexample,
+        counterexample: Counterexample,
         printed: bool = True,
     ) -> Cause:
-        """The cause of one violation; without lines where the algorithms are not as `printed`."""
+        """Return the cause of a violation. Pass `printed=False` for mutants, to omit the lines."""
         if not printed:
-            return Cause(question.protocol, name, found.violation.conjunct, ())
-        passed: set[Passed] = set()
-        state = model.initial_states[found.initial]
-        for index in found.steps:
+            return Cause(config.protocol, name, counterexample.violation.conjunct, ())
+        covered: set[SourceLine] = set()
+        state = model.initial_states[counterexample.initial]
+        for index in counterexample.steps:
             step = model.steps[index]
-            passed.update(self.lines(question, step, state))
+            covered.update(self.lines(config, step, state))
             after = fire(model, step, state)
             assert not isinstance(after, Disabled), "an engine's counterexample fires"
             state = after
         margin, numbers = (
-            KNOWN_PROTOCOLS[question.protocol].margin,
+            KNOWN_PROTOCOLS[config.protocol].margin,
             dict[tuple[str, str], set[int]](),
         )
-        for module, line in passed:
-            for claim in in_margin(claimed(module).get(line, ()), margin):
-                numbers.setdefault((claim.paper, f"Alg. {claim.number}"), set()).update(
-                    range(claim.first, claim.last + 1)
+        for module, line in covered:
+            for span in select_numbering(executable_tags(module).get(line, ()), margin):
+                numbers.setdefault((span.paper, f"Alg. {span.number}"), set()).update(
+                    range(span.first, span.last + 1)
                 )
-        lines = tuple(Lines(*place, tuple(sorted(some))) for place, some in sorted(numbers.items()))
-        return Cause(question.protocol, name, found.violation.conjunct, lines)
+        lines = tuple(
+            Lines(*algorithm, tuple(sorted(line_numbers)))
+            for algorithm, line_numbers in sorted(numbers.items())
+        )
+        return Cause(config.protocol, name, counterexample.violation.conjunct, lines)
 
-    def lines(self, question: ScenarioConfig, step: Step, state: State) -> tuple[Passed, ...]:
-        """The lines of the algorithms that a step passes."""
-        about = question.protocol, question.readings, question.assume, step.action, step.arguments
-        at = step_input(step, state)
-        key = (*about, at.head, *at.values())
-        found = self.known.get(key)
-        if found is None:
-            if len(self.known) >= MOST:
-                self.known.clear()
-            found = self.known[key] = executed(step, state)
-        return found
+    def lines(self, config: ScenarioConfig, step: Step, state: State) -> tuple[SourceLine, ...]:
+        """Return the source lines that the step executes in this state."""
+        step_key = config.protocol, config.readings, config.assume, step.action, step.arguments
+        context = step_input(step, state)
+        key = (*step_key, context.head, *context.values())
+        lines = self.cache.get(key)
+        if lines is None:
+            if len(self.cache) >= MAX_CACHED_STEPS:
+                self.cache.clear()
+            lines = self.cache[key] = executed(step, state)
+        return lines

@@ -1,14 +1,12 @@
-"""Which guards of the printed algorithms a run has seen true and which false: instrumented copies
-of the algorithms count them.
+"""Branch coverage of the papers' guards, measured by AST instrumentation.
 
-A guard is the condition of an `if`, `elif`, `while`, conditional expression or comprehension on
-a line that bears the tag of a printed line; a condition that asks only the readings is none.  Where
-a handler's own where-clause is written `if not …: return`, what counts is the printed condition.
-("foreach b ∈ N_i where b ≠ z" is `broadcast`, and not looked into.)
+A guard is the condition of an `if`, `elif`, `while`, conditional expression or comprehension on a
+tagged line, unless it depends only on the readings. If a handler's where-clause is written as `if
+not …: return`, the paper's positive condition is recorded. The condition inside `broadcast` is not
+instrumented.
 
-An engine that runs a reaction once per distinct combination of values evaluates a guard once for
-it: whether a guard was ever seen true or false is exact, how often is the number of distinct
-evaluations.
+With a memoizing engine, the counts are those of distinct evaluations. Whether a guard was ever true
+or false is exact with every engine.
 """
 
 from __future__ import annotations
@@ -21,7 +19,7 @@ from types import ModuleType
 
 from roamcheck.spec.protocols import ALGORITHMS, Protocol
 
-from .instrumentation import Printed, functions_of, recompile, source, tags
+from .instrumentation import LineRange, reachable_functions, recompile, source, tags
 
 _RECORDER = "__guard__"
 
@@ -32,11 +30,11 @@ class Guard:
 
     module: str
     function: str
-    printed: tuple[Printed, ...]  # the lines that it stands for: the module's own, then WN23's
+    printed: tuple[LineRange, ...]  # the lines that it stands for: the module's own, then WN23's
     text: str  # the condition, in Python
 
     def name(self, margin: str = "") -> str:
-        """ "TR19 Alg. 6 l.24", or as the protocol's margin numbers it."""
+        """Return a citation such as "TR19 Alg. 6 l.24", preferring the paper `margin`."""
         return str(
             next((lines for lines in self.printed if lines.paper == margin), self.printed[0])
         )
@@ -46,19 +44,19 @@ class Guard:
 
 
 @dataclass(slots=True)
-class Seen:
-    """How many distinct evaluations of a guard gave what."""
+class GuardCounts:
+    """How often a guard evaluated to true and to false."""
 
     true: int = 0
     false: int = 0
 
 
 class GuardCoverage:
-    """Give `algorithms` to `Question.model`, explore, and read `seen`."""
+    """Guard counters. Pass `algorithms` to `ScenarioConfig.model`, explore, then read `seen`."""
 
     def __init__(self) -> None:
-        self.seen: dict[Guard, Seen] = {guard: Seen() for guard in guards()}
-        by_name = {guard.name(): seen for guard, seen in self.seen.items()}
+        self.seen: dict[Guard, GuardCounts] = {guard: GuardCounts() for guard in guards()}
+        by_name = {guard.name(): counts for guard, counts in self.seen.items()}
 
         def record(name: str, value: object) -> object:
             if value:
@@ -70,47 +68,46 @@ class GuardCoverage:
         self.algorithms: Mapping[str, ModuleType] = recompile(_instrumented, {_RECORDER: record})
 
 
-def never(
+def uncovered_guards(
     coverage: GuardCoverage, protocol: Protocol
 ) -> tuple[tuple[str, ...], tuple[str, ...], tuple[str, ...]]:
-    """Of the guards of the functions that the protocol calls: those reached but never true, reached
-    but never false, and never reached.
+    """Return the citations of the protocol's guards: (never true, never false, never reached).
 
-    They are named as the protocol's margin numbers them.
+    The first two groups contain only guards that were reached.
     """
-    used = functions_of(protocol)
-    asked = [
-        (guard.name(protocol.margin), seen)
-        for guard, seen in coverage.seen.items()
+    used = reachable_functions(protocol)
+    relevant = [
+        (guard.name(protocol.margin), counts)
+        for guard, counts in coverage.seen.items()
         if (guard.module, guard.function) in used
     ]
     return (
-        tuple(name for name, seen in asked if seen.false and not seen.true),
-        tuple(name for name, seen in asked if seen.true and not seen.false),
-        tuple(name for name, seen in asked if not seen.true and not seen.false),
+        tuple(name for name, counts in relevant if counts.false and not counts.true),
+        tuple(name for name, counts in relevant if counts.true and not counts.false),
+        tuple(name for name, counts in relevant if not counts.true and not counts.false),
     )
 
 
 @cache
 def guards() -> tuple[Guard, ...]:
-    """All guards of all algorithms, in the order of ALGORITHMS and of their lines."""
+    """Return the guards of all algorithms, in module and line order."""
     return tuple(
-        guard for module in ALGORITHMS for guard in _visited(module, source(module)).guards
+        guard for module in ALGORITHMS for guard in _run_instrumenter(module, source(module)).guards
     )
 
 
 def _instrumented(module: str, text: str) -> ast.Module:
-    return _visited(module, text).tree
+    return _run_instrumenter(module, text).tree
 
 
-def _visited(module: str, text: str) -> _Instrument:
-    instrument = _Instrument(module)
-    instrument.tree = ast.fix_missing_locations(instrument.visit(ast.parse(text)))
-    return instrument
+def _run_instrumenter(module: str, text: str) -> _GuardInstrumenter:
+    instrumenter = _GuardInstrumenter(module)
+    instrumenter.tree = ast.fix_missing_locations(instrumenter.visit(ast.parse(text)))
+    return instrumenter
 
 
-class _Instrument(ast.NodeTransformer):
-    """Wraps the conditions on tagged lines into calls of the recorder."""
+class _GuardInstrumenter(ast.NodeTransformer):
+    """Wraps each condition on a tagged line in a call to the recorder."""
 
     tree: ast.Module
 
@@ -118,11 +115,11 @@ class _Instrument(ast.NodeTransformer):
         self.module, self.tags = module, tags(module)
         self.guards: list[Guard] = []
         self.function = ""
-        self.readings: set[str] = set()  # local names that hold what the readings say
-        self.where: int | None = None  # the line of the where-clause of the function at hand
+        self.readings: set[str] = set()  # local variables derived from the readings
+        self.where_clause_line: int | None = None  # in the current function
 
     def visit_FunctionDef(self, node: ast.FunctionDef) -> ast.AST:
-        """Note whose guards follow."""
+        """Find the function's where-clause and its variables that depend on readings."""
         self.function = node.name
         self.readings = {
             target.id
@@ -134,38 +131,34 @@ class _Instrument(ast.NodeTransformer):
         lines = [
             line for line in self.tags if node.lineno <= line <= (node.end_lineno or node.lineno)
         ]
-        self.where = lines[0] if lines and lines[0] != node.lineno else None
+        self.where_clause_line = lines[0] if lines and lines[0] != node.lineno else None
         return self.generic_visit(node)
 
     def visit_If(self, node: ast.If) -> ast.AST:
-        """`if`, `elif`."""
         if (
-            node.lineno == self.where
+            node.lineno == self.where_clause_line
             and isinstance(node.test, ast.UnaryOp)
             and isinstance(node.test.op, ast.Not)
         ):
-            node.test.operand = self.recorded(node.test.operand)
+            node.test.operand = self.wrap_guard(node.test.operand)
         else:
-            node.test = self.recorded(node.test)
+            node.test = self.wrap_guard(node.test)
         return self.generic_visit(node)
 
     def visit_While(self, node: ast.While) -> ast.AST:
-        """`while`."""
-        node.test = self.recorded(node.test)
+        node.test = self.wrap_guard(node.test)
         return self.generic_visit(node)
 
     def visit_IfExp(self, node: ast.IfExp) -> ast.AST:
-        """`… if … else …`."""
-        node.test = self.recorded(node.test)
+        node.test = self.wrap_guard(node.test)
         return self.generic_visit(node)
 
     def visit_comprehension(self, node: ast.comprehension) -> ast.AST:
-        """`for … in … if …`."""
-        node.ifs = [self.recorded(test) for test in node.ifs]
+        node.ifs = [self.wrap_guard(test) for test in node.ifs]
         return self.generic_visit(node)
 
-    def recorded(self, test: ast.expr) -> ast.expr:
-        """The condition, recorded if it is a guard."""
+    def wrap_guard(self, test: ast.expr) -> ast.expr:
+        """Return the condition, wrapped in a recorder call if it is a guard."""
         names = {node.id for node in ast.walk(test) if isinstance(node, ast.Name)}
         if test.lineno not in self.tags or names <= {"rules", *self.readings}:
             return test

@@ -1,9 +1,7 @@
-"""The algorithm modules again, from their source text with one change: mutants, and copies that
-record what happens in them.
+"""Compile mutated or instrumented copies of the algorithm modules, and parse their line tags.
 
-The copies are isolated: they import each other and nobody imports them, so the real modules are
-never touched.  File names and line numbers are those of the real files; what a line's tag says (`#
-l.16 | WN23 l.22`) is read here too.
+The copies import each other but are not in `sys.modules`, so the originals are unaffected. They
+keep the original file names and line numbers.
 """
 
 from __future__ import annotations
@@ -21,12 +19,12 @@ from typing import Any
 
 from roamcheck.spec.protocols import ALGORITHMS, Protocol
 
-# (the module's name among ALGORITHMS, its text) -> what to run instead
+# (module name, source text) -> the source or syntax tree to run instead
 Transform = Callable[[str, str], str | ast.Module]
-Function = tuple[str, str]  # (the module's name among ALGORITHMS, the function's)
+Function = tuple[str, str]  # (module name, function name)
 
 PACKAGE = "roamcheck.spec.algorithms"
-_CLAIM = re.compile(r"(TR19|RP16|WN23|MFTR) Algorithm (\d)[^;]*?\(lines (\d+)–(\d+)\)")
+_CITATION = re.compile(r"(TR19|RP16|WN23|MFTR) Algorithm (\d)[^;]*?\(lines (\d+)–(\d+)\)")
 _TAG = re.compile(r"# l\.(\d+)(?:–(\d+))?(?: \| (WN23) l\.(\d+)(?:–(\d+))?)?$")
 
 
@@ -34,8 +32,8 @@ _TAG = re.compile(r"# l\.(\d+)(?:–(\d+))?(?: \| (WN23) l\.(\d+)(?:–(\d+))?)?
 
 
 def source(module: str) -> str:
-    """The text of an algorithm module."""
-    try:  # not by its loader alone: pytest's, which rewrites the modules of plugins, gives none
+    """Return the source text of an algorithm module."""
+    try:  # the loader is not enough: pytest's assertion-rewriting loader has no get_source
         return inspect.getsource(ALGORITHMS[module])
     except OSError as error:
         raise ImportError(f"{module} is installed without its source") from error
@@ -50,40 +48,35 @@ class Recompiled(dict[str, ModuleType]):
 
 
 def recompile(
-    transform: Transform, given: Mapping[str, object] | None = None
+    transform: Transform, extra_builtins: Mapping[str, object] | None = None
 ) -> dict[str, ModuleType]:
-    """A copy of each algorithm module, for `Question.model`.
-
-    `given` are names that the copies see besides Python's own.
-    """
-    copies = Recompiled(transform, given)
-    scope = {**vars(builtins), **(given or {}), "__import__": _importer(copies)}
-    for name, real in ALGORITHMS.items():
-        copy = ModuleType(real.__name__, real.__doc__)
-        vars(copy).update(__package__=PACKAGE, __file__=real.__file__, __builtins__=scope)
-        changed = transform(name, source(name))
-        exec(_code(changed, str(real.__file__)), vars(copy))
+    """Return a transformed copy of every algorithm module, for `ScenarioConfig.model`."""
+    copies = Recompiled(transform, extra_builtins)
+    scope = {**vars(builtins), **(extra_builtins or {}), "__import__": _importer(copies)}
+    for name, original in ALGORITHMS.items():
+        copy = ModuleType(original.__name__, original.__doc__)
+        vars(copy).update(__package__=PACKAGE, __file__=original.__file__, __builtins__=scope)
+        transformed = transform(name, source(name))
+        exec(_compile(transformed, str(original.__file__)), vars(copy))
         copies[name] = copy
     return copies
 
 
-def _code(changed: str | ast.Module, file: str) -> CodeType:
+def _compile(transformed: str | ast.Module, file: str) -> CodeType:
     return (
-        _compiled(changed, file)
-        if isinstance(changed, str)
-        else compile(changed, file, "exec", dont_inherit=True)
+        _compile_text(transformed, file)
+        if isinstance(transformed, str)
+        else compile(transformed, file, "exec", dont_inherit=True)
     )
 
 
 @lru_cache(maxsize=64)
-def _compiled(text: str, file: str) -> CodeType:
+def _compile_text(text: str, file: str) -> CodeType:
     return compile(text, file, "exec", dont_inherit=True)
 
 
 def _importer(copies: Mapping[str, ModuleType]) -> Callable[..., Any]:
-    """`__import__` as the copies see it: a sibling is a copy,
-    everything else is what it always is.
-    """
+    """Return an `__import__` that resolves algorithm modules to their copies."""
 
     def import_(
         name: str,
@@ -109,33 +102,31 @@ def _importer(copies: Mapping[str, ModuleType]) -> Callable[..., Any]:
     return import_
 
 
-# ---- what a protocol runs ------------------------------------------------------------------------
+# ---- call graph ----------------------------------------------------------------------------------
 
 
-def functions_of(protocol: Protocol) -> frozenset[Function]:
-    """The functions of the algorithm modules that the protocol may
-    call, directly or through each other.
-    """
-    called = [
+def reachable_functions(protocol: Protocol) -> frozenset[Function]:
+    """Return the algorithm functions that the protocol can call, directly or indirectly."""
+    entry_points = [
         *protocol.handlers.values(),
         *(path for path in (protocol.migrate, protocol.fall, protocol.returned) if path),
     ]
-    pending = [_function(*path.split(".")) for path in called]
+    pending = [_function(*path.split(".")) for path in entry_points]
     pending += [f for f in vars(ALGORITHMS["clients"]).values() if isinstance(f, FunctionType)]
-    found: dict[Function, None] = {}
+    reached: dict[Function, None] = {}
     while pending:
         f = pending.pop()
         package, _, module = f.__module__.rpartition(".")
-        if package == PACKAGE and (module, f.__name__) not in found:
-            found[module, f.__name__] = None
+        if package == PACKAGE and (module, f.__name__) not in reached:
+            reached[module, f.__name__] = None
             if f.__name__ == "on_return" and not protocol.queues:
-                continue  # it looks no further
+                continue  # without queues it returns before calling anything
             pending += [
                 g
-                for name in _names(f.__code__)
+                for name in _global_names(f.__code__)
                 if isinstance(g := f.__globals__.get(name), FunctionType)
             ]
-    return frozenset(found)
+    return frozenset(reached)
 
 
 def _function(module: str, name: str) -> FunctionType:
@@ -144,13 +135,13 @@ def _function(module: str, name: str) -> FunctionType:
     return f
 
 
-def _names(code: CodeType) -> list[str]:
-    """Every global name in the code, in comprehensions too."""
+def _global_names(code: CodeType) -> list[str]:
+    """Return the global names that the code uses, including in nested code."""
     inner = (
         name
         for constant in code.co_consts
         if isinstance(constant, CodeType)
-        for name in _names(constant)
+        for name in _global_names(constant)
     )
     return [*code.co_names, *inner]
 
@@ -159,8 +150,8 @@ def _names(code: CodeType) -> list[str]:
 
 
 @dataclass(frozen=True, slots=True)
-class Printed:
-    """Lines of a printed algorithm."""
+class LineRange:
+    """Consecutive lines of an algorithm in a paper."""
 
     paper: str  # "TR19", "RP16", "WN23" or "MFTR"
     number: int  # of the algorithm
@@ -169,7 +160,7 @@ class Printed:
 
     @property
     def algorithm(self) -> str:
-        """As the papers are cited: "TR19 Alg. 6"."""
+        """The algorithm's citation, such as "TR19 Alg. 6"."""
         return f"{self.paper} Alg. {self.number}"
 
     def __str__(self) -> str:
@@ -182,32 +173,32 @@ class Printed:
 
 
 @cache
-def claims(module: str) -> tuple[Printed, ...]:
-    """The printed algorithms that a module transcribes, as its docstring says;
-    none for one that the papers only describe.
-    """
-    says = " ".join((ALGORITHMS[module].__doc__ or "").partition("\n\n")[0].split())
+def transcribed_ranges(module: str) -> tuple[LineRange, ...]:
+    """Return the algorithms that the module's docstring cites; none for a prose description."""
+    summary = " ".join((ALGORITHMS[module].__doc__ or "").partition("\n\n")[0].split())
     return tuple(
-        Printed(paper, int(number), int(first), int(last))
-        for paper, number, first, last in _CLAIM.findall(says)
+        LineRange(paper, int(number), int(first), int(last))
+        for paper, number, first, last in _CITATION.findall(summary)
     )
 
 
 @cache
-def tags(module: str) -> Mapping[int, tuple[Printed, ...]]:
-    """Line of the file -> the printed lines that its tag claims, in the order of `claims`."""
-    found: dict[int, tuple[Printed, ...]] = {}
+def tags(module: str) -> Mapping[int, tuple[LineRange, ...]]:
+    """Map each tagged source line to its line ranges in the papers, the original paper first."""
+    by_line: dict[int, tuple[LineRange, ...]] = {}
     for line, text in enumerate(source(module).splitlines(), 1):
         if tag := _TAG.search(text):
-            own = claims(module)
-            printed = [_lines(own[0], tag[1], tag[2])]
+            transcribed = transcribed_ranges(module)
+            printed = [_subrange(transcribed[0], tag[1], tag[2])]
             if tag[3]:
                 printed.append(
-                    _lines(next(claim for claim in own if claim.paper == tag[3]), tag[4], tag[5])
+                    _subrange(
+                        next(span for span in transcribed if span.paper == tag[3]), tag[4], tag[5]
+                    )
                 )
-            found[line] = tuple(printed)
-    return found
+            by_line[line] = tuple(printed)
+    return by_line
 
 
-def _lines(claim: Printed, first: str, last: str | None) -> Printed:
-    return Printed(claim.paper, claim.number, int(first), int(last or first))
+def _subrange(algorithm: LineRange, first: str, last: str | None) -> LineRange:
+    return LineRange(algorithm.paper, algorithm.number, int(first), int(last or first))

@@ -1,8 +1,6 @@
-"""Which printed lines an exploration has passed: copies of the algorithms note each tagged line
-that they come to.
+"""Line coverage of the papers' algorithms, measured by AST instrumentation.
 
-An engine that runs a reaction once per distinct combination of values passes every line that any
-state passes.
+Memoization does not affect the result, since every distinct handler input is executed once.
 """
 
 from __future__ import annotations
@@ -14,63 +12,59 @@ from types import ModuleType
 
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, Protocol
 
-from .instrumentation import functions_of, recompile, source, tags
-from .line_tags import claimed, in_margin
+from .instrumentation import reachable_functions, recompile, source, tags
+from .line_tags import executable_tags, select_numbering
 
 _RECORDER = "__passed__"
-Lines = set[tuple[str, int]]  # modules of spec/algorithms, and lines of their source
+SourceLines = set[tuple[str, int]]  # (algorithm module, source line) pairs
 
 
 class LineCoverage:
-    """Give `algorithms` to `Question.model`, explore, and read
-    `passed`; `clear` it before the next.
+    """A line recorder. Pass `algorithms` to `ScenarioConfig.model`, explore, then call
+    `printed`.
     """
 
     def __init__(self) -> None:
-        self.passed: Lines = set()
+        self.executed: SourceLines = set()
 
         def record(module: str, first: int, last: int) -> None:
-            self.passed.update((module, line) for line in range(first, last + 1))
+            self.executed.update((module, line) for line in range(first, last + 1))
 
         self.algorithms: Mapping[str, ModuleType] = recompile(_instrumented, {_RECORDER: record})
 
     def clear(self) -> None:
-        """Begin anew."""
-        self.passed.clear()
+        """Reset the coverage before another search."""
+        self.executed.clear()
 
     def printed(self, protocol: Protocol) -> tuple[str, ...]:
-        """The printed lines that were passed, as the protocol's margin
-        numbers them: "TR19 Alg. 6 l.24", in order.
-        """
+        """Return the citations of the executed lines in order, such as "TR19 Alg. 6 l.24"."""
         return tuple(
-            name for name, lines in printed_lines(protocol.name).items() if lines & self.passed
+            name for name, lines in printed_lines(protocol.name).items() if lines & self.executed
         )
 
 
 @cache
 def printed_lines(name: str) -> Mapping[str, frozenset[tuple[str, int]]]:
-    """Every printed line of the functions that the protocol calls, and the lines of
-    source that stand for it; in the papers' order.
-    """
+    """Map each citation that the named protocol can reach to its source lines, in paper order."""
     protocol = KNOWN_PROTOCOLS[name]
-    found: dict[tuple[str, int, int, int], set[tuple[str, int]]] = {}
-    for module, function in functions_of(protocol):
-        first, last = _extent(module)[function]
+    source_lines: dict[tuple[str, int, int, int], set[tuple[str, int]]] = {}
+    for module, function in reachable_functions(protocol):
+        first, last = _function_spans(module)[function]
         for line in range(first, last + 1):
-            for printed in in_margin(claimed(module).get(line, ()), protocol.margin):
-                found.setdefault(
+            for printed in select_numbering(executable_tags(module).get(line, ()), protocol.margin):
+                source_lines.setdefault(
                     (printed.paper, printed.number, printed.first, printed.last), set()
                 ).add((module, line))
     return {
         f"{paper} Alg. {number} l.{first}" + (f"–{last}" if last > first else ""): frozenset(
-            found[paper, number, first, last]
+            source_lines[paper, number, first, last]
         )
-        for paper, number, first, last in sorted(found)
+        for paper, number, first, last in sorted(source_lines)
     }
 
 
 @cache
-def _extent(module: str) -> Mapping[str, tuple[int, int]]:
+def _function_spans(module: str) -> Mapping[str, tuple[int, int]]:
     functions = (
         node for node in ast.parse(source(module)).body if isinstance(node, ast.FunctionDef)
     )
@@ -78,21 +72,19 @@ def _extent(module: str) -> Mapping[str, tuple[int, int]]:
 
 
 def _instrumented(module: str, text: str) -> ast.Module:
-    tree = _Instrument(module).visit(ast.parse(text))
+    tree = _LineInstrumenter(module).visit(ast.parse(text))
     assert isinstance(tree, ast.Module)
     return ast.fix_missing_locations(tree)
 
 
-class _Instrument(ast.NodeTransformer):
-    """Puts a call of the recorder before each statement that bears a tag,
-    and at the head of each function that does.
-    """
+class _LineInstrumenter(ast.NodeTransformer):
+    """Inserts a recorder call before each tagged statement and in each tagged function."""
 
     def __init__(self, module: str) -> None:
-        self.module, self.tags = module, {*tags(module), *claimed(module)}
+        self.module, self.tags = module, {*tags(module), *executable_tags(module)}
 
     def visit_FunctionDef(self, node: ast.FunctionDef) -> ast.AST:
-        """Its own line counts when it is entered."""
+        """Record the signature's lines when the function is entered."""
         self.generic_visit(node)
         first = node.body[0].lineno
         after = 1 if ast.get_docstring(node, clean=False) is not None else 0
@@ -100,7 +92,7 @@ class _Instrument(ast.NodeTransformer):
         return node
 
     def generic_visit(self, node: ast.AST) -> ast.AST:
-        """Each statement of a body, after a call."""
+        """Insert the recorder calls into the node's statement lists."""
         super().generic_visit(node)
         if isinstance(node, ast.Module | ast.ClassDef):
             return node
@@ -111,15 +103,15 @@ class _Instrument(ast.NodeTransformer):
                     node,
                     field,
                     [
-                        some
+                        emitted
                         for statement in statements
-                        for some in (*self.before(statement), statement)
+                        for emitted in (*self.calls_before(statement), statement)
                     ],
                 )
         return node
 
-    def before(self, statement: ast.stmt) -> list[ast.stmt]:
-        """The call, if any line of the statement, or of its head, bears a tag."""
+    def calls_before(self, statement: ast.stmt) -> list[ast.stmt]:
+        """Return a recorder call if the statement, excluding its body, has a tag."""
         if isinstance(statement, ast.FunctionDef | ast.Import | ast.ImportFrom):
             return []
         body = getattr(statement, "body", None)
@@ -130,8 +122,8 @@ class _Instrument(ast.NodeTransformer):
         )
         return self.record(statement, statement.lineno, max(statement.lineno, last))
 
-    def record(self, where: ast.AST, first: int, last: int) -> list[ast.stmt]:
-        """A call for these lines."""
+    def record(self, location: ast.AST, first: int, last: int) -> list[ast.stmt]:
+        """Return a recorder call for the lines `first` to `last`, if any of them has a tag."""
         if not self.tags & {*range(first, last + 1)}:
             return []
         call = ast.Call(
@@ -139,4 +131,4 @@ class _Instrument(ast.NodeTransformer):
             [ast.Constant(self.module), ast.Constant(first), ast.Constant(last)],
             [],
         )
-        return [ast.copy_location(ast.Expr(call), where)]
+        return [ast.copy_location(ast.Expr(call), location)]

@@ -1,9 +1,7 @@
-"""Which printed lines a step executes: the step runs once more, watched, and the source lines that
-it passes are read by their tags.
+"""Find the lines of the papers that a step executes, by rerunning it under `sys.settrace`.
 
-In `spec/algorithms/` a guard or an effect ends in the tag of the printed line that it stands
-for, `# l.16` or `# l.16 | WN23 l.22`: the number in its own document, and the one in the journal
-version.  A protocol says whose margin its readers look at.
+A tag such as `# l.16 | WN23 l.22` gives a source line's number in the original paper and in the
+journal version. `Protocol.margin` selects the one to cite.
 """
 
 from __future__ import annotations
@@ -21,9 +19,9 @@ from roamcheck.model.interface import State, Step, step_input
 from roamcheck.spec import algorithms
 from roamcheck.spec.protocols import ALGORITHMS
 
-from .instrumentation import Printed, source, tags
+from .instrumentation import LineRange, source, tags
 
-Passed = tuple[str, int]  # a module of spec/algorithms, by its short name, and a line of its source
+SourceLine = tuple[str, int]  # (algorithm module, line number)
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,11 +33,11 @@ class Lines:
     numbers: tuple[int, ...]  # in order
 
     def __str__(self) -> str:
-        return f"{self.source} {self.algorithm} l.{ranges(self.numbers)}"
+        return f"{self.source} {self.algorithm} l.{format_ranges(self.numbers)}"
 
 
-def ranges(numbers: tuple[int, ...]) -> str:
-    """13–16, 18"""
+def format_ranges(numbers: tuple[int, ...]) -> str:
+    """Format sorted numbers as ranges, such as "13–16, 18"."""
     runs: list[list[int]] = []
     for number in numbers:
         if runs and number == runs[-1][-1] + 1:
@@ -50,127 +48,121 @@ def ranges(numbers: tuple[int, ...]) -> str:
 
 
 def describe(lines: tuple[Lines, ...]) -> str:
-    """TR19 Alg. 6 l.13–16, 18; Alg. 7 l.59–63"""
-    said, source = [], ""
+    """Format citations, such as "TR19 Alg. 6 l.13–16, 18; Alg. 7 l.59–63"."""
+    citations, source = [], ""
     for part in lines:
-        said.append(
+        citations.append(
             str(part).removeprefix(f"{part.source} ") if part.source == source else str(part)
         )
         source = part.source
-    return "; ".join(said)
+    return "; ".join(citations)
 
 
 class Legend:
-    """Short names for the lines that the steps of a run execute: 6a and 6b are two ways through
-    Algorithm 6.
-    """
+    """Short labels for the code paths in a trace: 6a and 6b are two paths through Algorithm 6."""
 
     def __init__(self) -> None:
         self.names: dict[Lines, str] = {}
 
     def tag(self, lines: tuple[Lines, ...]) -> str:
-        """6a 2a"""
+        """Return the labels of a step's code paths, such as "6a 2a"."""
         return " ".join(map(self.name, lines))
 
     def name(self, part: Lines) -> str:
-        """6a"""
+        """Return the label of a code path, assigning the next free one if it is new."""
         if part not in self.names:
-            ways = sum(other.algorithm == part.algorithm for other in self.names)
-            letter = ascii_lowercase[ways % 26] * (ways // 26 + 1)  # after z comes aa, then bb
+            index = sum(other.algorithm == part.algorithm for other in self.names)
+            letter = ascii_lowercase[index % 26] * (index // 26 + 1)  # after z comes aa, then bb
             self.names[part] = part.algorithm.removeprefix("Alg. ") + letter
         return self.names[part]
 
-    def explained(self) -> Iterator[tuple[str, Lines]]:
-        """Each name and its lines, by algorithm."""
+    def entries(self) -> Iterator[tuple[str, Lines]]:
+        """Yield each label with its lines, sorted by algorithm."""
         for part in sorted(self.names, key=lambda part: int(part.algorithm.removeprefix("Alg. "))):
             yield self.names[part], part
 
 
 def printed_lines(step: Step, state: State, margin: str) -> tuple[Lines, ...]:
-    """What `step` executes in `state`, algorithm by algorithm as they were
-    entered; `margin` is Protocol.margin.
-    """
-    found: dict[tuple[str, str], set[int]] = {}
+    """Return the papers' lines that `step` executes in `state`, grouped in call order."""
+    by_algorithm: dict[tuple[str, str], set[int]] = {}
     for module, line in executed(step, state):
-        for printed in in_margin(claimed(module).get(line, ()), margin):
-            found.setdefault((printed.paper, f"Alg. {printed.number}"), set()).update(
+        for printed in select_numbering(executable_tags(module).get(line, ()), margin):
+            by_algorithm.setdefault((printed.paper, f"Alg. {printed.number}"), set()).update(
                 range(printed.first, printed.last + 1)
             )
-    return tuple(Lines(*place, tuple(sorted(numbers))) for place, numbers in found.items())
+    return tuple(
+        Lines(*algorithm, tuple(sorted(numbers))) for algorithm, numbers in by_algorithm.items()
+    )
 
 
-def in_margin(printed: tuple[Printed, ...], margin: str) -> tuple[Printed, ...]:
-    """Those of the margin's paper; the algorithm's own where that paper does not print it."""
-    wanted = tuple(claim for claim in printed if claim.paper == margin)
-    return wanted or tuple(claim for claim in printed if claim.paper != "WN23")
+def select_numbering(printed: tuple[LineRange, ...], margin: str) -> tuple[LineRange, ...]:
+    """Return the ranges in the paper `margin`, falling back to those in the original paper."""
+    wanted = tuple(span for span in printed if span.paper == margin)
+    return wanted or tuple(span for span in printed if span.paper != "WN23")
 
 
-# ---- watching ------------------------------------------------------------------------------------
+# ---- tracing -------------------------------------------------------------------------------------
 
 
-def executed(step: Step, state: State) -> tuple[Passed, ...]:
-    """The lines of spec/algorithms that `step` runs in `state`, each once, in
-    the order in which they were first reached.
-    """
-    at = step_input(step, state)
+def executed(step: Step, state: State) -> tuple[SourceLine, ...]:
+    """Return the distinct source lines that `step` executes in `state`, in order of first visit."""
+    context = step_input(step, state)
     if step.footprint.takes is not None and not state[step.footprint.takes]:
         return ()
-    passed: dict[Passed, None] = {}
-    before = sys.gettrace()
-    sys.settrace(_watch(passed))
+    visited: dict[SourceLine, None] = {}
+    previous_tracer = sys.gettrace()
+    sys.settrace(_make_tracer(visited))
     try:
-        step.act(at)
-    except Exception:  # what the step raises is for those who fire it
+        step.act(context)
+    except Exception:  # reported when the step is fired, not here
         pass
     finally:
-        sys.settrace(before)
-    return tuple(passed)
+        sys.settrace(previous_tracer)
+    return tuple(visited)
 
 
-def _watch(passed: dict[Passed, None]) -> Any:
+def _make_tracer(visited: dict[SourceLine, None]) -> Any:
     prefix = algorithms.__name__ + "."
-    known: dict[CodeType, str] = {}  # by code: the module, or "" outside of the algorithms
+    modules: dict[CodeType, str] = {}  # "" for code outside the algorithms
 
-    def enter(frame: FrameType, event: str, _: Any) -> Any:
-        module = known.get(frame.f_code)
+    def trace_call(frame: FrameType, event: str, _: Any) -> Any:
+        module = modules.get(frame.f_code)
         if module is None:
             name = str(frame.f_globals.get("__name__", ""))
-            module = known[frame.f_code] = (
+            module = modules[frame.f_code] = (
                 name.removeprefix(prefix) if name.startswith(prefix) else ""
             )
         if not module:
             return None
-        passed.setdefault((module, frame.f_lineno))
-        return watch
+        visited.setdefault((module, frame.f_lineno))
+        return trace_line
 
-    def watch(frame: FrameType, event: str, _: Any) -> Any:
+    def trace_line(frame: FrameType, event: str, _: Any) -> Any:
         if event == "line":
-            passed.setdefault((known[frame.f_code], frame.f_lineno))
-        return watch
+            visited.setdefault((modules[frame.f_code], frame.f_lineno))
+        return trace_line
 
-    return enter
+    return trace_call
 
 
 # ---- reading the tags ----------------------------------------------------------------------------
 
 
 @cache
-def claimed(module: str) -> Mapping[int, tuple[Printed, ...]]:
-    """For each line of the source, the printed lines that it stands
-    for; nothing for what bears no tag.
-    """
+def executable_tags(module: str) -> Mapping[int, tuple[LineRange, ...]]:
+    """Return `tags(module)`, with the tag of each `else:` added to its first statement."""
     if module not in ALGORITHMS:
         return {}
-    text, found = source(module), dict(tags(module))
-    for line, first in _elses(ast.parse(text), text.split("\n")):
-        # `else:` itself is never run: it counts when the first statement behind it is
-        if line in found:
-            found[first] = (*found[line], *found.get(first, ()))
-    return found
+    text, by_line = source(module), dict(tags(module))
+    for line, first in _else_lines(ast.parse(text), text.split("\n")):
+        # Python reports no line event for `else:` itself.
+        if line in by_line:
+            by_line[first] = (*by_line[line], *by_line.get(first, ()))
+    return by_line
 
 
-def _elses(tree: ast.AST, texts: list[str]) -> Iterator[tuple[int, int]]:
-    """The line of each `else:` and of the statement behind it."""
+def _else_lines(tree: ast.AST, texts: list[str]) -> Iterator[tuple[int, int]]:
+    """Yield the line numbers of each `else:` and of its first statement."""
     for node in ast.walk(tree):
         if isinstance(node, ast.If) and node.orelse:
             first = node.orelse[0].lineno

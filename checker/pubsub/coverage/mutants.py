@@ -1,12 +1,11 @@
-"""Mutants: one-line faults planted in copies of the transition functions.  A property that no
-mutant can violate checks nothing.
+"""Mutation testing: one-line faults in the algorithms show that the properties are not vacuous.
 
-A mutant is *killed* on a bundled scenario by a property that it violates there and that holds
-without it, or by "step-failed": a step raises with it and none does without it.  A mutant that
-changes no behaviour is *equivalent*: the graph of every scenario stays the same.
+A mutant is *killed* on a bundled scenario if it violates a property that otherwise holds, or makes
+a step raise ("step-failed"). It is *equivalent* if it leaves every scenario's state graph
+unchanged.
 
-The faults are in `mutants.toml`, what kills them in `kills.toml`.  A fault that only says
-again what the receiver knows already is not planted: no property asks for thrift.
+`mutants.toml` defines the mutants and `kills.toml` records their kills. Mutants that only send
+redundant messages are omitted, because no property limits the number of messages.
 """
 
 from __future__ import annotations
@@ -29,63 +28,62 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS, PHOENIX
 
-from .instrumentation import functions_of, recompile, source, tags
+from .instrumentation import reachable_functions, recompile, source, tags
 
 DATA = files(__package__)
 FAULTS = tomllib.loads((DATA / "mutants.toml").read_text(encoding="utf-8"))
 KILLS = tomllib.loads((DATA / "kills.toml").read_text(encoding="utf-8"))
 STEP_FAILED = "step-failed"
-# what no named set has, and some faults need
-LATE = ("printed matching=first-broker", "printed replay=unwanted")
-# states; a mutant that keeps sending may have no end, and what was found until then stands
-LARGE = 40_000
+# readings that some mutants need and no named set contains
+EXTRA_READINGS = ("printed matching=first-broker", "printed replay=unwanted")
+# A mutant's state space may be infinite. Violations found within this limit still count.
+MAX_STATES = 40_000
 
 
 class MutantError(UsageError):
-    """No such mutant, or one that no longer fits the source; one line that says which."""
+    """A mutant is unknown, or no longer matches the source."""
 
 
 @dataclass(frozen=True, slots=True)
 class Kill:
-    """Where a mutant is caught."""
+    """The configuration and property that kill a mutant."""
 
     scenario: str
     protocol: str
-    readings: str  # a named set, perhaps with single readings: "printed matching=first-broker"
+    readings: str  # a named set with optional overrides: "printed matching=first-broker"
     property: str  # or STEP_FAILED
     world: str = "ideal"
 
 
 @dataclass(frozen=True, slots=True)
 class Mutant:
-    """One fault.
+    """A textual substitution in an algorithm module.
 
-    `line` is a printed line of the algorithm, or where the papers print none, a function of the
-    module.
+    `line` is a line number in the paper or, for untagged code, a function name.
     """
 
     name: str
     algorithm: str  # "TR19 Alg. 6"; "clients", "returns"
     line: str
     module: str
-    original: str  # occurs once in what `line` names
+    original: str  # must occur exactly once at `line`
     replacement: str
-    says: str
+    description: str
     killed_by: Kill | None
     reason: str = ""  # why it is equivalent
 
     @property
     def status(self) -> str:
-        """ "killed" or "equivalent"; a survivor is "survives", and the tests allow none."""
+        """One of "killed", "equivalent" and "survives"; the tests allow no survivors."""
         return "killed" if self.killed_by else "equivalent" if self.reason else "survives"
 
 
 def _registry() -> Iterator[Mutant]:
-    for of in FAULTS["algorithms"]:
+    for section in FAULTS["algorithms"]:
         algorithm, module, prefix, faults = (
-            of[key] for key in ("cites", "module", "prefix", "faults")
+            section[key] for key in ("cites", "module", "prefix", "faults")
         )
-        for line, slug, original, replacement, says in faults:
+        for line, slug, original, replacement, description in faults:
             name = f"{prefix}-{'l' if line.isdigit() else ''}{line.replace('_', '-')}-{slug}"
             kill = Kill(*KILLS[name]) if name in KILLS else None
             yield Mutant(
@@ -95,7 +93,7 @@ def _registry() -> Iterator[Mutant]:
                 module,
                 original,
                 replacement,
-                says,
+                description,
                 kill,
                 FAULTS["equivalent"].get(name, ""),
             )
@@ -105,13 +103,13 @@ MUTANTS: Mapping[str, Mutant] = {mutant.name: mutant for mutant in _registry()}
 
 
 def as_rows() -> list[dict[str, Any]]:
-    """A row for each mutant, as `roamcheck list mutants` shows it."""
+    """Return the rows of `roamcheck list mutants`."""
     return [_row(mutant) for mutant in MUTANTS.values()]
 
 
 def _row(mutant: Mutant) -> dict[str, Any]:
     kill = mutant.killed_by
-    where = (
+    killed_by = (
         None
         if kill is None
         else {
@@ -124,27 +122,26 @@ def _row(mutant: Mutant) -> dict[str, Any]:
         "algorithm": mutant.algorithm,
         "line": mutant.line,
         "status": mutant.status,
-        "killed_by": where,
+        "killed_by": killed_by,
     }
 
 
-# ---- planting ------------------------------------------------------------------------------------
+# ---- applying mutants ----------------------------------------------------------------------------
 
 
 def apply(name: str) -> Mapping[str, ModuleType]:
-    """The algorithms with the mutant's fault, for `Question.model`.  Raises MutantError."""
+    """Return the mutated algorithm modules, for `ScenarioConfig.model`. Raises MutantError."""
     if name not in MUTANTS:
         raise MutantError(f"no mutant is called {name!r}; `roamcheck list mutants` names them")
     mutant = MUTANTS[name]
     return recompile(
-        lambda module, text: planted(mutant, text) if module == mutant.module else text
+        lambda module, text: mutated_source(mutant, text) if module == mutant.module else text
     )
 
 
-def planted(mutant: Mutant, text: str | None = None) -> str:
-    """The module's text with the fault.
-
-    Raises MutantError unless the original stands there exactly once.
+def mutated_source(mutant: Mutant, text: str | None = None) -> str:
+    """Return the mutated source. Raises MutantError unless the original text occurs exactly
+    once.
     """
     lines = (text or source(mutant.module)).splitlines(keepends=True)
     hits = [
@@ -162,7 +159,7 @@ def planted(mutant: Mutant, text: str | None = None) -> str:
 
 
 def lines_of(mutant: Mutant) -> list[int]:
-    """The lines of the file that `mutant.line` names: by their tag, or those of a function."""
+    """Return the source line numbers that `mutant.line` refers to."""
     if mutant.line.isdigit():
         return [
             number
@@ -178,8 +175,8 @@ def lines_of(mutant: Mutant) -> list[int]:
 
 
 def protocols_of(mutant: Mutant) -> list[str]:
-    """The protocols that run the function with the fault."""
-    places = {
+    """Return the protocols that can call the mutated function."""
+    functions = {
         name
         for number in lines_of(mutant)
         for name, first, last in _functions(mutant.module)
@@ -188,7 +185,7 @@ def protocols_of(mutant: Mutant) -> list[str]:
     return [
         p.name
         for p in PROTOCOLS.values()
-        if any((mutant.module, name) in functions_of(p) for name in places)
+        if any((mutant.module, name) in reachable_functions(p) for name in functions)
     ]
 
 
@@ -206,8 +203,8 @@ def _functions(module: str) -> tuple[tuple[str, int, int], ...]:
 
 
 @dataclass(frozen=True, slots=True)
-class Plain:
-    """What holds without a mutant."""
+class Baseline:
+    """The result of checking a scenario without a mutant."""
 
     states: int
     holds: tuple[str, ...]
@@ -215,20 +212,20 @@ class Plain:
 
 
 @cache
-def ask(
+def bundled_config(
     scenario: str,
     protocol: str,
     readings: str,
     world: str,
     properties: tuple[str, ...] = (),
 ) -> ScenarioConfig:
-    """The question about a bundled scenario."""
-    named, *single = readings.split()
+    """Return the configuration of a bundled scenario; `readings` is as in `Kill`."""
+    set_name, *overrides = readings.split()
     return make_config(
         load_scenario(scenario),
         protocol=protocol,
-        readings=named,
-        reading=dict(one.split("=") for one in single),
+        readings=set_name,
+        reading=dict(override.split("=") for override in overrides),
         world=world,
         properties=properties,
     )
@@ -236,30 +233,34 @@ def ask(
 
 @cache
 def unmutated(
-    scenario: str, protocol: str, readings: str, world: str = "ideal", max_states: int = LARGE
-) -> Plain | None:
-    """The verdicts on the algorithms as printed; None where the scenario does not apply."""
-    asked = ask(scenario, protocol, readings, world)
-    if asked.why_not_applicable():
+    scenario: str, protocol: str, readings: str, world: str = "ideal", max_states: int = MAX_STATES
+) -> Baseline | None:
+    """Check the original algorithms. Return None if the protocol cannot run the scenario."""
+    config = bundled_config(scenario, protocol, readings, world)
+    if config.why_not_applicable():
         return None
     from roamcheck.checker.engines.auto import explore
 
-    found = explore(asked.model(), max_states=max_states, reduce=True)
-    return Plain(
-        found.counts.states,
-        tuple(name for name, verdict in found.verdicts.items() if isinstance(verdict, Holds)),
-        found.complete,
+    result = explore(config.model(), max_states=max_states, reduce=True)
+    return Baseline(
+        result.counts.states,
+        tuple(name for name, verdict in result.verdicts.items() if isinstance(verdict, Holds)),
+        result.complete,
     )
 
 
 def is_killed(mutant: Mutant, kill: Kill) -> bool:
-    """The property holds there without the mutant and is violated with it."""
-    plain = unmutated(kill.scenario, kill.protocol, kill.readings, kill.world)
-    if plain is None or not plain.complete or kill.property not in (*plain.holds, STEP_FAILED):
+    """Return whether the kill's property holds without the mutant and is violated with it."""
+    baseline = unmutated(kill.scenario, kill.protocol, kill.readings, kill.world)
+    if (
+        baseline is None
+        or not baseline.complete
+        or kill.property not in (*baseline.holds, STEP_FAILED)
+    ):
         return False
-    wanted = plain.holds if kill.property == STEP_FAILED else (kill.property,)
+    properties = baseline.holds if kill.property == STEP_FAILED else (kill.property,)
     return kill.property in violated(
-        mutant, kill.scenario, kill.protocol, kill.readings, wanted, kill.world
+        mutant, kill.scenario, kill.protocol, kill.readings, properties, kill.world
     )
 
 
@@ -270,52 +271,58 @@ def violated(
     readings: str,
     properties: tuple[str, ...],
     world: str = "ideal",
-    max_states: int = LARGE,
+    max_states: int = MAX_STATES,
 ) -> tuple[str, ...]:
-    """Which of the properties the mutant violates first, or STEP_FAILED."""
+    """Return the properties that the mutant violates first, or (STEP_FAILED,)."""
     if not properties:
         return ()
-    asked = ask(scenario, protocol, readings, world, properties)
+    config = bundled_config(scenario, protocol, readings, world, properties)
     from roamcheck.checker.engines.auto import explore
 
-    found = explore(asked.model(apply(mutant.name)), max_states=max_states, first=True, reduce=True)
-    if found.failed is not None:
+    result = explore(
+        config.model(apply(mutant.name)), max_states=max_states, first=True, reduce=True
+    )
+    if result.failed is not None:
         return (STEP_FAILED,)
-    return tuple(name for name, verdict in found.verdicts.items() if isinstance(verdict, Violated))
+    return tuple(name for name, verdict in result.verdicts.items() if isinstance(verdict, Violated))
 
 
 @dataclass(slots=True)
-class Hunt:
-    """Looks for kills among bundled scenarios, the small ones first."""
+class KillSearch:
+    """Searches the bundled scenarios for a kill, smallest state spaces first."""
 
-    # states without the mutant; each limit is a round
+    # the limit on the unmutated state count in each round
     sizes: tuple[int, ...] = (60, 400, 2_500, 12_000)
     skip: Callable[[str], bool] = field(default=lambda scenario: scenario.startswith("peers-"))
 
-    def hunt(self, mutant: Mutant) -> Kill | None:
-        """The first kill, or None."""
-        below = 0
+    def find(self, mutant: Mutant) -> Kill | None:
+        """Return the first kill, or None."""
+        previous_limit = 0
         for limit in self.sizes:
             for scenario in bundled_scenarios():
                 for protocol in protocols_of(mutant):
-                    late = LATE if protocol in PHOENIX else ()
-                    for readings in (*NAMED_SETS, *late) if not self.skip(scenario) else ():
-                        plain = unmutated(scenario, protocol, readings, max_states=limit)
-                        if plain is not None and plain.complete and below < plain.states:
-                            found = violated(
+                    extra = EXTRA_READINGS if protocol in PHOENIX else ()
+                    for readings in (*NAMED_SETS, *extra) if not self.skip(scenario) else ():
+                        baseline = unmutated(scenario, protocol, readings, max_states=limit)
+                        if (
+                            baseline is not None
+                            and baseline.complete
+                            and previous_limit < baseline.states
+                        ):
+                            violations = violated(
                                 mutant,
                                 scenario,
                                 protocol,
                                 readings,
-                                plain.holds,
+                                baseline.holds,
                                 max_states=4 * limit,
                             )
-                            if found:
-                                return Kill(scenario, protocol, readings, found[0])
-            below = limit
+                            if violations:
+                                return Kill(scenario, protocol, readings, violations[0])
+            previous_limit = limit
         return None
 
 
-def hunt(mutant: Mutant) -> Kill | None:
-    """A kill on a bundled scenario, or None if none of up to 12,000 states catches the mutant."""
-    return Hunt().hunt(mutant)
+def find_kill(mutant: Mutant) -> Kill | None:
+    """Return a kill on a bundled scenario of at most 12,000 states, or None."""
+    return KillSearch().find(mutant)

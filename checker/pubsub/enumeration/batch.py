@@ -54,7 +54,7 @@ class ScenarioResult:
     @property
     def required_verdicts(self) -> list[str]:
         """The verdicts that affect the exit code."""
-        return [verdict for name, verdict, _ in self.verdicts if PROPERTIES[name].decisive]
+        return [verdict for name, verdict, _ in self.verdicts if PROPERTIES[name].required]
 
 
 def check_scenario(scenario: Scenario, task: BatchOptions, finder: CauseFinder) -> ScenarioResult:
@@ -143,7 +143,7 @@ class BatchSummary:
         return sorted(
             self.causes.items(),
             key=lambda item: (
-                not PROPERTIES[item[0].property].decisive,
+                not PROPERTIES[item[0].property].required,
                 -item[1].count,
                 item[1].length,
                 str(item[0]),

@@ -9,7 +9,7 @@ from roamcheck.model.interface import Model, State, Value
 from roamcheck.model.pubsub.budget import Budget
 from roamcheck.model.pubsub.heartbeats import Heartbeats
 from roamcheck.model.pubsub.overlay import Overlay, link
-from roamcheck.spec.messages import Timestamp, hops
+from roamcheck.spec.messages import Timestamp, format_hops
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
@@ -45,7 +45,7 @@ def diff_slot(old: Value, new: Value) -> Iterator[str]:
 
 def format_timestamp(value: Timestamp) -> str:
     """Format a timestamp as "(t, h)"."""
-    return f"({value.t}, {hops(value.h)})"
+    return f"({value.t}, {format_hops(value.h)})"
 
 
 def _diff_broker(old: Broker, new: Broker) -> Iterator[str]:

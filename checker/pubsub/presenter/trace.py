@@ -27,7 +27,7 @@ from roamcheck.model.pubsub.heartbeats import Heartbeats
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.spec import properties
 from roamcheck.spec.heartbeats import Heartbeat
-from roamcheck.spec.messages import EVENTFUL, describe
+from roamcheck.spec.messages import EVENT_MESSAGES, describe
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.state import Broker, Publisher, Subscriber
@@ -36,8 +36,8 @@ from .changes import diff_states, format_slot
 from .itf import collection_field
 
 RECURRING_STATE = {
-    properties.AGAIN: "this state",
-    properties.SAME: "the state before the last step",
+    properties.RECURRING_QUIESCENT: "this state",
+    properties.EVENTUALLY_CONSTANT: "the state before the last step",
 }
 
 
@@ -67,7 +67,7 @@ class PubSubPresenter(Presenter):
             trace.model,
             trace.vectors[0],
             trace.steps,
-            lambda message: returns and isinstance(message.content, EVENTFUL),
+            lambda message: returns and isinstance(message.content, EVENT_MESSAGES),
         )
         return sorted([*messages, *track_heartbeats(trace)], key=lambda message: message.sent_at)
 
@@ -103,7 +103,7 @@ class PubSubPresenter(Presenter):
         """Return the trace with a short tag for the lines of each step, and a legend."""
         legend = Legend()
         text = self.join(trace, [step_text(s, legend.tag(executed_lines(s))) for s in trace.steps])
-        entries = [f"{INDENT}{name}  {lines}" for name, lines in legend.explained()]
+        entries = [f"{INDENT}{name}  {lines}" for name, lines in legend.entries()]
         return "\n".join([text, "   pseudocode lines:", *entries]) if entries else text
 
 

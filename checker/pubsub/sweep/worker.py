@@ -168,7 +168,7 @@ def identity_columns(job: Job, limits: JobLimits) -> Row:
 
 def overall_outcome(verdicts: Mapping[str, Verdict]) -> str:
     """Combine the verdicts of the required properties, or of all if none is required."""
-    counted = [verdict for name, verdict in verdicts.items() if PROPERTIES[name].decisive] or list(
+    counted = [verdict for name, verdict in verdicts.items() if PROPERTIES[name].required] or list(
         verdicts.values()
     )
     if any(isinstance(verdict, Violated) for verdict in counted):
@@ -195,7 +195,7 @@ def violation_row(config: ScenarioConfig, name: str, prop: PropertyResult) -> Ro
     cause = worker_caches().causes.cause(config, prop.trace.model, name, counterexample)
     return {
         "property": name,
-        "promised": PROPERTIES[name].decisive,
+        "promised": PROPERTIES[name].required,
         "length": counterexample.length,
         "conjunct": counterexample.violation.conjunct,
         "values": dict(counterexample.violation.values),

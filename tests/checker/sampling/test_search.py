@@ -18,7 +18,7 @@ from roamcheck import load, search
 from roamcheck.app.deprecated.models import system_of
 from roamcheck.checker.engines import reference
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, ask
+from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, bundled_config
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.sampling import hypothesis_guide, random_walks
 from roamcheck.checker.sampling.lazy_graph import LazyGraph
@@ -373,7 +373,7 @@ def mutant_per_algorithm() -> dict[str, str]:
 def test_hypothesis_finds_a_mutant_of_each_algorithm(name: str) -> None:
     kill = MUTANTS[name].killed_by
     assert kill is not None
-    config = ask(kill.scenario, kill.protocol, kill.readings, "ideal", (kill.property,))
+    config = bundled_config(kill.scenario, kill.protocol, kill.readings, "ideal", (kill.property,))
     result = search(scenario_system(config, mutant=name))
     assert result[kill.property].status == "violated"
     assert result.exit_code is ExitCode.VIOLATED

@@ -54,7 +54,7 @@ def at(i: Any, s: str = "s1") -> tuple[Any, ...]:
 
 def test_the_table_of_the_papers_is_the_filters_with_the_next_hop() -> None:
     assert B.greeted == (("b2", HOST), ("b3", JOINER))
-    moved = B.directed("s1", "b3")
+    moved = B.with_direction("s1", "b3")
     assert [tuple(entry) for entry in moved.routing] == [("f1", "b3", "s1"), ("f1", "s2", "s2")]
     assert at(moved.with_filters("s1", ())) == ("b3", (), 2)
     assert B.unlinked("b2").greeted == (("b3", JOINER),)
@@ -76,8 +76,8 @@ def test_a_turn_runs_along_the_old_next_hop_and_takes_the_queue_with_it_lines_5_
 
 def test_a_turn_to_where_one_points_already_only_flushes_lines_2_and_6() -> None:
     assert alg1.turn(B, "s1", "b2", 1) == (B, ())
-    lost = B.directed("s1", LOST)
-    assert alg1.turn(lost, "s1", "b3", 1) == (lost.directed("s1", "b3"), ())
+    lost = B.with_direction("s1", LOST)
+    assert alg1.turn(lost, "s1", "b3", 1) == (lost.with_direction("s1", "b3"), ())
     assert alg1.flush(lost.enqueued("e1", "s1"), "s1") == (lost.enqueued("e1", "s1"), ())
 
 
@@ -104,12 +104,12 @@ def test_subscribers_with_one_next_hop_go_in_one_turn_lines_6_and_16() -> None:
 def test_of_claims_that_cross_the_host_takes_the_joiners_line_13(
     z: str, number: int, heeded: bool
 ) -> None:
-    i = B.directed("s1", LOST).heard("s1", number)
+    i = B.with_direction("s1", LOST).heard("s1", number)
     assert (alg1.claim(i, "s1", z)[0].direction("s1") == z) == heeded  # type: ignore[arg-type]
 
 
 def test_what_was_reached_over_a_link_that_falls_is_lost_lines_18_to_20() -> None:
-    i: Any = alg1.fall(B.unlinked("b2"), "b2", RULES)  # type: ignore[arg-type]
+    i: Any = alg1.on_link_down(B.unlinked("b2"), "b2", RULES)  # type: ignore[arg-type]
     assert (i.direction("s1"), i.direction("s2")) == (LOST, "s2")
 
 
@@ -131,7 +131,7 @@ def test_what_comes_back_is_routed_again_from_a_client_too_lines_31_and_32() -> 
         ("b2", PubFor("e1", ("s1",))),
         ("s2", Pub("e1")),
     ]
-    away = alg1.fall(B.unlinked("s2"), "s2", RULES)  # type: ignore[arg-type]
+    away = alg1.on_link_down(B.unlinked("s2"), "s2", RULES)  # type: ignore[arg-type]
     assert alg2.on_return(away, "s2", Pub("e1"), RULES).broker.queues == (("s2", ("e1",)),)  # type: ignore[arg-type]
     assert alg2.on_return(B, "b2", turned("s1"), RULES) == (B, ())  # type: ignore[arg-type]
 
@@ -200,7 +200,7 @@ def test_a_query_is_answered_where_more_is_known_lines_66_to_68() -> None:
 
 def test_who_opens_a_link_points_the_lost_at_the_host_with_what_is_queued_lines_72_to_82() -> None:
     # s7: half known
-    i = B.linked("b4").directed("s1", LOST).enqueued("e1", "s1").directed("s7", LOST)
+    i = B.linked("b4").with_direction("s1", LOST).enqueued("e1", "s1").with_direction("s7", LOST)
     given = alg4.migrate(i, "b9", "b4", RULES)  # type: ignore[arg-type]
     bmig = BmigOnce((Numbered("s2", 1),), (Numbered("s1", 2),))  # type: ignore[arg-type]
     assert sends(given) == [("b4", bmig), ("b4", PubFor("e1", ("s1",)))]

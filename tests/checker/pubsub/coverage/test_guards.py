@@ -6,7 +6,7 @@ import pytest
 
 from roamcheck.checker.engines.auto import explore
 from roamcheck.checker.pubsub.config import ScenarioConfig
-from roamcheck.checker.pubsub.coverage.guards import GuardCoverage, guards, never
+from roamcheck.checker.pubsub.coverage.guards import GuardCoverage, guards, uncovered_guards
 from roamcheck.model.scenario import parse_scenario
 from roamcheck.spec.protocols import PROTOCOLS
 from support.ideal_world import ideal_config
@@ -22,7 +22,7 @@ def ask(scenario: str, protocol: str) -> ScenarioConfig:
 def covered(scenario: str, protocol: str) -> tuple[GuardCoverage, tuple[str, ...], tuple[str, ...]]:
     coverage = GuardCoverage()
     explore(ask(scenario, protocol).model(coverage.algorithms))
-    return coverage, *never(coverage, PROTOCOLS[protocol])
+    return coverage, *uncovered_guards(coverage, PROTOCOLS[protocol])
 
 
 @pytest.mark.parametrize("margin", ["", "WN23"])
@@ -40,7 +40,7 @@ def test_each_guard_has_a_name_of_its_own(margin: str) -> None:
         ("TR19 Alg. 6 l.20", "t < i.stamp(s).t"),  # elif
         ("RP16 Alg. 3 l.33", "b in i.next_hops(s) and b != z"),
         # the where-clause of the handler, which the code refuses
-        ("TR19 Alg. 4 l.1", "is_news(i, s, t, h, rules)"),
+        ("TR19 Alg. 4 l.1", "is_fresh(i, s, t, h, rules)"),
         ("TR19 Alg. 7 l.48", "fresher(T_j, i.stamp(s))"),
     ],
 )
@@ -102,7 +102,7 @@ def test_only_what_the_protocol_calls_is_asked_and_its_margin_names_it() -> None
 
 
 def test_a_protocol_without_a_step_has_seen_nothing() -> None:
-    assert never(GuardCoverage(), PROTOCOLS["simple-routing"]) == (
+    assert uncovered_guards(GuardCoverage(), PROTOCOLS["simple-routing"]) == (
         (),
         (),
         ("RP16 Alg. 1 l.11", "RP16 Alg. 1 l.12"),

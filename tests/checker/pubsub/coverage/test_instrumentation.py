@@ -5,11 +5,11 @@ import sys
 import pytest
 
 from roamcheck.checker.pubsub.coverage.instrumentation import (
-    claims,
-    functions_of,
+    reachable_functions,
     recompile,
     source,
     tags,
+    transcribed_ranges,
 )
 from roamcheck.spec.protocols import ALGORITHMS, PROTOCOLS
 
@@ -87,11 +87,11 @@ def test_an_import_that_would_reach_a_real_sibling_is_refused(line: str, says: s
 
 
 def test_tags_are_read_with_their_paper() -> None:
-    assert [str(claim) for claim in claims("alg6_bmig")] == [
+    assert [str(claim) for claim in transcribed_ranges("alg6_bmig")] == [
         "TR19 Alg. 6 l.13–47",
         "WN23 Alg. 4 l.73–115",
     ]
-    assert claims("clients") == claims("returns") == ()
+    assert transcribed_ranges("clients") == transcribed_ranges("returns") == ()
     lines = source("alg6_bmig").splitlines()
     tag = next(
         printed for line, printed in tags("alg6_bmig").items() if "is_closer(i" in lines[line - 1]
@@ -104,7 +104,9 @@ def test_tags_are_read_with_their_paper() -> None:
 
 def test_the_functions_of_a_protocol_are_those_that_it_may_call() -> None:
     def of(protocol: str, *modules: str) -> set[str]:
-        return {name for module, name in functions_of(PROTOCOLS[protocol]) if module in modules}
+        return {
+            name for module, name in reachable_functions(PROTOCOLS[protocol]) if module in modules
+        }
 
     assert of("mft-pubsub", "alg1_mobile_clients", "alg2_replay") == {
         "on_pub",

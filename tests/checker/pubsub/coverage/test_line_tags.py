@@ -12,12 +12,12 @@ import pytest
 from roamcheck.checker.engines.reference import explore
 from roamcheck.checker.pubsub.coverage.line_tags import (
     Lines,
-    claimed,
     describe,
+    executable_tags,
     executed,
-    in_margin,
+    format_ranges,
     printed_lines,
-    ranges,
+    select_numbering,
 )
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Violated
@@ -123,27 +123,28 @@ def test_an_else_counts_when_what_is_behind_it_runs() -> None:
 def test_a_line_is_cited_by_the_margin_asked_for_or_else_by_its_own() -> None:
     (line,) = [
         line
-        for line, printed in claimed("alg6_bmig").items()
+        for line, printed in executable_tags("alg6_bmig").items()
         if any(24 in claim for claim in printed)
     ]
-    assert [str(claim) for claim in in_margin(claimed("alg6_bmig")[line], "")] == [
+    assert [str(claim) for claim in select_numbering(executable_tags("alg6_bmig")[line], "")] == [
         "TR19 Alg. 6 l.23–24"
     ]
-    assert [str(claim) for claim in in_margin(claimed("alg6_bmig")[line], "WN23")] == [
-        "WN23 Alg. 4 l.81–82"
-    ]
+    assert [
+        str(claim) for claim in select_numbering(executable_tags("alg6_bmig")[line], "WN23")
+    ] == ["WN23 Alg. 4 l.81–82"]
     (line,) = [
         line
-        for line, printed in claimed("alg1_mobile_clients").items()
+        for line, printed in executable_tags("alg1_mobile_clients").items()
         if any(17 in claim for claim in printed)
     ]
-    assert [str(claim) for claim in in_margin(claimed("alg1_mobile_clients")[line], "WN23")] == [
-        "TR19 Alg. 1 l.17"
-    ]
+    assert [
+        str(claim)
+        for claim in select_numbering(executable_tags("alg1_mobile_clients")[line], "WN23")
+    ] == ["TR19 Alg. 1 l.17"]
 
 
 def test_lines_in_words() -> None:
-    assert ranges((13, 14, 15, 16, 18, 36, 37)) == "13–16, 18, 36–37"
+    assert format_ranges((13, 14, 15, 16, 18, 36, 37)) == "13–16, 18, 36–37"
     several = (
         Lines("TR19", "Alg. 6", (1,)),
         Lines("TR19", "Alg. 2", (2, 3)),

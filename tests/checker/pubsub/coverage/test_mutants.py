@@ -14,7 +14,7 @@ import pytest
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.pubsub.coverage.guards import guards
-from roamcheck.checker.pubsub.coverage.instrumentation import Printed, source, tags
+from roamcheck.checker.pubsub.coverage.instrumentation import LineRange, source, tags
 from roamcheck.checker.pubsub.coverage.mutants import (
     FAULTS,
     KILLS,
@@ -24,10 +24,10 @@ from roamcheck.checker.pubsub.coverage.mutants import (
     MutantError,
     apply,
     as_rows,
-    ask,
-    hunt,
+    bundled_config,
+    find_kill,
     is_killed,
-    planted,
+    mutated_source,
     protocols_of,
 )
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
@@ -61,16 +61,18 @@ def test_every_algorithm_module_has_some() -> None:
 @pytest.mark.parametrize("name", MUTANTS)
 def test_it_fits_the_source_and_changes_one_line_of_it(name: str) -> None:
     mutant = MUTANTS[name]
-    before, after = source(mutant.module).splitlines(), planted(mutant).splitlines()
+    before, after = source(mutant.module).splitlines(), mutated_source(mutant).splitlines()
     assert len(before) == len(after)
     assert sum(one != other for one, other in zip(before, after, strict=True)) == 1
-    assert ast.dump(ast.parse(planted(mutant))) != ast.dump(ast.parse(source(mutant.module)))
-    assert mutant.says
+    assert ast.dump(ast.parse(mutated_source(mutant))) != ast.dump(ast.parse(source(mutant.module)))
+    assert mutant.description
     assert set(apply(name)) == set(ALGORITHMS)
 
 
 def test_no_two_are_the_same_fault() -> None:
-    assert len({(mutant.module, planted(mutant)) for mutant in MUTANTS.values()}) == len(MUTANTS)
+    assert len({(mutant.module, mutated_source(mutant)) for mutant in MUTANTS.values()}) == len(
+        MUTANTS
+    )
 
 
 def test_the_rows_say_it_all() -> None:
@@ -100,13 +102,13 @@ def test_what_does_not_fit_is_refused_in_one_line() -> None:
         {"line": "no_function"},
     ):
         with pytest.raises(MutantError, match=r"occurs \d+ times.*must occur once"):
-            planted(dataclasses.replace(some, **changed))
+            mutated_source(dataclasses.replace(some, **changed))
 
 
 # ---- every printed guard -------------------------------------------------------------------------
 
 
-def printed_conditions() -> list[tuple[str, Printed]]:
+def printed_conditions() -> list[tuple[str, LineRange]]:
     """Each tagged line with an `if`, `elif` or `while`, a where-clause in a
     comprehension, or a broadcast ("foreach b ∈ N_i where b ≠ z").
     """
@@ -133,7 +135,7 @@ def test_the_guards_are_found() -> None:
 
 
 @pytest.mark.parametrize(("module", "printed"), printed_conditions(), ids=str)
-def test_every_printed_guard_has_a_mutant_that_is_killed(module: str, printed: Printed) -> None:
+def test_every_printed_guard_has_a_mutant_that_is_killed(module: str, printed: LineRange) -> None:
     assert [
         m.name
         for m in MUTANTS.values()
@@ -194,7 +196,7 @@ def test_nothing_kills_what_changes_nothing() -> None:
 
 def test_the_hunt_finds_a_kill_that_is_one() -> None:
     mutant = MUTANTS["rp16-2-l28-not-rerouted"]
-    found = hunt(mutant)
+    found = find_kill(mutant)
     assert found is not None
     assert is_killed(mutant, found)
 
@@ -222,7 +224,7 @@ def graphs():
 def test_an_equivalent_one_has_the_same_graph(name: str, key: str) -> None:
     row = TABLE[key]
     explore = reference.explore if row["states"] <= QUICK else compiled.explore
-    counts = explore(ask(*key.split(), "ideal").model(apply(name))).counts
+    counts = explore(bundled_config(*key.split(), "ideal").model(apply(name))).counts
     assert (counts.states, counts.transitions, counts.quiescent) == (
         row["states"],
         row["transitions"],

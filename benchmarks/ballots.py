@@ -23,11 +23,11 @@ class Leader:
             return dict.fromkeys([last[1]] if last else self.values, 1)
         return {}
 
-    def timeout(self, what):
-        if what == "ask":
+    def timeout(self, name):
+        if name == "ask":
             return replace(self, began=True), [(a, ("1a", self.ballot)) for a in self.acceptors]
-        return replace(self, proposed=what), [
-            (a, ("2a", self.ballot, what)) for a in self.acceptors
+        return replace(self, proposed=name), [
+            (a, ("2a", self.ballot, name)) for a in self.acceptors
         ]
 
     def receive(self, sender, vote):

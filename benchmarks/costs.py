@@ -1,15 +1,13 @@
-"""What a protocol costs: messages between brokers, and the names, numbers and bytes that they
-carry, on Figures 3 and 4 and on the bundled scenarios.
+"""Measure the protocols' traffic between brokers on the bundled scenarios.
 
     python benchmarks/costs.py [--schedules N] [--keep]
 
-Each scenario without losses that all contenders know is run along N random schedules (the same
-seeds for each contender; a run ends when nothing can happen any more, or after 400 steps), and
-means are taken over them.  --keep writes benchmarks/results/costs.json, which FINDINGS.md shows.
+Each lossless scenario that all protocols support runs under the same N random schedules, until no
+step is enabled or for 400 steps. The means are printed; --keep writes them to
+benchmarks/results/costs.json.
 
-An *item* is a name, a number or a bit.  In bytes a message is one for its kind, one for the
-length of each list in it and two for each item; an event counts as its number, its content aside.
-Ghosts (whom a PUB was sent for, where that is not part of the protocol) count nothing.
+An item is a name, a number or a bit. A message takes one byte for its kind, one per list and two
+per item. An event counts as its number, without payload. Auxiliary fields count nothing.
 """
 
 from __future__ import annotations
@@ -36,7 +34,7 @@ STEPS = 400
 
 
 def items_and_lists(value: Any) -> tuple[int, int]:
-    """How many names, numbers and bits a part of a message carries, and how many lists."""
+    """Return the numbers of scalar items and of lists in a part of a message."""
     if not isinstance(value, tuple):
         return 1, 0
     inner = [items_and_lists(part) for part in value]
@@ -45,8 +43,8 @@ def items_and_lists(value: Any) -> tuple[int, int]:
     )
 
 
-def carried(message: Message) -> tuple[int, int]:
-    """Its items, and its bytes."""
+def message_size(message: Message) -> tuple[int, int]:
+    """Return a message's size in items and in bytes."""
     parts = (
         (message.event,)
         if isinstance(message, Pub)
@@ -61,14 +59,13 @@ def carried(message: Message) -> tuple[int, int]:
     return items, 1 + sum(n for _, n in counted) + 2 * items
 
 
-def asked(scenario: Scenario, contender: str) -> ScenarioConfig:
-    """The scenario under a contender."""
+def config_for(scenario: Scenario, contender: str) -> ScenarioConfig:
     protocol, _, readings = contender.partition(":")
     return make_config(scenario, protocol=protocol, readings=readings, world="ideal")
 
 
-def run(model: Model, brokers: frozenset[str], chance: random.Random) -> Counter[str]:
-    """One random schedule: what the brokers have sent to each other."""
+def run(model: Model, brokers: frozenset[str], rng: random.Random) -> Counter[str]:
+    """Run one random schedule, and return the traffic between the brokers."""
     links = [
         slot
         for slot, spec in enumerate(model.layout.slots)
@@ -77,7 +74,7 @@ def run(model: Model, brokers: frozenset[str], chance: random.Random) -> Counter
     state, sent = model.initial_states[0], Counter[str]()
     for _ in range(STEPS):
         order = [*model.steps]
-        chance.shuffle(order)
+        rng.shuffle(order)
         for step in order:
             after = fire(model, step, state)
             if not isinstance(after, Disabled):
@@ -86,39 +83,41 @@ def run(model: Model, brokers: frozenset[str], chance: random.Random) -> Counter
             return sent
         for slot in links:
             for message in appended(state, after, slot):
-                items, size = carried(message)
-                sort = "events" if isinstance(message, EVENT_MESSAGES) else "control"
-                sent.update({f"{sort}-messages": 1, f"{sort}-items": items, f"{sort}-bytes": size})
+                items, size = message_size(message)
+                category = "events" if isinstance(message, EVENT_MESSAGES) else "control"
+                sent.update(
+                    {
+                        f"{category}-messages": 1,
+                        f"{category}-items": items,
+                        f"{category}-bytes": size,
+                    }
+                )
         state = after
     sent["cut-off"] = 1
     return sent
 
 
 def appended(before: State, after: State, slot: int) -> tuple[Message, ...]:
-    """What a step has put on a channel, of which it may have taken the
-    head, or all of it with the link.
-    """
+    """Return the messages that a step added to a channel; it may also have removed one or all."""
     old, new = before[slot], after[slot]
     assert isinstance(old, tuple)
     assert isinstance(new, tuple)
     if old == new:
         return ()
-    left = next(k for k in (0, 1, len(old)) if new[: len(old) - k] == old[k:])
-    return new[len(old) - left :]
+    removed = next(k for k in (0, 1, len(old)) if new[: len(old) - k] == old[k:])
+    return new[len(old) - removed :]
 
 
-def measured(scenario: Scenario, schedules: int) -> dict[str, dict[str, float]] | None:
-    """Means over the schedules for each contender; None where one of them does
-    not know a move, or messages may be lost.
-    """
-    questions = {contender: asked(scenario, contender) for contender in CONTENDERS}
+def mean_traffic(scenario: Scenario, schedules: int) -> dict[str, dict[str, float]] | None:
+    """Return each contender's mean traffic, or None for a lossy or unsupported scenario."""
+    configs = {contender: config_for(scenario, contender) for contender in CONTENDERS}
     if scenario.assume.radio != "reliable" or any(
-        one.why_not_applicable() for one in questions.values()
+        config.why_not_applicable() for config in configs.values()
     ):
         return None
     means = {}
-    for contender, one in questions.items():
-        model, total = one.model(), Counter[str]()
+    for contender, config in configs.items():
+        model, total = config.model(), Counter[str]()
         for seed in range(schedules):
             total += run(model, frozenset(scenario.brokers), random.Random(seed))
         means[contender] = {name: round(n / schedules, 3) for name, n in sorted(total.items())}
@@ -134,18 +133,18 @@ def main() -> int:
     options = parser.parse_args()
     rows = {}
     for scenario in map(load_scenario, bundled_scenarios()):
-        means = measured(scenario, options.schedules)
+        means = mean_traffic(scenario, options.schedules)
         if means is not None:
             rows[scenario.name] = means
-            told = (
-                f"{contender} {of.get('control-messages', 0):.1f} +"
-                f" {of.get('events-messages', 0):.1f}"
-                for contender, of in means.items()
+            cells = (
+                f"{contender} {mean.get('control-messages', 0):.1f} +"
+                f" {mean.get('events-messages', 0):.1f}"
+                for contender, mean in means.items()
             )
-            print(f"{scenario.name}: {', '.join(told)}", flush=True)
+            print(f"{scenario.name}: {', '.join(cells)}", flush=True)
     if options.record:
-        kept = {"schedules": options.schedules, "steps": STEPS, "scenarios": rows}
-        RESULTS.write_text(json.dumps(kept, indent=1) + "\n", encoding="utf-8")
+        results = {"schedules": options.schedules, "steps": STEPS, "scenarios": rows}
+        RESULTS.write_text(json.dumps(results, indent=1) + "\n", encoding="utf-8")
     return 0
 
 

@@ -1,14 +1,11 @@
-"""How many scenarios there are within bounds: what the enumeration finds, against a count that
-knows nothing of Z3 (tests/support/brute_force.py).
+"""Compare Z3's scenario enumeration with a brute-force count.
 
     python benchmarks/counts.py [--most N] [--alone N] [--keep]
 
-Every number of brokers up to five, of subscribers up to two, of moves up to two, with one event
-and without; of every kind of move where the labelled scenarios are at most N (default 100,000),
-else of every pair of kinds, else of every kind, and ordered where that is within N too; of one kind
-in any order up to another N (default 450,000).  What is beyond is listed as left out.  --keep
-writes benchmarks/results/counts.json after each bound, and takes from there what was counted
-before.
+The bounds go up to five brokers, two subscribers, two moves and one event. They allow all kinds of
+move if that gives at most --most labelled scenarios, or else each pair of kinds, or else each kind.
+Unordered moves of one kind have the higher limit --alone. Larger bounds are listed as skipped.
+--keep writes benchmarks/results/counts.json after each bound, and reuses its counts.
 """
 
 from __future__ import annotations
@@ -31,13 +28,13 @@ from roamcheck.checker.pubsub.enumeration.space import DEFAULT_KINDS, KINDS, Bou
 from support import brute_force  # noqa: E402
 
 RESULTS = ROOT / "benchmarks" / "results" / "counts.json"
-SHAPES = {1: 1, 2: 1, 3: 2, 4: 4, 5: 9}  # rooted trees: as many overlays are looked at
+SHAPES = {1: 1, 2: 1, 3: 2, 4: 4, 5: 9}  # the number of rooted trees of each size
 ORDERS = {n: sum(1 for _ in brute_force.orders(n)) for n in range(4)}
 
 
 @dataclass(frozen=True)
 class Case:
-    """Bounds, and how many labelled scenarios there are within."""
+    """Bounds, and the number of labelled scenarios within them."""
 
     bounds: Bounds
     labelled: int
@@ -52,34 +49,36 @@ def case(size: Size, kinds: tuple[int, ...], ordered: bool) -> Case:
     )
 
 
-def cases(most: int) -> Iterator[Case]:
-    """Of each size and order, the widest choice of kinds that is within
-    `most`; the widest of all where none is.
+def cases(limit: int) -> Iterator[Case]:
+    """Yield, for each size and ordering, the largest sets of move kinds that stay within
+    `limit`.
     """
     for brokers, subscribers, moves, events in product(range(1, 6), range(3), range(3), range(2)):
         size = Size(brokers, 1, subscribers, events, min(1, subscribers + events), events, moves)
         for ordered in (True, False) if size.units > 1 else (False,):
             for width in (len(DEFAULT_KINDS), 2, 1):
-                some = [case(size, kinds, ordered) for kinds in combinations(DEFAULT_KINDS, width)]
-                if max(one.labelled for one in some) <= most or width == 1:
-                    yield from some
+                candidates = [
+                    case(size, kinds, ordered) for kinds in combinations(DEFAULT_KINDS, width)
+                ]
+                if max(candidate.labelled for candidate in candidates) <= limit or width == 1:
+                    yield from candidates
                     break
             if moves == 0:
                 break
 
 
-def look(one: Case) -> dict[str, Any]:
-    """Enumerate and count, and say so."""
-    begun = time.monotonic()
-    found = sum(1 for _ in enumerate_scenarios(one.bounds))
+def compare(candidate: Case) -> dict[str, Any]:
+    """Count one case in both ways, and print the result."""
+    start = time.monotonic()
+    enumerated = sum(1 for _ in enumerate_scenarios(candidate.bounds))
     between = time.monotonic()
-    counted = brute_force.burnside_count(one.bounds.sizes[0], one.bounds)
-    sign, seconds = "=" if found == counted else "≠", time.monotonic() - between
+    counted = brute_force.burnside_count(candidate.bounds.sizes[0], candidate.bounds)
+    sign, seconds = "=" if enumerated == counted else "≠", time.monotonic() - between
     print(
-        f"{one.bounds}: {found:,} {sign} {counted:,}; {between - begun:.1f} s, {seconds:.1f} s",
+        f"{candidate.bounds}: {enumerated:,} {sign} {counted:,}; {between - start:.1f} s, {seconds:.1f} s",
         flush=True,
     )
-    return {"enumerated": found, "counted": counted}
+    return {"enumerated": enumerated, "counted": counted}
 
 
 def main() -> int:
@@ -101,8 +100,8 @@ def main() -> int:
         if "counted" in row
     }
     rows: list[dict[str, Any]] = []
-    for one in cases(options.most):
-        size, bounds = one.bounds.sizes[0], one.bounds
+    for candidate in cases(options.most):
+        size, bounds = candidate.bounds.sizes[0], candidate.bounds
         row: dict[str, Any] = {
             "brokers": size.brokers,
             "subscribers": size.subscribers,
@@ -110,44 +109,42 @@ def main() -> int:
             "moves": size.moves,
             "kinds": [KINDS[kind] for kind in bounds.kinds],
             "ordered": bounds.ordered,
-            "labelled": one.labelled,
+            "labelled": candidate.labelled,
         }
-        if one.labelled <= (
+        if candidate.labelled <= (
             options.most if bounds.ordered or len(bounds.kinds) > 1 else options.internal_action
         ):
             row = known.get(json.dumps({**row, "enumerated": 0, "counted": 0})) or {
                 **row,
-                **look(one),
+                **compare(candidate),
             }
         rows.append(row)
-        if options.record:  # with what is still to be taken up, lest a stop lose it
-            keep([*rows, *before[len(rows) :]], options.most)
+        if options.record:  # include the stored rows that are still to come
+            save_results([*rows, *before[len(rows) :]], options.most)
     if options.record:
-        keep(rows, options.most)
-    looked = [row for row in rows if "counted" in row]
-    scenarios, left_out, wrong = (
-        sum(row["counted"] for row in looked),
-        len(rows) - len(looked),
-        different(rows),
+        save_results(rows, options.most)
+    compared = [row for row in rows if "counted" in row]
+    scenarios, skipped, mismatches = (
+        sum(row["counted"] for row in compared),
+        len(rows) - len(compared),
+        count_mismatches(rows),
     )
     print(
-        f"{len(looked)} bounds counted, {wrong} differ; {scenarios:,} scenarios; {left_out}"
-        " left out"
+        f"{len(compared)} bounds counted, {mismatches} differ; {scenarios:,} scenarios; {skipped}"
+        " skipped"
     )
-    return 1 if wrong else 0
+    return 1 if mismatches else 0
 
 
-def different(rows: list[dict[str, Any]]) -> int:
-    """Of how many bounds the numbers differ."""
+def count_mismatches(rows: list[dict[str, Any]]) -> int:
     return sum(row.get("enumerated") != row.get("counted") for row in rows)
 
 
-def keep(rows: list[dict[str, Any]], most: int) -> None:
-    """Write what is known."""
+def save_results(rows: list[dict[str, Any]], limit: int) -> None:
     record = {
         "what": " ".join((__doc__ or "").split("\n")[0].split()),
-        "most": most,
-        "differ": different(rows),
+        "most": limit,
+        "differ": count_mismatches(rows),
         "bounds": rows,
     }
     RESULTS.write_text(json.dumps(record, indent=1) + "\n", encoding="utf-8")

@@ -1,16 +1,13 @@
-"""How fast one scenario is explored on Spark, against the tabled engine with as many threads;
-counts are asserted, times only reported.
+"""Compare the Spark engine with the compiled engine on the same number of cores.
 
-    python benchmarks/distributed.py [SCENARIO…] [--cores N] [--runs N]
-            default: peers-d peers-e, two cores, one run of each
-    python benchmarks/distributed.py --keep peers-e peers-f
-            and write them to benchmarks/results/distributed.json
+    python benchmarks/distributed.py [SCENARIO…] [--cores N] [--runs N] [--keep]
 
-Seconds are those of the search alone, as the engine says; `wall` is that of the process, with
-Spark's start.  `octets` are what a state costs on its way through the shuffle; `java`, `python` and
-`driver` the peaks of memory of Spark's Java process, of the largest Python worker and of the
-driver, in megabytes; `level` the seconds divided by the levels; `processor` the seconds that all
-processes took of the processor, which say more than the clock where others use it too.
+State counts are asserted. --keep writes benchmarks/results/distributed.json, with these keys:
+
+* `seconds`: the search alone. `wall`: the whole process, including Spark's start.
+* `processor`: CPU seconds of all processes. `level`: seconds per BFS level.
+* `octets`: shuffled bytes per state.
+* `java`, `python`, `driver`: peak MB of the JVM, the largest Python worker and the driver.
 """
 
 from __future__ import annotations
@@ -30,46 +27,52 @@ from typing import Any
 
 ROOT = Path(__file__).parent.parent
 RESULTS = ROOT / "benchmarks" / "results" / "distributed.json"
-COUNTS = {  # of other checkers too
+COUNTS = {  # states and transitions, confirmed by other checkers
     "peers-b": (29_463, 106_194),
     "peers-c": (88_389, 377_508),
     "peers-d": (324_051, 1_528_939),
     "peers-e": (2_723_367, 14_280_503),
     "peers-f": (21_728_178, None),
 }
-OFTEN = 0.2  # seconds between two looks at the processes
+POLL_SECONDS = 0.2
 TICKS = os.sysconf("SC_CLK_TCK")
 
 
-def family(root: int) -> Iterator[tuple[int, str]]:
-    """The processes that descend from one, and itself, with their command lines."""
-    parents, words = {}, {}
+def process_tree(root: int) -> Iterator[tuple[int, str]]:
+    """Yield the PID and command line of `root` and of each descendant."""
+    parents, command_lines = {}, {}
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit():
             try:
                 parents[int(entry.name)] = int(
                     (entry / "stat").read_text().rpartition(")")[2].split()[1]
                 )
-                words[int(entry.name)] = (entry / "cmdline").read_text().replace("\0", " ")
-            except OSError:  # it has ended meanwhile
+                command_lines[int(entry.name)] = (entry / "cmdline").read_text().replace("\0", " ")
+            except OSError:  # the process has exited
                 continue
     for pid in parents:
-        above = pid
-        while above in parents and above != root:
-            above = parents[above]
-        if above == root:
-            yield pid, words[pid]
+        ancestor = pid
+        while ancestor in parents and ancestor != root:
+            ancestor = parents[ancestor]
+        if ancestor == root:
+            yield pid, command_lines[pid]
 
 
-def note(root: int, peaks: dict[str, float], processor: dict[int, float]) -> None:
-    """Look at the processes once."""
-    for pid, words in family(root):
+def sample_usage(root: int, peaks: dict[str, float], cpu_seconds: dict[int, float]) -> None:
+    """Update the peak memory and CPU time of the process tree."""
+    for pid, command_line in process_tree(root):
         try:
             status = Path(f"/proc/{pid}/status").read_text()
             used = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
         except OSError:
             continue
-        kind = "driver" if pid == root else "java" if "java" in words.split(" ")[0] else "python"
+        kind = (
+            "driver"
+            if pid == root
+            else "java"
+            if "java" in command_line.split(" ")[0]
+            else "python"
+        )
         peak = next(
             (
                 int(line.split()[1]) / 1024
@@ -79,13 +82,13 @@ def note(root: int, peaks: dict[str, float], processor: dict[int, float]) -> Non
             0.0,
         )
         peaks[kind] = max(peaks.get(kind, 0.0), peak)
-        processor[pid] = (int(used[11]) + int(used[12])) / TICKS
+        cpu_seconds[pid] = (int(used[11]) + int(used[12])) / TICKS
 
 
-def measured(scenario: str, *words: str) -> dict[str, Any]:
-    """One run of `roamcheck check`; what it says and what it took."""
+def measure(scenario: str, *options: str) -> dict[str, Any]:
+    """Run `roamcheck check` once, and return its counts and resource use."""
     peaks: dict[str, float] = {}
-    processor: dict[int, float] = {}
+    cpu_seconds: dict[int, float] = {}
     with tempfile.TemporaryDirectory() as scratch:
         command = [
             sys.executable,
@@ -97,42 +100,43 @@ def measured(scenario: str, *words: str) -> dict[str, Any]:
             "none",
             "--json",
             "-",
-            *words,
+            *options,
         ]
-        begun = time.perf_counter()
+        start = time.perf_counter()
         process = subprocess.Popen(
             command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, cwd=scratch
         )
         while process.poll() is None:
-            note(process.pid, peaks, processor)
-            time.sleep(OFTEN)
-        wall = time.perf_counter() - begun
+            sample_usage(process.pid, peaks, cpu_seconds)
+            time.sleep(POLL_SECONDS)
+        wall = time.perf_counter() - start
         assert process.stdout is not None
-        said = json.loads(process.stdout.read())
+        record = json.loads(process.stdout.read())
         manifest = Path(scratch) / "search.d" / "checkpoint.json"
         search = json.loads(manifest.read_text())["search"] if manifest.exists() else None
-    states, transitions = COUNTS.get(scenario, (said["states"], said["transitions"]))
-    assert said["complete"], said
-    assert (said["states"], said["transitions"]) == (states, transitions or said["transitions"]), (
-        said
-    )
-    found = {
-        "states": said["states"],
-        "transitions": said["transitions"],
-        "depth": said["depth"],
-        "seconds": said["seconds"],
+    states, transitions = COUNTS.get(scenario, (record["states"], record["transitions"]))
+    assert record["complete"], record
+    assert (record["states"], record["transitions"]) == (
+        states,
+        transitions or record["transitions"],
+    ), record
+    result = {
+        "states": record["states"],
+        "transitions": record["transitions"],
+        "depth": record["depth"],
+        "seconds": record["seconds"],
         "wall": round(wall, 1),
-        "rate": round(said["states"] / said["seconds"]),
-        "processor": round(sum(processor.values()), 1),
+        "rate": round(record["states"] / record["seconds"]),
+        "processor": round(sum(cpu_seconds.values()), 1),
         **{kind: round(peak) for kind, peak in sorted(peaks.items())},
     }
     if search is not None:
-        found |= {
-            "octets": round(search["octets"] / said["states"], 1),
-            "sent": round(search["sent"] / said["states"], 2),
+        result |= {
+            "octets": round(search["octets"] / record["states"], 1),
+            "sent": round(search["sent"] / record["states"], 2),
         }
-        found["level"] = round(said["seconds"] / (said["depth"] + 1), 2)
-    return found
+        result["level"] = round(record["seconds"] / (record["depth"] + 1), 2)
+    return result
 
 
 def main() -> None:
@@ -145,14 +149,14 @@ def main() -> None:
     parser.add_argument(
         "--keep", action="store_true", help=f"write them to {RESULTS.relative_to(ROOT)}"
     )
-    given = parser.parse_args()
-    cores, rows = str(given.cores), []
-    for scenario in given.scenarios:
-        for _ in range(given.runs):
+    args = parser.parse_args()
+    cores, rows = str(args.cores), []
+    for scenario in args.scenarios:
+        for _ in range(args.runs):
             row = {
                 "scenario": scenario,
-                "tabled": measured(scenario, "--no-reduction", "--workers", cores),
-                "spark": measured(
+                "tabled": measure(scenario, "--no-reduction", "--workers", cores),
+                "spark": measure(
                     scenario,
                     "--engine",
                     "spark",
@@ -167,13 +171,18 @@ def main() -> None:
             row["processor"] = round(row["tabled"]["processor"] / row["spark"]["processor"], 3)
             rows.append(row)
             print(json.dumps(row, indent=1), flush=True)
-    if given.record:
+    if args.record:
         versions = {
             name: metadata.version(name)
             for name in ("roamcheck", "numpy", "numba", "pyspark", "pyarrow")
         }
-        kept = {"cores": given.cores, "python": platform.python_version(), **versions, "runs": rows}
-        RESULTS.write_text(json.dumps(kept, indent=1) + "\n")
+        results = {
+            "cores": args.cores,
+            "python": platform.python_version(),
+            **versions,
+            "runs": rows,
+        }
+        RESULTS.write_text(json.dumps(results, indent=1) + "\n")
 
 
 if __name__ == "__main__":

@@ -1,18 +1,12 @@
-"""How fast the engines are, with all properties on, and Spin on the same transition systems; counts
-are asserted, times only reported.
+"""Time the engines and Spin on the same transition systems, and assert equal state counts.
 
-    python benchmarks/engines.py [SCENARIO…] [--runs N] [--only CONTENDER…]
-            default: peers-b peers-c, three runs of each
-    python benchmarks/engines.py --keep […]  and write them to benchmarks/results/engines.json
-    python benchmarks/engines.py --quiet […]
-            and run again what the host of this machine was in the way of
-    python benchmarks/engines.py --one CONTENDER SCENARIO  one run, as a line of JSON
+    python benchmarks/engines.py [SCENARIO…] [--runs N] [--only CONTENDER…] [--keep] [--quiet]
+    python benchmarks/engines.py --one CONTENDER SCENARIO
 
-Every run is a process of its own, and the contenders take turns.  Seconds are those of the
-search alone, as the contender says: roamcheck's with its properties, cycles and counterexamples,
-Spin's with assertions only.  To load the compiled loops, and to build Spin's verifier, comes on
-top.  Memory is the process's peak. On a virtual machine others may take its processors away
-meanwhile: how much of them is told with each run, where Linux tells it.
+Each run is a separate process, and the contenders alternate. The times cover the search alone:
+roamcheck checks all properties and builds counterexamples, while Spin checks only assertions.
+Loading the kernels and building Spin's verifier are excluded. Memory is the process's peak. On
+Linux, each run also reports its CPU steal time. --keep writes benchmarks/results/engines.json.
 """
 
 from __future__ import annotations
@@ -48,11 +42,11 @@ from roamcheck.checker.verdict import Exploration
 ROOT = Path(__file__).parent.parent
 RESULTS = ROOT / "benchmarks" / "results" / "engines.json"
 TABLE = ROOT / "tests" / "agreement" / "ideal.json"
-WHAT = (
+METHOD = (
     "mft-pubsub under the printed readings; roamcheck with all properties, Spin with assertions"
     " only; seconds of the search alone"
 )
-QUIET = 0.05  # of the processors' time at most was taken away
+MAX_STEAL = 0.05  # as a fraction of the CPU time
 
 CONTENDERS: dict[str, Callable[..., Exploration] | None] = {
     "reference": reference.explore,
@@ -65,7 +59,7 @@ CONTENDERS: dict[str, Callable[..., Exploration] | None] = {
 
 
 class RunError(Exception):
-    """A contender that does not run, or does not give an answer; one line."""
+    """A contender failed or gave no result."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +72,7 @@ class Run:
     seconds: float  # of the search
     wall: float = 0.0  # of the process
     megabytes: float = 0.0  # its peak
-    stolen: float = 0.0  # the share of all processors' time that the host gave to others meanwhile
+    stolen: float = 0.0  # CPU steal, as a fraction of the time of all cores
 
 
 @dataclass(slots=True)
@@ -94,7 +88,7 @@ class Row:
         return statistics.median(run.seconds for run in self.runs)
 
     def as_record(self) -> dict[str, Any]:
-        """Its part of the manifest."""
+        """Return this row as the results file stores it."""
         first = asdict(self.runs[0])
         return {
             "scenario": self.scenario,
@@ -113,21 +107,19 @@ class Row:
 # ---- one run -------------------------------------------------------------------------------------
 
 
-def measured(command: Sequence[str]) -> tuple[str, str, int, float, float]:
-    """Run it in a folder of its own: standard output, standard error,
-    exit code, seconds, peak megabytes.
-    """
+def run_timed(command: Sequence[str]) -> tuple[str, str, int, float, float]:
+    """Run in a temporary folder; return stdout, stderr, exit code, seconds and peak MB."""
     with (
         tempfile.TemporaryDirectory() as scratch,
         tempfile.TemporaryFile("w+") as out,
         tempfile.TemporaryFile("w+") as err,
     ):
-        begun = time.perf_counter()
+        start = time.perf_counter()
         process = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=out, stderr=err, cwd=scratch
         )
         _, status, usage = os.wait4(process.pid, 0)
-        wall = time.perf_counter() - begun
+        wall = time.perf_counter() - start
         process.returncode = os.waitstatus_to_exitcode(status)
         out.seek(0)
         err.seek(0)
@@ -141,44 +133,47 @@ def measured(command: Sequence[str]) -> tuple[str, str, int, float, float]:
 
 
 def run_roamcheck(contender: str, scenario: str) -> Run:
-    """In a process of its own.  Raises RunError."""
-    where = str(Path(scenario).resolve()) if Path(scenario).exists() else scenario
-    out, err, code, wall, megabytes = measured(
-        [sys.executable, __file__, "--one", contender, where]
+    """Run one search in a subprocess. Raises RunError."""
+    target = str(Path(scenario).resolve()) if Path(scenario).exists() else scenario
+    out, err, code, wall, megabytes = run_timed(
+        [sys.executable, __file__, "--one", contender, target]
     )
     if code:
-        why = err.strip().splitlines()[-1].removeprefix("error: ")
-        raise RunError(f"{contender} on {scenario}: {why}")
+        reason = err.strip().splitlines()[-1].removeprefix("error: ")
+        raise RunError(f"{contender} on {scenario}: {reason}")
     return replace(Run(**json.loads(out)), wall=wall, megabytes=megabytes)
 
 
-def searched(explore: Callable[..., Exploration], scenario: str) -> Run:
-    """A search in this process, the compiled loops being loaded.  Raises FileError."""
-    asked = make_config(load_scenario(scenario), protocol="mft-pubsub", readings="printed")
-    model = executor_model(scenario_system(asked))
+def search_in_process(explore: Callable[..., Exploration], scenario: str) -> Run:
+    """Load the kernels, then time one search. Raises FileError."""
+    config = make_config(load_scenario(scenario), protocol="mft-pubsub", readings="printed")
+    model = executor_model(scenario_system(config))
     load()
-    found = explore(model)
-    assert found.complete, f"{scenario}: {found.stopped}"
+    result = explore(model)
+    assert result.complete, f"{scenario}: {result.stopped}"
     return Run(
-        found.counts.states, found.counts.transitions, found.reductions, max(found.seconds, 0.001)
+        result.counts.states,
+        result.counts.transitions,
+        result.reductions,
+        max(result.seconds, 0.001),
     )
 
 
 def run_spin(verifier: Path) -> Run:
-    """Raises SpinError."""
-    said, _, _, wall, megabytes = measured([str(verifier), *spin.ARGUMENTS])
-    states, transitions = spin.counts(said)
-    seconds = spin.elapsed(said)
+    """Run a compiled verifier. Raises SpinError."""
+    output, _, _, wall, megabytes = run_timed([str(verifier), *spin.ARGUMENTS])
+    states, transitions = spin.counts(output)
+    seconds = spin.elapsed(output)
     if seconds is None:
-        seconds = max(wall - measured([str(verifier), *spin.AT_ONCE])[3], 0.001)
+        seconds = max(wall - run_timed([str(verifier), *spin.STARTUP_ONLY])[3], 0.001)
     return Run(states, transitions, (), seconds, wall, megabytes)
 
 
-def one(contender: str, scenario: str) -> Run:
-    """One run, Spin built for it.  Raises FileError or SpinError."""
+def run_once(contender: str, scenario: str) -> Run:
+    """Run one contender, building Spin's verifier if necessary. Raises FileError or SpinError."""
     explore = CONTENDERS[contender]
     if explore is not None:
-        return searched(explore, scenario)
+        return search_in_process(explore, scenario)
     with tempfile.TemporaryDirectory() as folder:
         return run_spin(spin.build(scenario, Path(folder)))
 
@@ -186,16 +181,16 @@ def one(contender: str, scenario: str) -> Run:
 # ---- many runs -----------------------------------------------------------------------------------
 
 
-def stolen() -> float:
-    """Seconds of processors that the host has given to others so far, where Linux tells them."""
-    told = Path("/proc/stat")
-    return int(told.read_text().split()[8]) / os.sysconf("SC_CLK_TCK") if told.exists() else 0.0
+def steal_seconds() -> float:
+    """Return the cumulative CPU steal time, or 0 if the system does not report it."""
+    stat = Path("/proc/stat")
+    return int(stat.read_text().split()[8]) / os.sysconf("SC_CLK_TCK") if stat.exists() else 0.0
 
 
 def compete(scenario: str, names: Sequence[str], runs: int, quiet: bool = False) -> list[Row]:
-    """The contenders take turns, `runs` times; if `quiet`, a run is repeated, up to twice for each
-    that counts, while others take too much of the machine.  Raises RunError or SpinError; asserts
-    the counts.
+    """Run the contenders in turn, `runs` times. Raises RunError or SpinError.
+
+    With `quiet`, a run with too much steal time is repeated, at most twice.
     """
     rows = {name: Row(scenario, name) for name in names}
     with tempfile.TemporaryDirectory() as folder:
@@ -209,38 +204,38 @@ def compete(scenario: str, names: Sequence[str], runs: int, quiet: bool = False)
         for _ in range(runs):
             for name, row in rows.items():
                 for last in (False, False, True):
-                    before, began = stolen(), time.perf_counter()
+                    before, start = steal_seconds(), time.perf_counter()
                     run = (
                         run_spin(verifier)
                         if name == "spin" and verifier
                         else run_roamcheck(name, scenario)
                     )
-                    away = (
-                        (stolen() - before) / (time.perf_counter() - began) / (os.cpu_count() or 1)
+                    steal = (
+                        (steal_seconds() - before)
+                        / (time.perf_counter() - start)
+                        / (os.cpu_count() or 1)
                     )
-                    counts = last or not quiet or away <= QUIET
-                    told = (
-                        f"{run.seconds:.2f} s, {run.megabytes:,.0f} MB, {away:.0%}"
-                        f" stolen{'' if counts else ': again'}"
+                    is_accepted = last or not quiet or steal <= MAX_STEAL
+                    summary = (
+                        f"{run.seconds:.2f} s, {run.megabytes:,.0f} MB, {steal:.0%}"
+                        f" stolen{'' if is_accepted else ': again'}"
                     )
-                    print(f"{scenario}: {name}: {run.states:,} states, {told}", flush=True)
-                    if counts:
-                        row.runs.append(replace(run, stolen=away))
+                    print(f"{scenario}: {name}: {run.states:,} states, {summary}", flush=True)
+                    if is_accepted:
+                        row.runs.append(replace(run, stolen=steal))
                         break
-    agree(scenario, list(rows.values()))
+    assert_counts(scenario, list(rows.values()))
     return list(rows.values())
 
 
-def agree(scenario: str, rows: Sequence[Row]) -> None:
-    """Without reductions all count the same, in the agreement table too where that
-    has the scenario; with them, the same in every run.
-    """
+def assert_counts(scenario: str, rows: Sequence[Row]) -> None:
+    """Assert that unreduced counts match each other and the table, and that all are repeatable."""
     listed = json.loads(TABLE.read_text()).get(f"{scenario} mft-pubsub printed")
     expected = {(listed["states"], listed["transitions"])} if listed else set()
-    found = {
+    actual = {
         (run.states, run.transitions) for row in rows for run in row.runs if not run.reductions
     }
-    assert len(expected | found) <= 1, f"{scenario}: expected {expected}, found {found}"
+    assert len(expected | actual) <= 1, f"{scenario}: expected {expected}, found {actual}"
     for row in rows:
         assert len({(run.states, run.transitions) for run in row.runs}) == 1, (
             f"{scenario}: {row.contender} counts differently from run to run"
@@ -250,8 +245,8 @@ def agree(scenario: str, rows: Sequence[Row]) -> None:
 # ---- reports -------------------------------------------------------------------------------------
 
 
-def show(rows: Sequence[Row]) -> None:
-    """A table: medians, and how many times as fast as the reference and as Spin."""
+def print_table(rows: Sequence[Row]) -> None:
+    """Print the medians, and the speed-ups over the reference explorer and Spin."""
     from rich import box
     from rich.console import Console
     from rich.table import Table
@@ -273,23 +268,23 @@ def show(rows: Sequence[Row]) -> None:
         )
     medians = {(row.scenario, row.contender): row.median for row in rows}
     for row in rows:
-        kept = row.as_record()
+        record = row.as_record()
         base = [medians.get((row.scenario, name)) for name in ("reference", "spin")]
         ratios = [f"{other / row.median:.2f}" if other else "" for other in base]
-        rate = f"{kept['states'] / row.median / 1000:,.0f}"
+        rate = f"{record['states'] / row.median / 1000:,.0f}"
         cells = (
-            f"{kept['states']:,}",
-            f"{kept['transitions']:,}",
+            f"{record['states']:,}",
+            f"{record['transitions']:,}",
             f"{row.median:.2f}",
             rate,
-            f"{kept['megabytes']:,}",
+            f"{record['megabytes']:,}",
         )
         table.add_row(row.scenario, row.contender, *cells, *ratios)
     Console(width=None if sys.stdout.isatty() else 150).print(table)
 
 
 def version_of(command: Sequence[str]) -> str:
-    """The first line of what a program says of its version; "missing" where there is none."""
+    """Return the first line of a program's version output, or "missing"."""
     try:
         return subprocess.run(
             command, capture_output=True, text=True, check=False
@@ -299,18 +294,18 @@ def version_of(command: Sequence[str]) -> str:
 
 
 def versions() -> dict[str, str]:
-    """Of all that took part."""
-    found = {"roamcheck": metadata.version("roamcheck"), "python": platform.python_version()}
+    """Return the versions of the measured software."""
+    result = {"roamcheck": metadata.version("roamcheck"), "python": platform.python_version()}
     for package in ("numpy", "numba"):
         try:
-            found[package] = metadata.version(package)
+            result[package] = metadata.version(package)
         except metadata.PackageNotFoundError:
-            found[package] = "missing"
-    return {**found, "spin": version_of(["spin", "-V"]), "gcc": version_of(["gcc", "--version"])}
+            result[package] = "missing"
+    return {**result, "spin": version_of(["spin", "-V"]), "gcc": version_of(["gcc", "--version"])}
 
 
 def processor() -> str:
-    """Its name, where the system gives one."""
+    """Return the CPU's model name."""
     info = Path("/proc/cpuinfo")
     lines = info.read_text().splitlines() if info.exists() else []
     return next(
@@ -319,23 +314,23 @@ def processor() -> str:
     )
 
 
-def keep(rows: Sequence[Row], gone: dict[str, str]) -> None:
-    """Write the manifest; what it has of other scenarios stays if the versions are the same."""
+def save_results(rows: Sequence[Row], skipped: dict[str, str]) -> None:
+    """Write the results, keeping those of other scenarios if the versions are unchanged."""
     before = json.loads(RESULTS.read_text(encoding="utf-8")) if RESULTS.exists() else {}
-    mine = {row.scenario for row in rows}
+    measured = {row.scenario for row in rows}
     others = (
-        [run for run in before.get("runs", []) if run["scenario"] not in mine]
+        [run for run in before.get("runs", []) if run["scenario"] not in measured]
         if before.get("versions") == versions()
         else []
     )
     manifest = {
-        "what": WHAT,
+        "what": METHOD,
         "machine": platform.machine(),
         "processor": processor(),
         "cores": os.cpu_count(),
         "versions": versions(),
         "spin_build": f"{' '.join(spin.COMPILE)}; ./pan {' '.join(spin.ARGUMENTS)}",
-        "skipped": gone,
+        "skipped": skipped,
         "runs": sorted(
             [*others, *(row.as_record() for row in rows)], key=lambda run: str(run["scenario"])
         ),
@@ -345,18 +340,18 @@ def keep(rows: Sequence[Row], gone: dict[str, str]) -> None:
 
 
 def main() -> int:
-    words = argparse.ArgumentParser(description="How fast the engines are, and Spin beside them.")
-    words.add_argument(
+    parser = argparse.ArgumentParser(description="Time the engines and Spin.")
+    parser.add_argument(
         "scenarios",
         nargs="*",
         default=["peers-b", "peers-c"],
         metavar="SCENARIO",
         help="default: peers-b peers-c",
     )
-    words.add_argument(
+    parser.add_argument(
         "--runs", type=int, default=3, metavar="N", help="of each contender (default: 3)"
     )
-    words.add_argument(
+    parser.add_argument(
         "--only",
         nargs="+",
         choices=CONTENDERS,
@@ -364,33 +359,31 @@ def main() -> int:
         metavar="CONTENDER",
         help=", ".join(CONTENDERS),
     )
-    words.add_argument("--keep", action="store_true", help="write the manifest")
-    words.add_argument(
-        "--quiet", action="store_true", help="run again what others took much of the machine from"
-    )
-    words.add_argument(
+    parser.add_argument("--keep", action="store_true", help="write the manifest")
+    parser.add_argument("--quiet", action="store_true", help="repeat runs with high CPU steal time")
+    parser.add_argument(
         "--one", choices=CONTENDERS, metavar="CONTENDER", help="one run, as a line of JSON"
     )
-    given = words.parse_intermixed_args()
+    args = parser.parse_intermixed_args()
     try:
-        if given.one:
-            print(json.dumps(asdict(one(given.one, given.scenarios[0]))))
+        if args.one:
+            print(json.dumps(asdict(run_once(args.one, args.scenarios[0]))))
             return 0
-        why = spin.missing() if "spin" in given.only else None
-        if why is not None:
-            print(f"spin: skipped: {why}", flush=True)
-        names = [name for name in given.only if name != "spin" or why is None]
+        reason = spin.missing() if "spin" in args.only else None
+        if reason is not None:
+            print(f"spin: skipped: {reason}", flush=True)
+        names = [name for name in args.only if name != "spin" or reason is None]
         rows = [
             row
-            for scenario in given.scenarios
-            for row in compete(scenario, names, max(given.runs, 1), given.quiet)
+            for scenario in args.scenarios
+            for row in compete(scenario, names, max(args.runs, 1), args.quiet)
         ]
     except (RunError, FileError, spin.SpinError) as error:
         print(f"error: {error}", file=sys.stderr)
         return 2
-    show(rows)
-    if given.record:
-        keep(rows, {} if why is None else {"spin": why})
+    print_table(rows)
+    if args.record:
+        save_results(rows, {} if reason is None else {"spin": reason})
     return 0
 
 

@@ -1,13 +1,10 @@
-"""Every scenario of four brokers, one subscriber, one publication and two moves, one of them at
-least a broker migration, explored to the end.
+"""Check every scenario with four brokers, one subscriber, one event and two moves.
 
-    python benchmarks/enumerations.py [--workers N] [--keep]
-            under the printed and the amended readings; about an hour of one core
-    python benchmarks/enumerations.py --of READINGS=FILE… --keep
-            from what `check --enumerate --json FILE` wrote
+    python benchmarks/enumerations.py [--workers N] [--keep]      about one CPU hour
+    python benchmarks/enumerations.py --of READINGS=FILE… --keep  from `check --enumerate --json`
 
-Writes to benchmarks/results/enumerations.json how many scenarios there are, how many violate
-what, and how many distinct causes there are.
+At least one move is a broker migration. --keep writes the numbers of scenarios, violations and
+distinct causes to benchmarks/results/enumerations.json.
 """
 
 from __future__ import annotations
@@ -27,10 +24,10 @@ BOUNDS = ("--brokers", "4", "--moves", "2", "--where", "a migration")
 READINGS = ("printed", "amended")
 
 
-def explored(readings: str, workers: int) -> Path:
-    """Run it; the file with its JSON lines."""
+def run_enumeration(readings: str, workers: int) -> Path:
+    """Run `check --enumerate`, and return the path of its JSON output."""
     path = Path(tempfile.mkdtemp()) / f"{readings}.json"
-    words = [
+    arguments = [
         "check",
         "--enumerate",
         *BOUNDS,
@@ -45,48 +42,48 @@ def explored(readings: str, workers: int) -> Path:
         str(path),
     ]
     subprocess.run(
-        [sys.executable, "-m", "roamcheck", *words, "--traces", str(path.parent / "traces")],
+        [sys.executable, "-m", "roamcheck", *arguments, "--traces", str(path.parent / "traces")],
         check=False,
     )
     return path
 
 
 def summary(path: Path) -> dict[str, Any]:
-    """The last line, with the causes counted by property and the shortest of each."""
+    """Return the output's final record, with the causes counted by property."""
     with path.open(encoding="utf-8") as lines:
         *_, last = lines
-    told = json.loads(last)
+    totals = json.loads(last)
     causes: dict[str, int] = {}
-    for cause in told.pop("causes"):
+    for cause in totals.pop("causes"):
         causes[cause["property"]] = causes.get(cause["property"], 0) + 1
-    return {**told, "causes": causes}
+    return {**totals, "causes": causes}
 
 
 def main() -> None:
     """Print a line for each set of readings."""
-    options = argparse.ArgumentParser(
+    parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    options.add_argument("--workers", type=int, default=2)
-    options.add_argument("--of", nargs="+", default=[], metavar="READINGS=FILE")
-    options.add_argument("--keep", action="store_true")
-    given = options.parse_args()
-    files = dict(pair.split("=", 1) for pair in given.of) or {
-        readings: str(explored(readings, given.workers)) for readings in READINGS
+    parser.add_argument("--workers", type=int, default=2)
+    parser.add_argument("--of", nargs="+", default=[], metavar="READINGS=FILE")
+    parser.add_argument("--keep", action="store_true")
+    args = parser.parse_args()
+    files = dict(pair.split("=", 1) for pair in args.of) or {
+        readings: str(run_enumeration(readings, args.workers)) for readings in READINGS
     }
-    found = {readings: summary(Path(path)) for readings, path in files.items()}
-    for readings, told in found.items():
-        causes = sum(told["causes"].values())
+    summaries = {readings: summary(Path(path)) for readings, path in files.items()}
+    for readings, totals in summaries.items():
+        causes = sum(totals["causes"].values())
         print(
-            f"{readings}: {told['scenarios']:,} scenarios, {told['violating']:,} violate,"
-            f" {causes:,} causes, {told['seconds']:,.0f} s"
+            f"{readings}: {totals['scenarios']:,} scenarios, {totals['violating']:,} violate,"
+            f" {causes:,} causes, {totals['seconds']:,.0f} s"
         )
-    if given.record:
+    if args.record:
         manifest = {
             "bounds": " ".join(BOUNDS),
             "protocol": "mft-pubsub",
             "roamcheck": metadata.version("roamcheck"),
-            "found": found,
+            "found": summaries,
         }
         RESULTS.write_text(json.dumps(manifest, indent=1) + "\n", encoding="utf-8")
 

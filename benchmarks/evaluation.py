@@ -1,7 +1,7 @@
-"""The papers' evaluation, run again: what FINDINGS.md shows of the runs that `evaluate` keeps.
+"""Summarize the output of `roamcheck evaluate` for the findings.
 
     roamcheck evaluate --set shadow=0 --out evaluation.d
-    python benchmarks/evaluation.py evaluation.d [more of them]
+    python benchmarks/evaluation.py evaluation.d [DIR…]
 
 Writes medians to benchmarks/results/evaluation.json, and figures of the speeds at which every
 configuration was run to docs/pictures/.
@@ -25,8 +25,8 @@ SHOWN = ("figure-5-delivery-rate", "figure-9-messages")
 
 
 def main() -> None:
-    found = [record for folder in sys.argv[1:] for record in read_results(Path(folder))]
-    together = group_by_cell(found)
+    records = [record for folder in sys.argv[1:] for record in read_results(Path(folder))]
+    groups = group_by_cell(records)
     rows = [
         {
             "configuration": name,
@@ -35,20 +35,23 @@ def main() -> None:
             "runs": len(runs),
             **{key: round(value, 4) for key, value in medians(runs).items()},
         }
-        for (name, speed, protocol), runs in together.items()
+        for (name, speed, protocol), runs in groups.items()
     ]
     text = ",\n".join(json.dumps(row) for row in rows)
     RESULTS.write_text(f"[\n{text}\n]\n", encoding="utf-8")
-    whole = {
+    complete_speeds = {
         speed
-        for _, speed, _ in together
-        if CONFIGURATIONS.keys() <= {name for name, other, _ in together if other == speed}
+        for _, speed, _ in groups
+        if CONFIGURATIONS.keys() <= {name for name, other, _ in groups if other == speed}
     }
     with tempfile.TemporaryDirectory() as folder:
-        save_figures(Path(folder), [record for record in found if record["set"]["speed"] in whole])
+        save_figures(
+            Path(folder),
+            [record for record in records if record["set"]["speed"] in complete_speeds],
+        )
         for name in SHOWN:
-            drawn = (Path(folder) / f"{name}.svg").read_text(encoding="utf-8")
-            (ROOT / "docs" / "pictures" / f"{name}.svg").write_text(drawn, encoding="utf-8")
+            svg = (Path(folder) / f"{name}.svg").read_text(encoding="utf-8")
+            (ROOT / "docs" / "pictures" / f"{name}.svg").write_text(svg, encoding="utf-8")
 
 
 if __name__ == "__main__":

@@ -1,18 +1,14 @@
-"""Families of scenarios, each explored to the end without reductions: how many scenarios, states
-and failures.
+"""Check families of scenarios exhaustively, and count their states and failures.
 
     python benchmarks/families.py [NAME…] [--protocol P[:READINGS]]… [--workers N] [--keep]
         [--seconds N] [--missing]
-            default: all, the repaired protocol and mft-pubsub
     python benchmarks/families.py --list
-    python benchmarks/families.py --out DIR NAME…
-            write the scenario files of families, for `roamcheck sweep` or anything else
+    python benchmarks/families.py --out DIR NAME…    write the scenario files
 
-A scenario fails when a property is violated that is promised.  Each family is explored by one
-process, N of them at a time.  --keep adds what came out to benchmarks/results/families.json, which
-FINDINGS.md shows, family by family, so that a stop loses little; --missing leaves out what is there
-already and complete.  A family that takes more than so many seconds of a core is stopped after the
-scenario at hand: its row is unfinished.
+A scenario fails if it violates a required property. Each family gets one process, without
+reduction. --keep adds each finished family to benchmarks/results/families.json, and --missing skips
+those that are complete there. A family that exceeds --seconds of CPU time stops after its current
+scenario and is marked incomplete.
 """
 
 from __future__ import annotations
@@ -48,7 +44,7 @@ CUT_MERGE = {"link-failures": 1, "merges": 1}
 
 
 def families() -> Iterator[Family]:
-    """Those of the design's own exploration, and beyond it."""
+    """Yield every family, for both worlds."""
     for world in WORLDS:
         assume = {"world": world}
         yield Family(f"3-brokers-2-events-1c1b-{world}", 3, events=2, free=C1B1, assume=assume)
@@ -137,11 +133,11 @@ def families() -> Iterator[Family]:
         yield Family(f"5-brokers-2b-{world}", 5, free=B2, assume=assume)
         yield Family(f"5-brokers-1c1b-{world}", 5, free=C1B1, assume=assume)
         yield Family(f"5-brokers-1c2b-{world}", 5, free=C1B2, assume=assume)
-        yield from merging_at_once(world)
+        yield from overlapping_merges(world)
 
 
-def merging_at_once(world: str) -> Iterator[Family]:
-    """Those in which components merge again while an earlier merge still turns next hops."""
+def overlapping_merges(world: str) -> Iterator[Family]:
+    """Yield the families in which a merge can start while an earlier one is reversing next hops."""
     assume, reading, free = {"world": world}, {"merges": "at-once"}, {"merges": 2}
     yield Family(
         f"4-brokers-in-3-trees-2-merges-at-once-{world}",
@@ -169,22 +165,20 @@ def merging_at_once(world: str) -> Iterator[Family]:
     )
 
 
-def explored(family: Family, contender: str, seconds: float | None) -> dict[str, Any]:
-    """What came of a family under a protocol and a set of readings; seconds are
-    those of a core, whatever else the machine does.
-    """
+def check_family(family: Family, contender: str, seconds: float | None) -> dict[str, Any]:
+    """Check a family under one protocol and set of readings, and return its row."""
     protocol, _, readings = contender.partition(":")
-    ask = partial(
+    configure = partial(
         make_config, protocol=protocol, readings=readings or None, reading=dict(family.reading)
     )
-    task, tally, largest = BatchOptions(ask, reduce=False), BatchSummary(), 0
+    task, tally, largest = BatchOptions(configure, reduce=False), BatchSummary(), 0
     load()
-    begun = time.process_time()
+    start = time.process_time()
     scenarios, complete = [*members(family)], True
     for finding in check_scenarios(scenarios, task):
         tally.add(finding)
         largest = max(largest, finding.states)
-        if seconds is not None and time.process_time() - begun > seconds:
+        if seconds is not None and time.process_time() - start > seconds:
             complete = tally.scenarios == len(scenarios)
             break
     return {
@@ -200,37 +194,40 @@ def explored(family: Family, contender: str, seconds: float | None) -> dict[str,
         "undecided": tally.undecided,
         "violated": dict(sorted(tally.violated.items())),
         "failed": len(tally.failed),
-        "seconds": round(time.process_time() - begun, 1),
+        "seconds": round(time.process_time() - start, 1),
     }
 
 
-def kept_rows() -> list[dict[str, Any]]:
-    """What is kept."""
+def stored_rows() -> list[dict[str, Any]]:
     rows: list[dict[str, Any]] = (
         json.loads(RESULTS.read_text(encoding="utf-8")) if RESULTS.exists() else []
     )
     return rows
 
 
-def of_row(row: dict[str, Any]) -> tuple[str, str]:
-    """The family and the contender."""
+def row_key(row: dict[str, Any]) -> tuple[str, str]:
+    """Return a row's family and contender."""
     return row["family"], f"{row['protocol']}:{row['readings']}".rstrip(":")
 
 
-def add(row: dict[str, Any]) -> None:
-    """Keep a row in place of the one for the same."""
+def store_row(row: dict[str, Any]) -> None:
+    """Store a row, replacing any with the same key."""
     order = {family.name: number for number, family in enumerate(families())}
-    rows = [*(other for other in kept_rows() if of_row(other) != of_row(row)), row]
+    rows = [*(other for other in stored_rows() if row_key(other) != row_key(row)), row]
     rows.sort(
-        key=lambda one: (order.get(one["family"], len(order)), one["protocol"], one["readings"])
+        key=lambda entry: (
+            order.get(entry["family"], len(order)),
+            entry["protocol"],
+            entry["readings"],
+        )
     )
     RESULTS.write_text(
-        "[\n" + ",\n".join(json.dumps(one) for one in rows) + "\n]\n", encoding="utf-8"
+        "[\n" + ",\n".join(json.dumps(entry) for entry in rows) + "\n]\n", encoding="utf-8"
     )
 
 
 def with_readings(contender: str) -> str:
-    """The contender with its readings named, printed if none are."""
+    """Return the contender with explicit readings; the default is `printed`."""
     return contender if ":" in contender else f"{contender}:printed"
 
 
@@ -260,10 +257,12 @@ def main() -> int:
         )
     elif options.out is not None:
         options.out.mkdir(parents=True, exist_ok=True)
-        for scenario in (one for family in chosen for one in members(family)):
+        for scenario in (entry for family in chosen for entry in members(family)):
             (options.out / f"{scenario.name}.toml").write_text(to_toml(scenario), encoding="utf-8")
     else:
-        done = {of_row(row) for row in kept_rows() if row["complete"]} if options.missing else set()
+        done = (
+            {row_key(row) for row in stored_rows() if row["complete"]} if options.missing else set()
+        )
         pairs = [
             (family, contender)
             for contender in map(with_readings, options.protocol or CONTENDERS)
@@ -281,25 +280,26 @@ def main() -> int:
 
 
 def run(pairs: list[tuple[Family, str]], options: argparse.Namespace) -> None:
-    """Explore and tell, family by family; what is kept is kept at once."""
+    """Check the families in parallel, printing and storing each as it finishes."""
     with ProcessPoolExecutor(options.workers, multiprocessing.get_context("spawn")) as pool:
-        waiting = [
-            pool.submit(explored, family, contender, options.seconds) for family, contender in pairs
+        futures = [
+            pool.submit(check_family, family, contender, options.seconds)
+            for family, contender in pairs
         ]
-        for task in as_completed(waiting):
+        for task in as_completed(futures):
             row = task.result()
-            far = (
+            extent = (
                 f"{row['scenarios']}"
                 if row["complete"]
                 else f"unfinished, {row['scenarios']} of {row['members']}"
             )
             counts = (
-                f"{far} scenarios, {row['states']:,} states, {row['failing']} fail,"
+                f"{extent} scenarios, {row['states']:,} states, {row['failing']} fail,"
                 f" {row['undecided']} undecided"
             )
-            print(f"{' '.join(of_row(row))}: {counts}, {row['seconds']} s", flush=True)
+            print(f"{' '.join(row_key(row))}: {counts}, {row['seconds']} s", flush=True)
             if options.record:
-                add(row)
+                store_row(row)
 
 
 if __name__ == "__main__":

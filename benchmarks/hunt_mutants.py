@@ -1,11 +1,8 @@
-"""Hunts the mutants over the bundled scenarios and writes what kills them to
-checker/pubsub/coverage/kills.toml.
+"""Find a bundled scenario that kills each mutant, and record it in kills.toml.
 
-python benchmarks/hunt_mutants.py
-        # every mutant that has no kill, or whose kill is none any more
-python benchmarks/hunt_mutants.py all
-        # every mutant anew, the small scenarios first; two minutes
-python benchmarks/hunt_mutants.py NAME…       # these anew
+python benchmarks/hunt_mutants.py        mutants without a valid recorded kill
+python benchmarks/hunt_mutants.py all    every mutant, small scenarios first
+python benchmarks/hunt_mutants.py NAME…  the named mutants
 """
 
 from __future__ import annotations
@@ -17,11 +14,11 @@ from pathlib import Path
 
 from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, Kill, Mutant, find_kill, is_killed
 
-FILE = Path(__file__).parent.parent / "checker" / "lines" / "kills.toml"
+FILE = Path(__file__).parent.parent / "checker" / "pubsub" / "coverage" / "kills.toml"
 
 
 def kill_of(mutant: Mutant, names: list[str]) -> Kill | None:
-    """The kill on record if it is to stay, else what the hunt finds."""
+    """Return the recorded kill if it can be kept, or else search for one."""
     known = mutant.killed_by
     if mutant.reason or (names and names != ["all"] and mutant.name not in names):
         return known
@@ -33,23 +30,23 @@ def kill_of(mutant: Mutant, names: list[str]) -> Kill | None:
 def main(names: list[str]) -> None:
     survivors, lines = [], []
     for mutant in MUTANTS.values():
-        began = time.monotonic()
+        start = time.monotonic()
         kill = kill_of(mutant, names)
         if kill is not None:
-            where = (
+            fields = (
                 kill.scenario,
                 kill.protocol,
                 kill.readings,
                 kill.property,
                 *([] if kill.world == "ideal" else [kill.world]),
             )
-            lines.append(f"{mutant.name} = [{', '.join(map(json.dumps, where))}]\n")
-            print(lines[-1].rstrip(), f" # {time.monotonic() - began:.1f} s", flush=True)
+            lines.append(f"{mutant.name} = [{', '.join(map(json.dumps, fields))}]\n")
+            print(lines[-1].rstrip(), f" # {time.monotonic() - start:.1f} s", flush=True)
         elif not mutant.reason:
             survivors.append(mutant.name)
             print(f"    # {mutant.name}: survives ({mutant.description})", flush=True)
-    said = [line for line in FILE.read_text().splitlines(True) if line.startswith("#")]
-    FILE.write_text("".join([*said, "\n", *lines]))
+    header = [line for line in FILE.read_text().splitlines(True) if line.startswith("#")]
+    FILE.write_text("".join([*header, "\n", *lines]))
     print(
         f"{len(MUTANTS)} mutants, {len(lines)} killed; survivors: {', '.join(survivors) or 'none'}"
     )

@@ -1,19 +1,15 @@
-"""How soon search finds the known faults of the published protocol, where their moves are left to
-free budgets.
+"""Measure how quickly `search` finds the published protocol's known bugs with free moves.
 
     python benchmarks/hunts.py [--keep] [--seeds N] [NAME…]
-            --keep writes benchmarks/results/hunts.json
 
-Three questions about each bundled scenario hunt-*, and the fault that it has room for:
+For each hunt-* scenario it reports, and with --keep writes to benchmarks/results/hunts.json:
 
-* Does Hypothesis find it within 2,000 examples, for how many of 10 seeds, and how much longer than
-  the shortest is the shrunk trace?  The scenarios
-  are so small that shrinking may look at all of their states, so the lengths without such ways
-      round are given too.
-* How many examples until then, with targets and without, for the same 20 seeds?  Medians, and the
-  ratio of medians, without over with, with its
-  bootstrap interval of 95 %: above 1, targets help.
-* How many do the strategies random and swarm need?
+* For how many of 10 seeds Hypothesis finds the bug within 2,000 examples, and how much longer the
+  shrunk trace is than the shortest. The shrinker's search for shortcuts can cover these small
+  scenarios entirely, so the lengths without it are given too.
+* The median number of examples with and without targeting, and their ratio with a 95% bootstrap
+  interval. Above 1, targeting helps.
+* The number of examples that the random and swarm strategies need.
 """
 
 from __future__ import annotations
@@ -52,9 +48,9 @@ HUNTS = {  # each with the property that its fault violates; semantics section 8
     "hunt-shared-filter": "no-duplicate",
     "hunt-lost-control": "routing-converged",
 }
-LARGER = {"peers-e": "eventual-delivery"}  # too large to look at all of it
+LARGER = {"peers-e": "eventual-delivery"}  # too large for the shrinker to cover
 # seeds are far apart, since each round of one search takes the next one
-EXAMPLES, LONGEST, APART = 2_000, 200, 1_000
+EXAMPLES, MAX_STEPS, SEED_STRIDE = 2_000, 200, 1_000
 STRATEGIES = {
     "targets": hypothesis_guide.guided,
     "no-targets": lambda sampler, seed: hypothesis_guide.guided(sampler, seed, targets=False),
@@ -64,23 +60,25 @@ STRATEGIES = {
 
 
 def hunt(name: str, prop: str, strategy: str, seed: int) -> Sampler:
-    """One search."""
+    """Run one seeded search, and return its sampler."""
     world = make_config(load_scenario(name), properties=(prop,), world="ideal").world()
     sampler = Sampler(
-        build(world, (prop,)), measures=measures(world), examples=EXAMPLES, max_steps=LONGEST
+        build(world, (prop,)), measures=measures(world), examples=EXAMPLES, max_steps=MAX_STEPS
     )
     with suppress(StopSampling):
-        STRATEGIES[strategy](sampler, seed * APART)
+        STRATEGIES[strategy](sampler, seed * SEED_STRIDE)
     if sampler.error is not None:
         raise sampler.error
     return sampler
 
 
 def lengths(name: str, sampler: Sampler, prop: str) -> tuple[int, int]:
-    """Of the shrunk trace, and of the one shrunk without ways round; both are replayed."""
+    """Return the trace's length after shrinking with and without shortcuts; replay both."""
     system, both = load(name, world="ideal"), []
-    for around in (4_000, 0):
-        shrunk = shrink(sampler.graph, 0, sampler.counterexamples[prop].counterexample, around)
+    for shortcut_states in (4_000, 0):
+        shrunk = shrink(
+            sampler.graph, 0, sampler.counterexamples[prop].counterexample, shortcut_states
+        )
         trace = build_trace(system, sampler.model, shrunk, prop, engine="hypothesis")
         assert trace.violation == shrunk.violation
         both.append(shrunk.length)
@@ -88,7 +86,7 @@ def lengths(name: str, sampler: Sampler, prop: str) -> tuple[int, int]:
 
 
 def shortest(name: str, prop: str) -> int:
-    """Of all counterexamples, breadth first."""
+    """Return the length of a shortest counterexample."""
     verdict = reference.explore(
         make_config(load_scenario(name), properties=(prop,), world="ideal").model()
     ).verdicts[prop]
@@ -99,10 +97,8 @@ def shortest(name: str, prop: str) -> int:
 def interval(
     guided: dict[str, list[int]], unguided: dict[str, list[int]]
 ) -> tuple[float, float, float]:
-    """The geometric mean over the scenarios of the ratio of medians, and its
-    interval: seeds are drawn anew, the same ones for both.
-    """
-    draw = Random(1)
+    """Return the geometric mean of the ratios of medians, and its paired bootstrap interval."""
+    rng = Random(1)
 
     def mean_ratio(seeds: list[int]) -> float:
         return geometric_mean(
@@ -114,16 +110,19 @@ def interval(
         )
 
     count = len(next(iter(guided.values())))
-    drawn = sorted(mean_ratio([draw.randrange(count) for _ in range(count)]) for _ in range(4_000))
+    resamples = sorted(
+        mean_ratio([rng.randrange(count) for _ in range(count)]) for _ in range(4_000)
+    )
     return tuple(
-        round(value, 2) for value in (mean_ratio(list(range(count))), drawn[100], drawn[-101])
+        round(value, 2)
+        for value in (mean_ratio(list(range(count))), resamples[100], resamples[-101])
     )  # type: ignore[return-value]
 
 
 def measure(name: str, prop: str, seeds: int) -> dict[str, Any]:
-    """All that is asked about one scenario."""
-    began, examples = monotonic(), {}
-    found: dict[str, Any] = {"property": prop}
+    """Return all measurements for one scenario."""
+    start, examples = monotonic(), {}
+    results: dict[str, Any] = {"property": prop}
     for strategy in STRATEGIES:
         searches = [hunt(name, prop, strategy, seed) for seed in range(seeds)]
         examples[strategy] = [
@@ -137,53 +136,53 @@ def measure(name: str, prop: str, seeds: int) -> dict[str, Any]:
                 shortest(name, prop),
             )
             pairs = [lengths(name, search, prop) for search in caught]
-            found |= {
+            results |= {
                 "found_within_2000": f"{len(caught)} of {len(ten)}",
                 "shortest": best,
-                "shrunk_beyond_shortest": [one - best for one, _ in pairs],
+                "shrunk_beyond_shortest": [length - best for length, _ in pairs],
                 "shrunk_without_ways_round_beyond_shortest": [other - best for _, other in pairs],
             }
-    found["medians"] = {strategy: median(of) for strategy, of in examples.items()}
-    found["ratio"] = interval({name: examples["targets"]}, {name: examples["no-targets"]})
-    return {**found, "examples": examples, "seconds": round(monotonic() - began, 1)}
+    results["medians"] = {strategy: median(counts) for strategy, counts in examples.items()}
+    results["ratio"] = interval({name: examples["targets"]}, {name: examples["no-targets"]})
+    return {**results, "examples": examples, "seconds": round(monotonic() - start, 1)}
 
 
 def main() -> int:
-    """Answers the exit code: 1 where a bar is missed."""
-    words = argparse.ArgumentParser(
+    """Return 1 if too few seeds find a bug, or a shrunk trace is too long."""
+    parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    words.add_argument("names", nargs="*", metavar="NAME", help="scenarios (default: all)")
-    words.add_argument("--seeds", type=int, default=20, help="how many (default: 20)")
-    words.add_argument("--keep", action="store_true", help="write the results")
-    given = words.parse_args()
+    parser.add_argument("names", nargs="*", metavar="NAME", help="scenarios (default: all)")
+    parser.add_argument("--seeds", type=int, default=20, help="how many (default: 20)")
+    parser.add_argument("--keep", action="store_true", help="write the results")
+    args = parser.parse_args()
     wanted = {
         name: prop
         for name, prop in (HUNTS | LARGER).items()
-        if not given.names or name in given.names
+        if not args.names or name in args.names
     }
-    found, missed = {}, 0
+    results, missed = {}, 0
     for name, prop in wanted.items():
-        row = found[name] = measure(name, prop, given.seeds)
+        row = results[name] = measure(name, prop, args.seeds)
         print(
             name,
             json.dumps({key: value for key, value in row.items() if key != "examples"}),
             flush=True,
         )
         if name in HUNTS:
-            caught, of = map(int, row["found_within_2000"].split(" of "))
-            missed += caught < 0.9 * of or max(row["shrunk_beyond_shortest"]) > 2
-    if given.record and given.names and RESULTS.exists():  # what was measured of the others stays
+            caught, total = map(int, row["found_within_2000"].split(" of "))
+            missed += caught < 0.9 * total or max(row["shrunk_beyond_shortest"]) > 2
+    if args.record and args.names and RESULTS.exists():  # what was measured of the others stays
         before = json.loads(RESULTS.read_text(encoding="utf-8"))
-        if before["seeds"] == given.seeds:
-            found = {
-                name: found.get(name, row) for name, row in before["scenarios"].items()
-            } | found
-    hunts = [name for name in found if name in HUNTS]
+        if before["seeds"] == args.seeds:
+            results = {
+                name: results.get(name, row) for name, row in before["scenarios"].items()
+            } | results
+    hunts = [name for name in results if name in HUNTS]
     overall = (
         interval(
-            {n: found[n]["examples"]["targets"] for n in hunts},
-            {n: found[n]["examples"]["no-targets"] for n in hunts},
+            {n: results[n]["examples"]["targets"] for n in hunts},
+            {n: results[n]["examples"]["no-targets"] for n in hunts},
         )
         if hunts
         else None
@@ -194,15 +193,15 @@ def main() -> int:
         "hypothesis": version("hypothesis"),
         "python": platform.python_version(),
     }
-    if given.record:
-        kept = {
+    if args.record:
+        record = {
             "examples": EXAMPLES,
-            "seeds": given.seeds,
+            "seeds": args.seeds,
             "versions": versions,
             "ratio": overall,
-            "scenarios": found,
+            "scenarios": results,
         }
-        RESULTS.write_text(json.dumps(kept, indent=1) + "\n", encoding="utf-8")
+        RESULTS.write_text(json.dumps(record, indent=1) + "\n", encoding="utf-8")
     return int(missed > 0)
 
 

@@ -1,11 +1,8 @@
-"""Kill a search again and again, resume it each time, and see that the answer is that of a search
-that was left alone.
+"""Kill and resume searches at random moments, and compare them with an undisturbed one.
 
     python benchmarks/kills.py [SCENARIO] [--kills N] [--seed N] [--max-memory SIZE]
-            default: peers-e, ten kills, 320M
 
-Everything is compared but seconds: verdicts, lengths, counts, and the traces byte by byte.  Exit
-code 1 if anything differs.
+Verdicts, counts and traces must be identical; otherwise the exit code is 1.
 """
 
 from __future__ import annotations
@@ -22,8 +19,8 @@ from pathlib import Path
 from typing import Any
 
 
-def command(scenario: str, folder: Path, *more: str) -> list[str]:
-    """A search without reductions, with its traces in the folder."""
+def command(scenario: str, folder: Path, *extra: str) -> list[str]:
+    """Return the command for an unreduced search that writes its results to `folder`."""
     options = (
         "--no-reduction",
         "--tell",
@@ -33,20 +30,19 @@ def command(scenario: str, folder: Path, *more: str) -> list[str]:
         "--traces",
         str(folder / "traces"),
     )
-    return [sys.executable, "-m", "roamcheck", "check", scenario, *options, *more]
+    return [sys.executable, "-m", "roamcheck", "check", scenario, *options, *extra]
 
 
 def outcome(folder: Path) -> tuple[Any, dict[str, str]]:
-    """The verdict without its time, and the traces."""
+    """Return the JSON result without its timing, and the traces."""
     verdict = json.loads((folder / "verdict.json").read_text())
     del verdict["seconds"]
-    for told in verdict["properties"].values():
-        told["trace"] = told["trace"] and Path(told["trace"]).name
+    for prop in verdict["properties"].values():
+        prop["trace"] = prop["trace"] and Path(prop["trace"]).name
     return verdict, {path.name: path.read_text() for path in sorted((folder / "traces").iterdir())}
 
 
 def main() -> int:
-    """Answers the exit code."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
@@ -54,32 +50,32 @@ def main() -> int:
     parser.add_argument("--kills", type=int, default=10)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--max-memory", default="320M")
-    given = parser.parse_args()
-    chance = random.Random(given.seed)
+    args = parser.parse_args()
+    rng = random.Random(args.seed)
     with tempfile.TemporaryDirectory() as scratch:
-        alone = Path(scratch, "alone")
-        alone.mkdir()
-        begun = time.monotonic()
+        baseline = Path(scratch, "alone")
+        baseline.mkdir()
+        start = time.monotonic()
         subprocess.run(
-            command(given.scenario, alone),
+            command(args.scenario, baseline),
             check=False,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
         )
-        whole = time.monotonic() - begun
-        expected, differing = outcome(alone), 0
-        for number in range(given.kills):
+        duration = time.monotonic() - start
+        expected, differing = outcome(baseline), 0
+        for number in range(args.kills):
             folder = Path(scratch, f"killed-{number}")
             folder.mkdir()
             run = command(
-                given.scenario,
+                args.scenario,
                 folder,
                 "--checkpoint",
                 str(folder / "checkpoint"),
                 "--max-memory",
-                given.max_memory,
+                args.max_memory,
             )
-            moment = chance.uniform(0.3, 1.3 * whole)
+            moment = rng.uniform(0.3, 1.3 * duration)
             process = subprocess.Popen(run, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
             try:
                 process.wait(moment)
@@ -92,12 +88,16 @@ def main() -> int:
                 if manifest.exists()
                 else None
             )
-            again = subprocess.run([*run, "--resume"], check=False, capture_output=True, text=True)
+            resumed = subprocess.run(
+                [*run, "--resume"], check=False, capture_output=True, text=True
+            )
             same = (folder / "verdict.json").exists() and outcome(folder) == expected
             differing += not same
             ended = "killed" if process.returncode == -signal.SIGKILL else "had ended"
-            came = "the same answer" if same else f"DIFFERENT: {again.stderr.strip()}"
-            print(f"{ended} after {moment:5.1f} s, checkpoint of depth {depth}: {came}", flush=True)
+            status = "the same result" if same else f"DIFFERENT: {resumed.stderr.strip()}"
+            print(
+                f"{ended} after {moment:5.1f} s, checkpoint of depth {depth}: {status}", flush=True
+            )
     return 1 if differing else 0
 
 

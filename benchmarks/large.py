@@ -1,13 +1,10 @@
-"""Networks too large to exhaust: seeded swarms of runs on random trees of 6 to 12 brokers, the same
-networks for each contender.
+"""Swarm-test the protocols on random trees of 6 to 12 brokers, too large to check exhaustively.
 
     python benchmarks/large.py [--networks N] [--examples N] [--protocol P[:READINGS]]… [--keep]
 
-Of each size and each kind so many networks are drawn, each with its own moves, from a fixed
-seed; in each so many runs of at most 300 steps are made, in swarms.  A network fails when a run
-violates a property that is promised; it is replayed before it counts, and the network is left then.
-What is not found is not excluded.  --keep writes benchmarks/results/large.json, size by size, which
-FINDINGS.md shows.
+Every protocol gets the same seeded networks, and runs of at most 300 steps. A network fails at the
+first replayed violation of a required property. Finding none proves nothing. --keep writes
+benchmarks/results/large.json after each size.
 """
 
 from __future__ import annotations
@@ -35,20 +32,18 @@ ROOT = Path(__file__).parent.parent
 RESULTS = ROOT / "benchmarks" / "results" / "large.json"
 CONTENDERS = ("mft-pubsub-r:printed", "mft-pubsub:printed", "mft-pubsub:amended")
 SIZES = (6, 8, 10, 12)
-SUBSCRIBERS, EVENTS, LONGEST = 3, 3, 300
+SUBSCRIBERS, EVENTS, MAX_STEPS = 3, 3, 300
 # and three client moves each
 KINDS = ("4 broker moves", "2 cuts, 3 merges, 2 broker moves", "2 durable crashes, 3 broker moves")
 Moves = list[dict[str, Any]]
 
 
 def network(brokers: int, kind: str, number: int) -> Scenario:
-    """A random tree; the last subscriber subscribes meanwhile, and
-    the first changes its filters.
-    """
-    chance = Random(f"{brokers} {kind} {number}")
+    """Return a random scenario in which one subscriber subscribes late and one changes filters."""
+    rng = Random(f"{brokers} {kind} {number}")
     names = [f"b{k}" for k in range(1, brokers + 1)]
-    links = [[names[chance.randrange(k)], names[k]] for k in range(1, brokers)]
-    at = {f"s{k}": chance.choice(names) for k in range(1, SUBSCRIBERS + 1)}
+    links = [[names[rng.randrange(k)], names[k]] for k in range(1, brokers)]
+    homes = {f"s{k}": rng.choice(names) for k in range(1, SUBSCRIBERS + 1)}
     moves: Moves = [
         {"id": "newcomer", "do": "subscribe", "subscriber": f"s{SUBSCRIBERS}", "filter": "f1"},
         {"id": "another", "do": "subscribe", "subscriber": "s1", "filter": "f2"},
@@ -60,21 +55,22 @@ def network(brokers: int, kind: str, number: int) -> Scenario:
             "after": ["another"],
         },
     ]
-    for s in at:
+    for s in homes:
         moves.append({"id": f"{s}-leaves", "do": "detach", "subscriber": s})
         moves.append(
             {
                 "id": f"{s}-arrives",
                 "do": "attach",
                 "subscriber": s,
-                "to": chance.choice(names),
+                "to": rng.choice(names),
                 "after": [f"{s}-leaves"],
             }
         )
-    moves += OF_BROKERS[kind](chance, names, links)
+    moves += BROKER_MOVES[kind](rng, names, links)
     if kind == KINDS[2]:
         moves += [
-            {"id": f"{s}-returns", "do": "attach", "subscriber": s, "to": b} for s, b in at.items()
+            {"id": f"{s}-returns", "do": "attach", "subscriber": s, "to": b}
+            for s, b in homes.items()
         ]
     return from_data(
         {
@@ -84,9 +80,9 @@ def network(brokers: int, kind: str, number: int) -> Scenario:
             "filters": {"f1": {"f1": 1}, "f2": {"f2": 1}},
             "subscribers": {
                 s: {"at": b, "filters": ["f1"] if s != f"s{SUBSCRIBERS}" else []}
-                for s, b in at.items()
+                for s, b in homes.items()
             },
-            "publishers": {"p1": {"at": chance.choice(names)}},
+            "publishers": {"p1": {"at": rng.choice(names)}},
             "events": {
                 f"e{k}": {"from": "p1", "attributes": {"f1": 1, "f2": 1}}
                 for k in range(1, EVENTS + 1)
@@ -99,39 +95,39 @@ def network(brokers: int, kind: str, number: int) -> Scenario:
     )
 
 
-def migrations(chance: Random, names: list[str], how_many: int) -> Moves:
-    """Any broker to any other, whenever the overlay allows it; some never."""
-    pairs = [chance.sample(names, 2) for _ in range(how_many)]
+def migrations(rng: Random, names: list[str], count: int) -> Moves:
+    """Return migrations between random brokers; some may never be enabled."""
+    pairs = [rng.sample(names, 2) for _ in range(count)]
     return [
         {"id": f"move-{k}", "do": "migrate", "broker": b, "to": to}
         for k, (b, to) in enumerate(pairs)
     ]
 
 
-def cuts_and_merges(chance: Random, names: list[str], links: list[list[str]]) -> Moves:
-    """Two links fall, and three times a broker joins another that is apart from it then."""
-    cut = chance.sample(links, 2)
+def cuts_and_merges(rng: Random, names: list[str], links: list[list[str]]) -> Moves:
+    """Return two link failures, up to three merges, and two migrations."""
+    cut = rng.sample(links, 2)
     moves: Moves = [
         {"id": f"cut-{k}", "do": "link-down", "link": link} for k, link in enumerate(cut)
     ]
     pairs = [
-        (cut[0][1], chance.choice(names)),
-        (cut[1][1], chance.choice(names)),
-        tuple(chance.sample(names, 2)),
+        (cut[0][1], rng.choice(names)),
+        (cut[1][1], rng.choice(names)),
+        tuple(rng.sample(names, 2)),
     ]
     moves += [
         {"id": f"merge-{k}", "do": "merge", "broker": u, "to": v}
         for k, (u, v) in enumerate(pairs)
         if u != v
     ]
-    return moves + migrations(chance, names, 2)
+    return moves + migrations(rng, names, 2)
 
 
-def crashes(chance: Random, names: list[str], links: list[list[str]]) -> Moves:
+def crashes(rng: Random, names: list[str], links: list[list[str]]) -> Moves:
     """Two brokers crash and come back elsewhere."""
     moves: Moves = []
-    for b in chance.sample(names, 2):
-        to = chance.choice([other for other in names if other != b])
+    for b in rng.sample(names, 2):
+        to = rng.choice([other for other in names if other != b])
         moves += [{"id": f"{b}-crashes", "do": "crash", "broker": b, "state": "durable"}]
         moves += [
             {
@@ -142,39 +138,37 @@ def crashes(chance: Random, names: list[str], links: list[list[str]]) -> Moves:
                 "after": [f"{b}-crashes"],
             }
         ]
-    return moves + migrations(chance, names, 1)
+    return moves + migrations(rng, names, 1)
 
 
-OF_BROKERS: dict[str, Callable[[Random, list[str], list[list[str]]], Moves]] = {
-    KINDS[0]: lambda chance, names, links: migrations(chance, names, 4),
+BROKER_MOVES: dict[str, Callable[[Random, list[str], list[list[str]]], Moves]] = {
+    KINDS[0]: lambda rng, names, links: migrations(rng, names, 4),
     KINDS[1]: cuts_and_merges,
     KINDS[2]: crashes,
 }
 
 
-class UntilBreach(Sampler):
-    """One that has enough when something was found."""
+class FirstViolationSampler(Sampler):
+    """A sampler that stops at the first violation."""
 
     def record(self, run: Run) -> None:
-        """Keep it, and end there."""
         super().record(run)
         if self.counterexamples:
             raise StopSampling
 
 
-def searched(scenarios: list[Scenario], contender: str, examples: int) -> dict[str, int]:
-    """In how many of them some run violates what is promised, how many steps
-    were made, and how many distinct states seen.
-    """
+def search_all(scenarios: list[Scenario], contender: str, examples: int) -> dict[str, int]:
+    """Return the numbers of failing scenarios, runs, steps and distinct states."""
     protocol, _, readings = contender.partition(":")
     total = Counter[str]()
     for scenario in scenarios:
         system = load(scenario, protocol=protocol, readings=readings or None)
         model = system.with_model(lambda model: model)
         model = replace(
-            model, properties=tuple(of for of in model.properties if PROPERTIES[of.name].required)
+            model,
+            properties=tuple(prop for prop in model.properties if PROPERTIES[prop.name].required),
         )
-        sampler = UntilBreach(model, examples=examples, longest=LONGEST)
+        sampler = FirstViolationSampler(model, examples=examples, longest=MAX_STEPS)
         run_strategy(sampler, SamplingOptions("swarm"))
         for name, hit in sampler.counterexamples.items():
             trace = build_trace(system, model, hit.counterexample, name, engine="swarm")
@@ -193,17 +187,19 @@ def searched(scenarios: list[Scenario], contender: str, examples: int) -> dict[s
 
 
 def rows(networks: int, examples: int, contenders: tuple[str, ...]) -> Iterator[dict[str, Any]]:
-    """What came of each size and kind."""
+    """Yield the results for each size and kind of network."""
     for brokers in SIZES:
         for kind in KINDS:
-            drawn = [network(brokers, kind, number) for number in range(networks)]
-            found = {contender: searched(drawn, contender, examples) for contender in contenders}
+            scenarios = [network(brokers, kind, number) for number in range(networks)]
+            totals = {
+                contender: search_all(scenarios, contender, examples) for contender in contenders
+            }
             yield {
                 "brokers": brokers,
                 "subscribers": SUBSCRIBERS,
                 "events": EVENTS,
                 "budget": kind,
-                "found": found,
+                "found": totals,
             }
 
 
@@ -216,18 +212,18 @@ def main() -> int:
     parser.add_argument("--protocol", action="append", metavar="P[:READINGS]")
     parser.add_argument("--keep", action="store_true")
     options = parser.parse_args()
-    kept: list[dict[str, Any]] = []
+    finished: list[dict[str, Any]] = []
     for row in rows(options.networks, options.examples, tuple(options.protocol or CONTENDERS)):
-        kept.append(row)
+        finished.append(row)
         print(f"{row['brokers']} brokers, {row['budget']}: {row['found']}", flush=True)
         if options.record:
-            about = {
+            record = {
                 "networks": options.networks,
                 "examples": options.examples,
-                "longest": LONGEST,
-                "rows": kept,
+                "longest": MAX_STEPS,
+                "rows": finished,
             }
-            RESULTS.write_text(json.dumps(about, indent=1) + "\n", encoding="utf-8")
+            RESULTS.write_text(json.dumps(record, indent=1) + "\n", encoding="utf-8")
     return 0
 
 

@@ -1,7 +1,6 @@
-"""What `roamcheck prove` says of every protocol under the printed and the amended readings, with
-the time that it takes.
+"""Run and time `roamcheck prove` for every protocol under both sets of readings.
 
-    python benchmarks/proofs.py [--keep]     --keep writes benchmarks/results/proofs.json
+python benchmarks/proofs.py [--keep]     --keep writes benchmarks/results/proofs.json
 """
 
 from __future__ import annotations
@@ -24,12 +23,12 @@ RESULTS = Path(__file__).parent / "results" / "proofs.json"
 
 
 def main() -> int:
-    """Answers the exit code: 1 if anything is unknown."""
-    words = argparse.ArgumentParser(
+    """Return 1 if any verdict is unknown."""
+    parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    words.add_argument("--keep", action="store_true", help="write the results")
-    given = words.parse_args()
+    parser.add_argument("--keep", action="store_true", help="write the results")
+    args = parser.parse_args()
     started, rows, prover = time.monotonic(), [], Prover()
     for label in NAMED_SETS:
         for protocol in PROTOCOLS:
@@ -49,7 +48,7 @@ def main() -> int:
                 )
     seconds = round(time.monotonic() - started, 1)
     print(f"{seconds} s in all")
-    if given.record:
+    if args.record:
         versions = {
             "roamcheck": __version__,
             "python": platform.python_version(),

@@ -1,8 +1,9 @@
-"""Events a second through one `phoenix` broker, beside a plain relay of the same JSON:
-`python benchmarks/relay.py`.
+"""Compare the throughput of one `phoenix` broker with that of a plain JSON relay.
 
-Both are processes that get lines from a publisher and send them to a subscriber, in alternating
-runs.  The relay parses each line and writes it again, on asyncio's streams, and knows no protocol.
+    python benchmarks/relay.py [--keep]
+
+Both forward lines from a publisher to a subscriber, in alternating runs. The relay only parses and
+rewrites each line, on asyncio streams.
 """
 
 from __future__ import annotations
@@ -25,60 +26,63 @@ from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.server.node import Node
 from roamcheck.server.processes import serve
 
-EVENTS, DIFFERENT, ROUNDS = 20_000, 5_000, 7
+EVENTS, DISTINCT_EVENTS, ROUNDS = 20_000, 5_000, 7
 RESULTS = Path(__file__).parent / "results" / "relay.json"
 
 
-def broker(listens: socket.socket) -> None:
-    """One of phoenix, with more events than any cache remembers."""
+def broker(listener: socket.socket) -> None:
+    """Serve a `phoenix` broker with many distinct events, to defeat caching."""
     text = Path(__file__).with_name("relay.toml").read_text()
-    events = (f'[events.e{n}]\nfrom = "p1"\nattributes = {{ t = 1 }}\n' for n in range(DIFFERENT))
+    events = (
+        f'[events.e{n}]\nfrom = "p1"\nattributes = {{ t = 1 }}\n' for n in range(DISTINCT_EVENTS)
+    )
     with TemporaryDirectory() as folder:
         scenario = Path(folder) / "relay.toml"
         scenario.write_text(text + "".join(events))
         system = load(scenario).on_sockets()
-    setting: NodeConfig = replace(system.node_configs()["b1"], keeps_log=False)
-    asyncio.run(serve(Node("b1", setting), listens))
+    config: NodeConfig = replace(system.node_configs()["b1"], keeps_log=False)
+    asyncio.run(serve(Node("b1", config), listener))
 
 
-def relay(listens: socket.socket) -> None:
-    """Hands each line from a publisher to the subscriber."""
-    there: dict[str, asyncio.StreamWriter] = {}
+def relay(listener: socket.socket) -> None:
+    """Forward each line from the publisher to the subscriber."""
+    writers: dict[str, asyncio.StreamWriter] = {}
 
-    async def talk(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        there[json.loads(await reader.readline())["hello"]] = writer
+    async def handle_client(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writers[json.loads(await reader.readline())["hello"]] = writer
         writer.write(b'{"welcome":"b1"}\n')
         while line := await reader.readline():
             data = json.loads(line)
             if "took" not in data:
-                there["s1"].write(json.dumps(data, separators=(",", ":")).encode() + b"\n")
+                writers["s1"].write(json.dumps(data, separators=(",", ":")).encode() + b"\n")
 
     async def listen() -> None:
-        await (await asyncio.start_server(talk, sock=listens)).serve_forever()
+        await (await asyncio.start_server(handle_client, sock=listener)).serve_forever()
 
     asyncio.run(listen())
 
 
-def measure(what: Any) -> float:
-    """Events a second."""
-    listens = socket.create_server(("127.0.0.1", 0))
-    process = get_context("fork").Process(target=what, args=(listens,), daemon=True)
+def measure(server: Any) -> float:
+    """Return a server's throughput in events per second."""
+    listener = socket.create_server(("127.0.0.1", 0))
+    process = get_context("fork").Process(target=server, args=(listener,), daemon=True)
     process.start()
-    s1, p1 = (socket.create_connection(listens.getsockname()) for _ in range(2))
-    heard = s1.makefile("rb")
+    s1, p1 = (socket.create_connection(listener.getsockname()) for _ in range(2))
+    incoming = s1.makefile("rb")
     for client, name in ((s1, "s1"), (p1, "p1")):
         client.sendall(b'{"hello":"%s"}\n' % name.encode())
-    heard.readline()
+    incoming.readline()
     p1.makefile("rb").readline()
     lines = b"".join(
-        b'{"kind":"PUB","event":"e%d","sent_for":[]}\n' % (n % DIFFERENT) for n in range(EVENTS)
+        b'{"kind":"PUB","event":"e%d","sent_for":[]}\n' % (n % DISTINCT_EVENTS)
+        for n in range(EVENTS)
     )
-    began = perf_counter()
+    start = perf_counter()
     Thread(target=p1.sendall, args=(lines,), daemon=True).start()
     Thread(target=lambda: [None for _ in p1.makefile("rb")], daemon=True).start()
     for _ in range(EVENTS):
-        assert heard.readline().startswith(b'{"kind":"PUB"')
-    seconds = perf_counter() - began
+        assert incoming.readline().startswith(b'{"kind":"PUB"')
+    seconds = perf_counter() - start
     process.kill()
     return EVENTS / seconds
 

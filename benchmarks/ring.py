@@ -1,4 +1,4 @@
-"""Three nodes pass a word on for ever: a log of it may be as long as one likes."""
+"""Three nodes forward one message forever, which gives logs of any length."""
 
 from dataclasses import dataclass
 
@@ -6,13 +6,13 @@ from roamcheck import Network, Tell
 
 
 @dataclass(frozen=True)
-class Stop:
+class Relay:
     next: str
 
-    def receive(self, sender, word):
-        return self, [(self.next, word)]
+    def receive(self, sender, message):
+        return self, [(self.next, message)]
 
 
 def ring():
-    nodes = {"a": Stop("b"), "b": Stop("c"), "c": Stop("a")}
+    nodes = {"a": Relay("b"), "b": Relay("c"), "c": Relay("a")}
     return Network(nodes, moves=[Tell("a", "news")])

@@ -1,10 +1,8 @@
-"""What the framework of 2012 adds, on every bundled scenario in which a subscriber roams: without
-replay and with single matching, which properties are violated, and how soon.
+"""Check the 2012 framework's options (no replay, single matching) where a subscriber roams.
 
-    python benchmarks/roaming.py        # writes tests/agreement/roaming.json, in a minute or two
+    python benchmarks/roaming.py        # writes tests/agreement/roaming.json
 
-The test beside that file asks again.  FINDINGS.md shows a table of it, and one of what hand-offs
-cost.
+The module also renders the findings' tables of these results and of hand-off costs.
 """
 
 from __future__ import annotations
@@ -28,21 +26,21 @@ CHOICES = ("unwanted every-broker", "wanted first-broker", "unwanted first-broke
 
 
 def roams(scenario: Scenario) -> bool:
-    """A subscriber may come back."""
+    """Return whether a subscriber can reattach."""
     moves = (move.do == "attach" and move.subscriber for move in scenario.moves)
     return scenario.free.client_moves > 0 or any(moves)
 
 
-def asked(key: str) -> ScenarioConfig:
-    """The question of a row: scenario, protocol, replay and matching."""
+def row_config(key: str) -> ScenarioConfig:
+    """Return the configuration for a key: scenario, protocol, replay and matching."""
     name, protocol, replay, matching = key.split()
     reading = {"replay": replay, "matching": matching}
     return make_config(load_scenario(name), protocol=protocol, reading=reading)
 
 
 def row_of(key: str) -> dict[str, Any]:
-    """How many states there are, and how long the shortest counterexamples."""
-    result = check(scenario_system(asked(key)), reduce=False)
+    """Return the state count and the lengths of the shortest counterexamples."""
+    result = check(scenario_system(row_config(key)), reduce=False)
     assert result.stats.complete
     return {
         "states": result.stats.states,
@@ -55,27 +53,27 @@ def row_of(key: str) -> dict[str, Any]:
 
 
 def differences(_: str) -> str:
-    """A row for each scenario on which replay or matching makes a difference."""
-    found = {key: row["violated"] for key, row in json.loads(RESULTS.read_text()).items()}
-    usual = {
+    """Return a table of the scenarios on which replay or matching changes a result."""
+    violated = {key: row["violated"] for key, row in json.loads(RESULTS.read_text()).items()}
+    baseline = {
         key: row["violated"] for key, row in json.loads((TABLES / "real.json").read_text()).items()
     }
     lines = [
         "| scenario | `no-replay` | `delivered`, without replay | `same-matching` |",
         "|---|--:|--:|--:|",
     ]
-    names = list(dict.fromkeys(key.split()[0] for key in found))
+    names = list(dict.fromkeys(key.split()[0] for key in violated))
     for name in names:
-        protocol = next(p for p in PHOENIX if f"{name} {p} wanted first-broker" in found)
-        alone = found[f"{name} {protocol} unwanted every-broker"]
-        once = found[f"{name} {protocol} wanted first-broker"]
-        with_replay = usual[f"{name} {protocol} printed"].get("delivered", "holds")
-        without = alone.get("delivered", "holds")
-        if "no-replay" in alone or "same-matching" in once or with_replay != without:
+        protocol = next(p for p in PHOENIX if f"{name} {p} wanted first-broker" in violated)
+        no_replay = violated[f"{name} {protocol} unwanted every-broker"]
+        single_matching = violated[f"{name} {protocol} wanted first-broker"]
+        with_replay = baseline[f"{name} {protocol} printed"].get("delivered", "holds")
+        without = no_replay.get("delivered", "holds")
+        if "no-replay" in no_replay or "same-matching" in single_matching or with_replay != without:
             cells = (
-                alone.get("no-replay", "holds"),
+                no_replay.get("no-replay", "holds"),
                 without if with_replay == without else f"{with_replay} → {without}",
-                once.get("same-matching", "holds"),
+                single_matching.get("same-matching", "holds"),
             )
             lines.append(f"| `{name}` | " + " | ".join(map(str, cells)) + " |")
     same = len(names) - len(lines) + 2
@@ -94,27 +92,28 @@ CONTENDERS = ("phoenix", "modular", "mft-pubsub", "mft-pubsub-r")
 
 
 def handoffs(_: str) -> str:
-    """The most messages of a run, and the longest chains, on an ideal network."""
+    """Return a table of worst-case message counts and causal chains, on an ideal network."""
     lines = [
         "| | " + " | ".join(f"`{protocol}`" for protocol in CONTENDERS) + " |",
         "|---|" + "---|" * len(CONTENDERS),
     ]
-    for name, what in HANDOFFS.items():
+    for name, title in HANDOFFS.items():
         cells = []
         for protocol in CONTENDERS:
-            of = make_config(load_scenario(name), protocol=protocol, world="ideal")
-            found = "" if of.why_not_applicable() else worst_case_cost(of)
-            if isinstance(found, str):
+            config = make_config(load_scenario(name), protocol=protocol, world="ideal")
+            costs = "" if config.why_not_applicable() else worst_case_cost(config)
+            if isinstance(costs, str):
                 cells.append("–")
                 continue
-            chains = ", ".join(f"{kind} {chained(chain)}" for kind, chain in found.chains.items())
-            cells.append(f"{'∞' if found.messages is None else found.messages}: {chains}")
-        lines.append(f"| {what} | " + " | ".join(cells) + " |")
+            chains = ", ".join(
+                f"{kind} {format_chain(chain)}" for kind, chain in costs.chains.items()
+            )
+            cells.append(f"{'∞' if costs.messages is None else costs.messages}: {chains}")
+        lines.append(f"| {title} | " + " | ".join(cells) + " |")
     return "\n".join(lines)
 
 
-def chained(chain: Chain | None) -> str:
-    """2 + 3 + 4"""
+def format_chain(chain: Chain | None) -> str:
     return "∞" if chain is None else " + ".join(map(str, chain))
 
 
@@ -129,7 +128,7 @@ def main() -> None:
         for protocol in PHOENIX
         for choice in CHOICES
     ]
-    rows = {key: row_of(key) for key in keys if asked(key).why_not_applicable() is None}
+    rows = {key: row_of(key) for key in keys if row_config(key).why_not_applicable() is None}
     RESULTS.write_text(json.dumps(rows, indent=1) + "\n", encoding="utf-8")
 
 

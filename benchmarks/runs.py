@@ -1,9 +1,9 @@
-"""Runs of the product's own nodes, held against the model: `python benchmarks/runs.py [PART …]`.
+"""Measure log validation on real runs: `python benchmarks/runs.py [PART …]`.
 
-runs      10 scenarios × 5 protocols × 20 runs, each a run of the model
-faults    planted faults, one node at a time: is the first wrong line one of that node?
-altered   logs with one line dropped, doubled, swapped or edited
-speed     lines a second, of logs of a hundred thousand lines and of a million
+runs      10 scenarios × 5 protocols × 20 runs, all of which should conform
+faults    mutants in one node at a time; the first mismatch should be in that node's log
+altered   logs with one line dropped, duplicated, swapped or edited
+speed     lines per second, on logs of 100,000 and 1,000,000 lines
 """
 
 from __future__ import annotations
@@ -43,33 +43,33 @@ ALTERED = 10_000
 
 
 def runs(times: int = 20) -> dict[str, dict[str, int]]:
-    """By protocol, what the logs are, and how many runs breach what was promised."""
-    found: dict[str, Counter[str]] = {protocol: Counter() for protocol in PROTOCOLS}
+    """Return, by protocol, the counts of conformance verdicts and of violations."""
+    counts: dict[str, Counter[str]] = {protocol: Counter() for protocol in PROTOCOLS}
     for scenario in SCENARIOS:
         for protocol in PROTOCOLS:
             system = load(scenario, protocol=protocol).on_sockets()
             with TemporaryDirectory() as folder:
-                settings = system.node_configs()
-                for ran, held in execute_runs(
-                    system, settings, {}, RunTiming(), times, 0, Path(folder)
+                configs = system.node_configs()
+                for record, validation in execute_runs(
+                    system, configs, {}, RunTiming(), times, 0, Path(folder)
                 ):
-                    what = held.verdict.value if ran.is_quiescent else "still going"
-                    found[protocol].update((what, *held.violations))
-                    if held.verdict is not Conformance.RUN:
+                    status = validation.verdict.value if record.is_quiescent else "still going"
+                    counts[protocol].update((status, *validation.violations))
+                    if validation.verdict is not Conformance.RUN:
                         print(
                             scenario,
                             protocol,
-                            what,
-                            held.alternative,
-                            held.explanation.mismatches[:1],
+                            status,
+                            validation.alternative,
+                            validation.explanation.mismatches[:1],
                         )
         print(scenario, flush=True)
-    return {protocol: dict(sorted(some.items())) for protocol, some in found.items()}
+    return {protocol: dict(sorted(counter.items())) for protocol, counter in counts.items()}
 
 
 def faults() -> dict[str, int]:
-    """Of each fault, in each broker of the scenario that shows it: where the logs go wrong."""
-    found = Counter[str]()
+    """Put each mutant into each broker, and count where validation reports the first mismatch."""
+    counts = Counter[str]()
     for mutant in MUTANTS.values():
         if (kill := mutant.killed_by) is None:
             continue
@@ -81,98 +81,100 @@ def faults() -> dict[str, int]:
         ).on_sockets()
         for node in scenario.brokers:
             with TemporaryDirectory() as folder:
-                settings = system.node_configs(f"{mutant.name}@{node}")
+                configs = system.node_configs(f"{mutant.name}@{node}")
                 try:
-                    played = [
+                    results = [
                         *execute_runs(
-                            system, settings, {}, RunTiming(time_limit=5), 1, 0, Path(folder)
+                            system, configs, {}, RunTiming(time_limit=5), 1, 0, Path(folder)
                         )
                     ]
                 except ModelError:
-                    found["the node raised something"] += 1
+                    counts["the node raised something"] += 1
                     continue
-            for _, held in played:
-                if held.verdict is not Conformance.NONE:
-                    found[held.verdict.value] += 1
+            for _, validation in results:
+                if validation.verdict is not Conformance.NONE:
+                    counts[validation.verdict.value] += 1
                     continue
                 where = (
                     "flagged there"
-                    if held.explanation.mismatches[0][0] == node
+                    if validation.explanation.mismatches[0][0] == node
                     else "flagged elsewhere"
                 )
-                found[where] += 1
+                counts[where] += 1
                 if where != "flagged there":
-                    print(mutant.name, node, held.explanation.mismatches[:2], flush=True)
-    return dict(found)
+                    print(mutant.name, node, validation.explanation.mismatches[:2], flush=True)
+    return dict(counts)
 
 
 def altered(times: int = ALTERED) -> dict[str, int]:
-    """What logs are with one change."""
-    found, draw = Counter[str](), random.Random(0)
+    """Count the verdicts for logs with one random change."""
+    counts, rng = Counter[str](), random.Random(0)
     with TemporaryDirectory() as name:
         folder = Path(name)
         system = load("client-there-and-back").on_sockets()
         [*execute_runs(system, system.node_configs(), {}, RunTiming(), 10, 0, folder)]
         for number in range(times):
             run = folder / f"{number % 10:04}"
-            log = draw.choice(sorted(run.glob("*.ndjson")))
+            log = rng.choice(sorted(run.glob("*.ndjson")))
             text = log.read_text()
-            log.write_text(alter(text.splitlines(), draw))
+            log.write_text(alter(text.splitlines(), rng))
             try:
-                found[validate_logs(system, run).verdict.value] += 1
+                counts[validate_logs(system, run).verdict.value] += 1
             except FileError:
-                found["refused"] += 1
+                counts["refused"] += 1
             log.write_text(text)
-    return dict(found)
+    return dict(counts)
 
 
-def alter(lines: list[str], draw: random.Random) -> str:
-    """One change."""
-    at = draw.randrange(len(lines))
-    match draw.randrange(5):
+def alter(lines: list[str], rng: random.Random) -> str:
+    """Return the log with one random change."""
+    index = rng.randrange(len(lines))
+    match rng.randrange(5):
         case 0:
-            del lines[at]
+            del lines[index]
         case 1:
-            lines.insert(at, lines[at])
+            lines.insert(index, lines[index])
         case 2:
-            other = draw.randrange(len(lines))
-            lines[at], lines[other] = lines[other], lines[at]
+            other = rng.randrange(len(lines))
+            lines[index], lines[other] = lines[other], lines[index]
         case 3:
-            place = draw.randrange(len(lines[at]) + 1)
-            lines[at] = lines[at][:place] + draw.choice('{}[]",:0189abps') + lines[at][place + 1 :]
+            column = rng.randrange(len(lines[index]) + 1)
+            lines[index] = (
+                lines[index][:column] + rng.choice('{}[]",:0189abps') + lines[index][column + 1 :]
+            )
         case 4:
-            data = json.loads(lines[at])
-            key = draw.choice(sorted(data))
-            data[key] = draw.choice([None, 1, "b1", "s1", {}, [], "take", {"b2": []}])
-            lines[at] = json.dumps(data)
+            data = json.loads(lines[index])
+            key = rng.choice(sorted(data))
+            data[key] = rng.choice([None, 1, "b1", "s1", {}, [], "take", {"b2": []}])
+            lines[index] = json.dumps(data)
     return "".join(f"{line}\n" for line in lines)
 
 
 def speed() -> dict[str, int]:
-    """Of a word that goes round among three nodes."""
-    found = {}
+    """Return the validated lines per second for the ring of `ring.py`."""
+    counts = {}
     for lines in (99_999, 999_999):
         with TemporaryDirectory() as name:
             folder, nodes = Path(name), "abc"
             for k, node in enumerate(nodes):
                 sends = {nodes[(k + 1) % 3]: ["news"]}
-                said = {"do": "take", "from": nodes[k - 1], "message": "news", "sends": sends}
-                first = json.dumps(said | {"from": None}) + "\n" if node == "a" else ""
-                again = (json.dumps(said) + "\n") * (lines // 3 - bool(first))
-                (folder / f"{node}.ndjson").write_text(first + again)
+                event = {"do": "take", "from": nodes[k - 1], "message": "news", "sends": sends}
+                first = json.dumps(event | {"from": None}) + "\n" if node == "a" else ""
+                rest = (json.dumps(event) + "\n") * (lines // 3 - bool(first))
+                (folder / f"{node}.ndjson").write_text(first + rest)
             system = load(Path(__file__).with_name("ring.py")).on_sockets()
-            began = perf_counter()
-            held = validate_logs(system, folder)
-            assert held.explanation.lines == lines
-            found[f"{lines} lines"] = round(lines / (perf_counter() - began))
-    return found
+            start = perf_counter()
+            validation = validate_logs(system, folder)
+            assert validation.explanation.lines == lines
+            counts[f"{lines} lines"] = round(lines / (perf_counter() - start))
+    return counts
 
 
 PARTS = {"runs": runs, "faults": faults, "altered": altered, "speed": speed}
 
 
 def main() -> None:
-    """The parts that are named, or all."""
+    """Run the named parts, or all of them."""
     results = json.loads(RESULTS.read_text()) if RESULTS.exists() else {}
     for part in sys.argv[1:] or PARTS:
         results[part] = PARTS[part]()

@@ -1,6 +1,4 @@
-"""Families of scenarios: every overlay of so many brokers with every placement of the
-clients, one of each symmetric lot, and free budgets.
-"""
+"""Families of scenarios: every overlay of n brokers and client placement, up to symmetry."""
 
 from __future__ import annotations
 
@@ -12,71 +10,76 @@ from typing import Any
 
 from roamcheck.model.scenario import FORMAT, Scenario, from_data
 
-# by broker its parent, None where it leads; parents come before their children
+# Each broker's parent, or None for a leader. Parents precede their children.
 Forest = tuple[int | None, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Family:
-    """What its scenarios have in common.
+    """The parameters that the scenarios of a family share.
 
-    Subscribers want the one filter that every event matches, all but `newcomers`, which
-    subscribe at any time.  A filter change is a subscription of s1 to a second filter that every
-    event matches too, and then the end of the first.  A publisher's move leads to any broker: one
-    scenario for each. So does a crash: it strikes any broker, one scenario for each, and its
-    clients come back to it.
+    Every event matches every filter. Subscribers start subscribed, except `newcomers`, which
+    subscribe at any time. With `changes`, s1 subscribes to a second filter and then drops the
+    first. A publisher move or a crash gives one scenario per broker; a crashed broker's clients
+    reattach.
     """
 
     name: str
     brokers: int
     trees: tuple[int, ...] = (1,)
     subscribers: int = 1
-    newcomers: int = 0  # of the subscribers, the last ones
+    newcomers: int = 0  # how many of the subscribers
     events: int = 1
     changes: int = 0
     publisher_moves: int = 0
     crashes: int = 0
     free: Mapping[str, int] = field(default_factory=dict)
     assume: Mapping[str, str] = field(default_factory=dict)
-    # under which it is asked, whatever else is read how
+    # Overrides that apply to every set of readings.
     reading: Mapping[str, str] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        assert 0 <= self.changes <= 2, "a filter comes, and a filter goes"
+        assert 0 <= self.changes <= 2, "at most one subscription and one unsubscription"
         assert 0 <= self.crashes <= 1
 
 
 @cache
 def forests(brokers: int, trees: int) -> tuple[Forest, ...]:
-    """Rooted forests, one of each that differ but in the names of brokers."""
-    found: dict[Any, Forest] = {}
+    """Return the rooted forests, one per isomorphism class."""
+    representatives: dict[Any, Forest] = {}
     for parents in product(*((None, *range(b)) for b in range(brokers))):
         if parents.count(None) == trees:
-            found.setdefault(
-                min(renamed(parents, p) for p in permutations(range(brokers))), parents
+            representatives.setdefault(
+                min(renamed(parents, permutation) for permutation in permutations(range(brokers))),
+                parents,
             )
-    return tuple(found.values())
+    return tuple(representatives.values())
 
 
-def renamed(parents: Forest, p: tuple[int, ...]) -> tuple[tuple[int, int], ...]:
-    """Links and leaders under other names, in order."""
+def renamed(parents: Forest, permutation: tuple[int, ...]) -> tuple[tuple[int, int], ...]:
+    """Return the sorted (child, parent) pairs after renaming; a leader's parent is -1."""
     return tuple(
         sorted(
-            (p[child], -1 if parent is None else p[parent]) for child, parent in enumerate(parents)
+            (permutation[child], -1 if parent is None else permutation[parent])
+            for child, parent in enumerate(parents)
         )
     )
 
 
 @cache
 def symmetries(parents: Forest) -> tuple[tuple[int, ...], ...]:
-    """The renamings of the brokers that leave the forest as it is."""
+    """Return the forest's automorphisms."""
     same = renamed(parents, tuple(range(len(parents))))
-    return tuple(p for p in permutations(range(len(parents))) if renamed(parents, p) == same)
+    return tuple(
+        permutation
+        for permutation in permutations(range(len(parents)))
+        if renamed(parents, permutation) == same
+    )
 
 
 def members(family: Family) -> Iterator[Scenario]:
     """The scenarios of the family, in a fixed order; all are named after it."""
-    number, old = 0, family.subscribers - family.newcomers
+    number, settled = 0, family.subscribers - family.newcomers
     for trees in family.trees:
         for parents in forests(family.brokers, trees):
             seen = set()
@@ -90,30 +93,42 @@ def members(family: Family) -> Iterator[Scenario]:
                     and placed[family.subscribers] == placed[family.subscribers + 1]
                 ):
                     continue  # a publisher that moves to where it is
-                alike = min(_form(clients, p, old) for p in symmetries(parents))
-                if alike not in seen:
-                    seen.add(alike)
+                form = min(
+                    _renamed_placement(clients, permutation, settled)
+                    for permutation in symmetries(parents)
+                )
+                if form not in seen:
+                    seen.add(form)
                     number += 1
                     yield from_data(
-                        _data(family, f"{family.name}-{number:03}", parents, placed), family.name
+                        _scenario_data(family, f"{family.name}-{number:03}", parents, placed),
+                        family.name,
                     )
 
 
-def _form(clients: tuple[Any, ...], p: tuple[int, ...], old: int) -> tuple[tuple[int, ...], ...]:
-    at, *publisher = clients
-    places = [p[b] for b in at]
-    return tuple(sorted(places[:old])), tuple(sorted(places[old:])), tuple(p[b] for b in publisher)
+def _renamed_placement(
+    clients: tuple[Any, ...], permutation: tuple[int, ...], settled: int
+) -> tuple[tuple[int, ...], ...]:
+    homes, *publisher = clients
+    places = [permutation[b] for b in homes]
+    return (
+        tuple(sorted(places[:settled])),
+        tuple(sorted(places[settled:])),
+        tuple(permutation[b] for b in publisher),
+    )
 
 
-def _data(family: Family, name: str, parents: Forest, placed: tuple[int, ...]) -> dict[str, Any]:
-    old, brokers = (
+def _scenario_data(
+    family: Family, name: str, parents: Forest, placed: tuple[int, ...]
+) -> dict[str, Any]:
+    settled, brokers = (
         family.subscribers - family.newcomers,
         [f"b{b + 1}" for b in range(family.brokers)],
     )
     subscribers, (home, *others) = placed[: family.subscribers], placed[family.subscribers :]
     moves: list[dict[str, Any]] = [
         {"id": f"s{k}-subscribes", "do": "subscribe", "subscriber": f"s{k}", "filter": "f1"}
-        for k in range(old + 1, family.subscribers + 1)
+        for k in range(settled + 1, family.subscribers + 1)
     ]
     if family.changes:
         moves.append({"id": "another", "do": "subscribe", "subscriber": "s1", "filter": "f2"})
@@ -168,7 +183,7 @@ def _data(family: Family, name: str, parents: Forest, placed: tuple[int, ...]) -
         },
         "filters": {topic: {topic: 1} for topic in attributes},
         "subscribers": {
-            f"s{k}": {"at": brokers[b], "filters": ["f1"] if k <= old else []}
+            f"s{k}": {"at": brokers[b], "filters": ["f1"] if k <= settled else []}
             for k, b in enumerate(subscribers, 1)
         },
         "publishers": {"p1": {"at": brokers[home]}},

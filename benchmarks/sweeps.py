@@ -1,17 +1,13 @@
-"""What a sweep costs: two cores of Spark against one plain process on the same jobs; and how soon
-the first result is there.
+"""Compare a sweep on two Spark cores with one process, and time its first result.
 
     python benchmarks/sweeps.py [--every N] [--master URL] [--keep]
-    python benchmarks/sweeps.py --table DIR
-            condense a sweep that is in DIR and has come to its end, for the tables in the docs
+    python benchmarks/sweeps.py --table DIR    summarize a finished sweep for the docs
 
-The scenarios are every other one of all that have three brokers, a subscriber, a publication and
-two moves in any order (a client's, a broker's, a link that falls), up to renaming; each is asked
-under two protocols, two sets of readings and three radios: 2,304 jobs of 10 to 100 ms.  Rows are
-asserted to be the same, times only reported: those of the work alone, with a session that has begun
-and loops that are loaded, and those of the whole command.  One process is timed before and after
-Spark, and its mean counts, since machines drift.  Overhead is what the cores were there for per job
-beyond the jobs' own seconds.  `--keep` writes benchmarks/results/sweeps.json.
+The input is every second scenario with three brokers, one subscriber, one event and two unordered
+moves, under two protocols, two sets of readings and three radios: 2,304 jobs. The rows are asserted
+to be equal. The work is timed with a running session and loaded kernels, and the whole command
+separately. The single process runs before and after Spark, to cancel drift. Overhead is the core
+time per job beyond the job's own. --keep writes benchmarks/results/sweeps.json.
 """
 
 from __future__ import annotations
@@ -59,13 +55,13 @@ AXES = Axes(
 )
 BUDGET = JobLimits(max_states=20_000, seeds=(0,), examples=50)
 CORES = 2
-STARTS = 3  # of the command, of which the median is told
-# of the command whose first result is waited for
+STARTS = 3  # the median is reported
+# The scenarios for measuring the time to the first result.
 FIRST = ("figure-1b", "child-above-parent", "client-there-and-back")
 
 
 def sources(every: int) -> Iterator[Source]:
-    """Each of these scenarios that has such a number."""
+    """Yield every nth enumerated scenario."""
     for number, candidate in enumerate(enumerate_scenarios(BOUNDS, ())):
         if number % every == 0:
             yield Source(
@@ -77,53 +73,51 @@ def sources(every: int) -> Iterator[Source]:
 
 
 def timed(folder: Path, jobs: Sequence[Job], run: ChunkRunner) -> tuple[float, SweepFolder]:
-    """Seconds that the work takes, and its folder."""
-    found = SweepFolder(folder)
-    found.prepare({"benchmark": "sweeps"}, jobs, False)
-    began = time.perf_counter()
-    run_sweep(ChunkTask(found, BUDGET), jobs, run, lambda phase, text: None)
-    return time.perf_counter() - began, found
+    """Run the jobs, and return the seconds and the output folder."""
+    output = SweepFolder(folder)
+    output.prepare({"benchmark": "sweeps"}, jobs, False)
+    start_time = time.perf_counter()
+    run_sweep(ChunkTask(output, BUDGET), jobs, run, lambda phase, text: None)
+    return time.perf_counter() - start_time, output
 
 
-def alone(folder: Path, jobs: Sequence[Job]) -> tuple[float, float, SweepFolder]:
-    """Seconds in one process, on the clock and of the processor, and its folder."""
-    used = time.process_time()
-    seconds, found = timed(folder, jobs, run_in_process)
-    used = time.process_time() - used
-    print(f"one process: {seconds:.1f} s, {used:.1f} s of the processor", flush=True)
-    return seconds, used, found
+def time_single_process(folder: Path, jobs: Sequence[Job]) -> tuple[float, float, SweepFolder]:
+    """Run the jobs in this process; return wall seconds, CPU seconds and the output folder."""
+    cpu_seconds = time.process_time()
+    seconds, output = timed(folder, jobs, run_in_process)
+    cpu_seconds = time.process_time() - cpu_seconds
+    print(f"one process: {seconds:.1f} s, {cpu_seconds:.1f} s of the processor", flush=True)
+    return seconds, cpu_seconds, output
 
 
-def compared(folder: SweepFolder) -> tuple[list[dict[str, Any]], float]:
-    """All rows without their seconds, and the sum of those."""
+def comparable_rows(folder: SweepFolder) -> tuple[list[dict[str, Any]], float]:
+    """Return all rows without their timings, and the sum of the timings."""
     rows = [*folder.rows("jobs"), *folder.rows("violations")]
     return rows, sum(row.pop("seconds", 0.0) for row in rows)
 
 
-def processor() -> float:
-    """Seconds of the processor that this process and all that it has begun
-    have used so far, of those that still run.
-    """
-    of: dict[int, tuple[int, float]] = {}
-    for place in Path("/proc").glob("[0-9]*/stat"):
-        with suppress(OSError):  # it has just ended
-            words = place.read_text(encoding="utf-8", errors="replace").rpartition(")")[2].split()
-            of[int(place.parent.name)] = (
-                int(words[1]),
-                (int(words[11]) + int(words[12])) / os.sysconf("SC_CLK_TCK"),
+def tree_cpu_seconds() -> float:
+    """Return the CPU seconds used by this process and its live descendants."""
+    processes: dict[int, tuple[int, float]] = {}
+    for path in Path("/proc").glob("[0-9]*/stat"):
+        with suppress(OSError):  # the process has exited
+            fields = path.read_text(encoding="utf-8", errors="replace").rpartition(")")[2].split()
+            processes[int(path.parent.name)] = (
+                int(fields[1]),
+                (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK"),
             )
-    mine, grown = {os.getpid()}, True
+    tree, grown = {os.getpid()}, True
     while grown:
-        more = {process for process, (parent, _) in of.items() if parent in mine} - mine
-        mine, grown = mine | more, bool(more)
-    return sum(of[process][1] for process in mine)
+        children = {process for process, (parent, _) in processes.items() if parent in tree} - tree
+        tree, grown = tree | children, bool(children)
+    return sum(processes[process][1] for process in tree)
 
 
 def first_result(master: str) -> tuple[float, float]:
     """Seconds from the start of the command to the first file of results, and to its end."""
     with tempfile.TemporaryDirectory() as scratch:
-        began = time.perf_counter()
-        words = [
+        start_time = time.perf_counter()
+        command = [
             sys.executable,
             "-m",
             "roamcheck",
@@ -136,47 +130,47 @@ def first_result(master: str) -> tuple[float, float]:
             "--master",
             master,
         ]
-        process = subprocess.Popen(words, cwd=scratch, stdout=subprocess.DEVNULL)
+        process = subprocess.Popen(command, cwd=scratch, stdout=subprocess.DEVNULL)
         first = None
         while process.poll() is None:
             if first is None and SweepFolder(Path(scratch) / "out").finished_chunks():
-                first = time.perf_counter() - began
+                first = time.perf_counter() - start_time
             time.sleep(0.02)
-        whole = time.perf_counter() - began
+        total = time.perf_counter() - start_time
         assert process.returncode == 1, process.returncode
-        return first if first is not None else whole, whole
+        return first if first is not None else total, total
 
 
 def measure(every: int, master: str) -> dict[str, Any]:
-    """All of it."""
+    """Run the benchmark and return its record."""
     jobs = list(make_jobs(sources(every), AXES))
-    print(f"{len(jobs):,} questions", flush=True)
+    print(f"{len(jobs):,} jobs", flush=True)
     worker_caches()
     with tempfile.TemporaryDirectory() as scratch:
-        before, used, plain = alone(Path(scratch) / "plain", jobs)
-        rows, _ = compared(plain)
+        before, used, plain = time_single_process(Path(scratch) / "plain", jobs)
+        rows, _ = comparable_rows(plain)
         done = sum("outcome" in row for row in rows)
-        began = time.perf_counter()
+        start_time = time.perf_counter()
         with spark_session(master, SETTINGS, fast_start=True) as session:
-            start = time.perf_counter() - began
+            start = time.perf_counter() - start_time
             warm, _ = timed(Path(scratch) / "warm", jobs[: 4 * CORES], spark_runner(session))
-            used_by_all = processor()
-            together, folder = timed(Path(scratch) / "spark", jobs, spark_runner(session))
-            used_by_all = processor() - used_by_all
-        again, seconds = compared(folder)
-        assert again == rows, "the rows differ"
-        after, used_after, _ = alone(Path(scratch) / "again", jobs)
-    one, overhead = (before + after) / 2, (together * CORES - seconds) / done
-    told = (
-        f"{together:.1f} s, {used_by_all:.1f} s of the processor, {one / together:.2f} ×;"
+            used_by_all = tree_cpu_seconds()
+            parallel, folder = timed(Path(scratch) / "spark", jobs, spark_runner(session))
+            used_by_all = tree_cpu_seconds() - used_by_all
+        spark_rows, seconds = comparable_rows(folder)
+        assert spark_rows == rows, "the rows differ"
+        after, used_after, _ = time_single_process(Path(scratch) / "again", jobs)
+    sequential, overhead = (before + after) / 2, (parallel * CORES - seconds) / done
+    summary = (
+        f"{parallel:.1f} s, {used_by_all:.1f} s of the processor, {sequential / parallel:.2f} ×;"
         f" {overhead * 1e3:.1f} ms overhead a job"
     )
-    print(f"{master}: {told}", flush=True)
+    print(f"{master}: {summary}", flush=True)
     starts = [first_result(master) for _ in range(STARTS)]
-    first, whole = sorted(starts)[STARTS // 2]
+    first, total = sorted(starts)[STARTS // 2]
     print(
         f"a session begins in {start:.1f} s; a command's first result after {first:.1f} s, its end"
-        f" after {whole:.1f} s",
+        f" after {total:.1f} s",
         flush=True,
     )
     return {
@@ -191,31 +185,30 @@ def measure(every: int, master: str) -> dict[str, Any]:
         "jobs": done,
         "one process before and after, s": [round(before, 2), round(after, 2)],
         "one process before and after, CPU s": [round(used, 2), round(used_after, 2)],
-        "spark, s": round(together, 2),
+        "spark, s": round(parallel, 2),
         "spark, CPU s": round(used_by_all, 2),
-        "ratio": round(one / together, 2),
+        "ratio": round(sequential / parallel, 2),
         "seconds of the jobs on spark": round(seconds, 2),
         "overhead per job, ms": round(overhead * 1e3, 2),
         "session, s": round(start, 2),
         "first tasks, s": round(warm, 2),
         "first result, s": [round(first, 2) for first, _ in starts],
-        "small command, s": round(whole, 2),
+        "small command, s": round(total, 2),
         "load before": round(os.getloadavg()[2], 2),
     }
 
 
-def condensed(folder: SweepFolder) -> dict[str, Any]:
-    """By protocol, readings, radio and property: of how many scenarios, how many violate it, and
-    how many are undecided.
+def summarize(folder: SweepFolder) -> dict[str, Any]:
+    """Count the violating and undecided scenarios by protocol, readings, radio and property.
 
-    A question violates what its exploration or the search of any seed violates; it is undecided
-    if neither does and exploring came to no end.
+    A violation counts whether the exhaustive search or any seed found it. A scenario without one is
+    undecided if its exhaustive search was incomplete.
     """
     manifest = folder.manifest()
     assert manifest is not None
     radios, seeds = tuple(manifest["asked"]["radios"]), manifest["asked"]["seeds"]
     names = ("protocol", "readings", "radio", "property")
-    explored, searches, found = 0, Counter[int](), dict[tuple[str, ...], dict[int, set[str]]]()
+    explored, searches, groups = 0, Counter[int](), dict[tuple[str, ...], dict[int, set[str]]]()
     for row in folder.rows(
         "jobs", ["number", "seed", "complete", "outcome", "error", "verdicts", *names[:3]]
     ):
@@ -226,27 +219,28 @@ def condensed(folder: SweepFolder) -> dict[str, Any]:
         if row["radio"] in radios:
             for verdict in row["verdicts"]:
                 key = (*(row[name] for name in names[:3]), verdict["property"])
-                found.setdefault(key, {}).setdefault(row["number"], set()).add(verdict["verdict"])
-    assert {*searches.values()} <= {seeds}, "the sweep has not come to its end: --resume"
+                groups.setdefault(key, {}).setdefault(row["number"], set()).add(verdict["verdict"])
+    assert {*searches.values()} <= {seeds}, "the sweep is unfinished; use --resume"
     rows = []
-    for key, verdicts in sorted(found.items()):
-        asked = [each for each in verdicts.values() if each != {"not-applicable"}]
-        violated = sum("violated" in each for each in asked)
-        undecided = sum("violated" not in each and "holds" not in each for each in asked)
+    for key, verdicts in sorted(groups.items()):
+        applicable = [outcomes for outcomes in verdicts.values() if outcomes != {"not-applicable"}]
+        violated = sum("violated" in outcomes for outcomes in applicable)
+        undecided = sum(
+            "violated" not in outcomes and "holds" not in outcomes for outcomes in applicable
+        )
         rows.append(
             {
                 **dict(zip(names, key, strict=True)),
-                "asked": len(asked),
+                "asked": len(applicable),
                 "violated": violated,
                 "undecided": undecided,
             }
         )
-    told = {"asked": manifest["asked"], "radios": radios, "questions": manifest["questions"]}
-    return {**told, "apply": explored, "searched": len(searches), "rows": rows}
+    summary = {"asked": manifest["asked"], "radios": radios, "questions": manifest["questions"]}
+    return {**summary, "apply": explored, "searched": len(searches), "rows": rows}
 
 
 def main() -> None:
-    """Measures, prints, keeps."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
@@ -254,9 +248,9 @@ def main() -> None:
     parser.add_argument("--master", default=f"local[{CORES}]", metavar="URL")
     parser.add_argument("--keep", action="store_true")
     parser.add_argument("--table", metavar="DIR", type=Path)
-    given = parser.parse_args()
-    if given.table:
-        table = condensed(SweepFolder(given.table))
+    args = parser.parse_args()
+    if args.table:
+        table = summarize(SweepFolder(args.table))
         rows = ",\n".join(json.dumps(row) for row in table.pop("rows"))
         TABLE.write_text(f'{json.dumps(table)[:-1]}, "rows": [\n{rows}\n]}}\n', encoding="utf-8")
         return
@@ -265,9 +259,9 @@ def main() -> None:
         for name in ("roamcheck", "pyspark", "numpy", "numba", "pyarrow")
     }
     machine = {"python": platform.python_version(), **versions, "cores": os.cpu_count()}
-    found = {"master": given.master, **measure(given.every, given.master), **machine}
-    if given.record:
-        RESULTS.write_text(json.dumps(found, indent=1) + "\n", encoding="utf-8")
+    record = {"master": args.master, **measure(args.every, args.master), **machine}
+    if args.record:
+        RESULTS.write_text(json.dumps(record, indent=1) + "\n", encoding="utf-8")
 
 
 if __name__ == "__main__":

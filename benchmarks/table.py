@@ -1,12 +1,10 @@
-"""Explores every bundled scenario under every protocol, both named sets of readings and both
-worlds, and writes tests/agreement/{ideal,real}.json.
+"""Write tests/agreement/{ideal,real}.json, the results that every engine must reproduce.
 
-    python benchmarks/table.py  # some minutes; without the largest, peers-e and peers-f
-    python benchmarks/table.py free-merge    # only these scenarios, in place of what is there
+    python benchmarks/table.py               # all bundled scenarios except peers-e and peers-f
+    python benchmarks/table.py free-merge    # replace only these scenarios' rows
 
-The tables are what every engine must agree with: states, transitions, depth, quiescent states,
-and the length of the shortest counterexample of each property that is violated.  Their differences
-are read before they are committed; the tests hold the reference explorer to them.
+A row holds the counts and the shortest counterexample lengths of one scenario, protocol and set of
+readings. Review the diff before committing it; the tests compare the reference explorer with it.
 """
 
 from __future__ import annotations
@@ -32,7 +30,7 @@ LARGE = ("peers-e", "peers-f")
 
 
 def row(name: str, protocol: str, readings: str, world: str) -> dict[str, Any] | None:
-    """What is found without reductions; None where the scenario does not apply."""
+    """Return the unreduced search's row, or None if the protocol does not support the scenario."""
     result = check(load(name, protocol=protocol, readings=readings, world=world), reduce=False)
     if result.model is None:
         return None
@@ -57,7 +55,7 @@ def main(names: list[str]) -> None:
         table = json.loads(path.read_text()) if names and path.exists() else {}
         for name in names or [name for name in bundled_scenarios() if name not in LARGE]:
             scenario = load_scenario(name)
-            # its counts are of the other world
+            # The scenario fixes the other world.
             if scenario.assume.world not in (None, world):
                 continue
             protocols = ["mft-pubsub"] if name.startswith("peers-") else [*PROTOCOLS]
@@ -65,16 +63,16 @@ def main(names: list[str]) -> None:
             if scenario.protocol == OVERLAY:
                 protocols = [OVERLAY]
             for protocol, readings in product(protocols, NAMED_SETS):
-                found = row(name, protocol, readings, world)
-                if found is not None:
-                    table[f"{name} {protocol} {readings}"] = found
+                result = row(name, protocol, readings, world)
+                if result is not None:
+                    table[f"{name} {protocol} {readings}"] = result
                     print(
                         world,
                         name,
                         protocol,
                         readings,
-                        found["states"],
-                        found["violated"],
+                        result["states"],
+                        result["violated"],
                         flush=True,
                     )
         lines = ",\n".join(

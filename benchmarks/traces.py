@@ -1,12 +1,10 @@
-"""Writes traces/: the runs of the papers' figures, what goes wrong on an overlay by messages, and a
-shortest counterexample for every pair (protocol, property) that is violated on a bundled scenario
-with printed readings.
+"""Write traces/: the papers' figures, the heartbeat overlay's failures, and counterexamples.
 
     python benchmarks/traces.py
 
-Counterexamples are those of a real network, which `roamcheck check` asks about too; figures and
-overlays are told on an ideal one.  Which scenario has the shortest one is read from
-tests/agreement/real.json (see table.py).
+Each violated (protocol, property) pair gets its shortest counterexample under the printed readings
+in the real world, from the scenario that tests/agreement/real.json names. Figures and overlay
+failures use the ideal world.
 """
 
 from __future__ import annotations

@@ -58,10 +58,11 @@ def failure_scenario(
     listed = tuple(
         sequenced([*as_moves(timeline, {**hops}, parents.get(failure.subscriber), failure)])
     )
+    problem = "is duplicated for" if failure.is_duplicate else "is lost for"
     f1 = parse_filter({"topic": "news"})
     return Scenario(
         name=f"{failure.event}-{failure.subscriber}",
-        title=f"{failure.event} {'comes twice to' if failure.is_duplicate else 'is lost for'} {failure.subscriber}",
+        title=f"{failure.event} {problem} {failure.subscriber}",
         brokers=tuple(brokers),
         leaders=tuple(b for b in brokers if hops[b] is None),
         links=tuple((b, hop) for b, hop in hops.items() if hop is not None),

@@ -26,7 +26,7 @@ from roamcheck.spec.readings import NAMED_SETS, PRINTED, Readings, named_set
 
 from .loss_diagnosis import Diagnosis, diagnose
 
-FEW = 3
+DEFAULT_RADIO_RUNS = 3
 COLUMNS = (
     ("rate", "delivered", "{:.1%}"),
     ("to_receive", "events", "{:,.0f}"),

@@ -1,4 +1,4 @@
-"""`roamcheck simulate`: how often does it go wrong?"""
+"""`roamcheck simulate`: estimate how often each property is violated."""
 
 from __future__ import annotations
 
@@ -33,9 +33,9 @@ from roamcheck.spec.errors import (
     RoamcheckError,
 )
 
-from .radio_simulation import FEW, parse_config, simulate_radio
+from .radio_simulation import DEFAULT_RADIO_RUNS, parse_config, simulate_radio
 
-USUAL = Timing()
+DEFAULT_TIMING = Timing()
 DEFAULT_RUNS = 200
 RADIO_OPTIONS = {
     *("name", "given", "runs", "seed", "json_to", "log"),
@@ -71,14 +71,14 @@ RADIO_OPTIONS = {
     "--seeds",
     type=click.IntRange(1, 10_000_000),
     metavar="N",
-    help=f"How many runs (default: 200; {FEW} of C2 to C32).",
+    help=f"How many runs (default: 200; {DEFAULT_RADIO_RUNS} of C2 to C32).",
 )
 @SEED
 @click.option(
     "--latency",
     type=Seconds(),
     metavar="SPAN",
-    default=format_span(USUAL.latency),
+    default=format_span(DEFAULT_TIMING.latency),
     show_default=True,
     help="How long a message takes.",
 )
@@ -86,7 +86,7 @@ RADIO_OPTIONS = {
     "--finds-out",
     type=Seconds(),
     metavar="SPAN",
-    default=format_span(USUAL.notice),
+    default=format_span(DEFAULT_TIMING.notice),
     show_default=True,
     help="When an end of a link notices that it has fallen.",
 )
@@ -94,7 +94,7 @@ RADIO_OPTIONS = {
     "--moves",
     type=click.FloatRange(min=0),
     metavar="S",
-    default=USUAL.moves,
+    default=DEFAULT_TIMING.moves,
     show_default=True,
     help="A move happens within S seconds of becoming possible.",
 )
@@ -102,7 +102,7 @@ RADIO_OPTIONS = {
     "--loss",
     type=click.FloatRange(0, 1),
     metavar="P",
-    default=USUAL.loss,
+    default=DEFAULT_TIMING.loss,
     show_default=True,
     help="The share of messages that get lost, where any may.",
 )
@@ -110,7 +110,7 @@ RADIO_OPTIONS = {
     "--seconds",
     type=click.FloatRange(min=0, min_open=True),
     metavar="S",
-    default=USUAL.most,
+    default=DEFAULT_TIMING.most,
     show_default=True,
     help="Cut a run off S seconds after its start or its latest listed move.",
 )
@@ -171,7 +171,9 @@ def simulate(
                 warn_unused(["speed"], "with --set speed")
             speed_text = params.get("speed", f"{2.0 if speed is None else speed:g}")
             config = parse_config(name, speed_text, protocol, label, readings, params, mutant)
-            sys.exit(simulate_radio(config, runs or FEW, seed, lines, speed_text, log))
+            sys.exit(
+                simulate_radio(config, runs or DEFAULT_RADIO_RUNS, seed, lines, speed_text, log)
+            )
         reject_options(["speed"], "is for C2 to C32, the papers' evaluation")
         system, runs = load_target(name, {**options, "mutant": mutant}, given), runs or DEFAULT_RUNS
         if system.trace_stem is None:

@@ -263,11 +263,11 @@ class Matcher:
             line = log_line(node, context.events, after, action, self.terms.encode)
             sends = {
                 channel[1]: messages
-                for slot, words in context.sent.items()
+                for slot, sent in context.sent.items()
                 if isinstance(channel := self.layout.names[slot], tuple)
                 and len(channel) == 2
                 and channel[0] == node
-                if (messages := [self.terms.encode(w) for w in words if not isinstance(w, Removal)])
+                if (messages := [self.terms.encode(w) for w in sent if not isinstance(w, Removal)])
             }
             if line is not None:
                 yield ExpectedLine(node, line, sends, self.terms.changes(before, after), after)

@@ -1,9 +1,7 @@
-"""Whole families of small networks against the figures of an independent exploration: how many
-scenarios of each fail under either reading set.
+"""Families of small networks give the same counts as an independent implementation.
 
-A family is all rooted trees of so many brokers, all placements of the subscribers and the
-publisher, one of each symmetric lot, with a free budget. A scenario fails when a property that the
-papers promise is violated.
+A family has every rooted tree of n brokers and every placement of the clients, up to symmetry, with
+a budget of free moves. A scenario fails if it violates a required property.
 """
 
 from __future__ import annotations
@@ -39,7 +37,7 @@ def fails(scenario, readings):
     ("n", "subscribers", "free", "bounce", "scenarios", "printed", "amended"), FAMILIES
 )
 @pytest.mark.integration
-def test_as_many_scenarios_of_a_family_fail_as_an_independent_exploration_found(
+def test_failure_counts_match_the_independent_implementation(
     n, subscribers, free, bounce, scenarios, printed, amended
 ):
     family = [
@@ -50,8 +48,8 @@ def test_as_many_scenarios_of_a_family_fail_as_an_independent_exploration_found(
     assert sum(fails(scenario, "amended") for scenario in family) == amended
 
 
-def in_order(scenario: Scenario) -> Scenario:
-    """The events are published one after the other, as they were there, and not in any order."""
+def with_ordered_publications(scenario: Scenario) -> Scenario:
+    """Publish the events in a fixed order, as the independent implementation did."""
     names = [event.name for event in scenario.events]
     moves = [
         Move(f"publish-{e}", "publish", event=e, after=tuple(f"publish-{d}" for d in names[:k]))
@@ -84,28 +82,24 @@ def in_order(scenario: Scenario) -> Scenario:
             marks=pytest.mark.slow,
         ),
     ],
-    ids=lambda given: given.name if isinstance(given, Family) else None,
+    ids=lambda value: value.name if isinstance(value, Family) else None,
 )
-def test_the_repaired_protocol_has_the_states_that_others_counted_and_nothing_fails(
-    family, states, transitions
-):
-    """Where clients move freely it bounded their moves in another way, so that its
-    counts are smaller; the verdicts are the same.
-    """
+def test_repaired_protocol_matches_the_independent_counts_and_holds(family, states, transitions):
+    """Free client moves are omitted: the other implementation bounded them differently."""
     systems = [
-        load(in_order(scenario), protocol="mft-pubsub-r", world="ideal")
+        load(with_ordered_publications(scenario), protocol="mft-pubsub-r", world="ideal")
         for scenario in members(family)
     ]
-    found = [check(system, reduce=False) for system in systems]
-    counts = [result.stats for result in found]
-    assert (sum(one.states for one in counts), sum(one.transitions for one in counts)) == (
+    results = [check(system, reduce=False) for system in systems]
+    counts = [result.stats for result in results]
+    assert (sum(stats.states for stats in counts), sum(stats.transitions for stats in counts)) == (
         states,
         transitions,
     )
     assert {
         name
-        for given in found
-        for name, verdict in given.verdicts.items()
+        for checked in results
+        for name, verdict in checked.verdicts.items()
         if isinstance(verdict, Violated)
     } <= {"publisher-order"}
 
@@ -119,15 +113,15 @@ def test_the_repaired_protocol_has_the_states_that_others_counted_and_nothing_fa
         (Family("new", 4, newcomers=1), 47),
     ],
 )
-def test_as_many_members_as_an_independent_enumeration_has(family, scenarios):
+def test_family_sizes_match_the_independent_enumeration(family, scenarios):
     assert len([*members(family)]) == scenarios
 
 
 def test_a_publisher_moves_to_another_broker():
-    found = [*members(Family("roams", 2, publisher_moves=1))]
-    assert len(found) == 4
+    results = [*members(Family("roams", 2, publisher_moves=1))]
+    assert len(results) == 4
     assert all(
-        scenario.publishers[0].at != move.to for scenario in found for move in scenario.moves
+        scenario.publishers[0].at != move.to for scenario in results for move in scenario.moves
     )
 
 

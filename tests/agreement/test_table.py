@@ -1,9 +1,8 @@
-"""Two tables, every engine: counts and verdicts on every bundled scenario, protocol and named set
-of readings, on an ideal network and on a real one.
+"""Every engine reproduces the stored counts and verdicts of every bundled configuration.
 
-`expected.json` comes from an independent implementation of the semantics: verdicts, and lengths
-that may not be exceeded. `ideal.json` and `real.json` are what the reference explorer finds
-(benchmarks/table.py); the peers-* counts are those of Spin, TLC and rumur.
+`ideal.json` and `real.json` hold the reference explorer's results (benchmarks/table.py); their
+peers-* counts equal those of Spin, TLC and rumur. `expected.json` comes from an independent
+implementation of the semantics, and holds verdicts and upper bounds on counterexample lengths.
 """
 
 from __future__ import annotations
@@ -38,31 +37,29 @@ PEERS = {
 }
 # states; the larger ones are marked slow
 QUICK = {"plain": 10_000, "compiled": 12_000, "reference": 700}
-# states of a graph that the reference explorer is asked for, once; larger ones take it hours
-MOST = 100_000
+# Larger graphs would take the reference explorer hours.
+MAX_REFERENCE_STATES = 100_000
 COUNTS = ("states", "transitions", "depth", "quiescent", "unfair_cycles")
-SEVERAL = 4_096  # states that make several batches, if these are small
+MULTI_BATCH_STATES = 4_096  # enough for several small batches
 
 
-def first_of_its_kind():
-    """Of the rows of a scenario with the same counts and verdicts, the first."""
+def distinct_rows():
+    """Return one key for each distinct result of each scenario and world."""
     first = {}
     for key, row in sorted(TABLE.items()):
         first.setdefault((*key.split()[:2], json.dumps(row, sort_keys=True)), key)
     return {*first.values()}
 
 
-FIRST = first_of_its_kind()
+DISTINCT_ROWS = distinct_rows()
 
 
 def is_quick(key, row, engine):
-    """The plain engine is asked for all that differs between the named sets of readings, the other
-    two once for each graph.
-    """
+    """Return whether a row is in the integration tier: small, and not a repeat for this engine."""
     if engine == "plain":
         if key.endswith(" amended") and TABLE.get(key.replace(" amended", " printed")) == row:
             return False
-    elif key not in FIRST:
+    elif key not in DISTINCT_ROWS:
         return False
     return row["states"] <= QUICK[engine] or (key, engine) == (
         "ideal peers-b mft-pubsub printed",
@@ -70,16 +67,18 @@ def is_quick(key, row, engine):
     )
 
 
-def cases(*engines, least=0):
-    """For each world, scenario and engine the rows that are quick, and those that are not."""
-    found = {}
+def cases(*engines, min_states=0):
+    """Yield the rows, grouped by world, scenario, engine and tier."""
+    groups = {}
     for key, row in sorted(TABLE.items()):
         for engine in engines:
-            asked = engine != "reference" or (key in FIRST and row["states"] <= MOST)
-            if asked and row["states"] >= least:
+            applies = engine != "reference" or (
+                key in DISTINCT_ROWS and row["states"] <= MAX_REFERENCE_STATES
+            )
+            if applies and row["states"] >= min_states:
                 world, name, *_ = key.split()
-                found.setdefault((world, name, engine, is_quick(key, row, engine)), []).append(key)
-    for (world, name, engine, quick), keys in found.items():
+                groups.setdefault((world, name, engine, is_quick(key, row, engine)), []).append(key)
+    for (world, name, engine, quick), keys in groups.items():
         marks = [pytest.mark.integration] if quick else [pytest.mark.slow]
         yield pytest.param(keys, engine, marks=marks, id=f"{world} {name} {engine}")
 
@@ -90,15 +89,14 @@ def load_row(key):
     return load(name, protocol=protocol, readings=readings, world=world)
 
 
-def agree(keys, **options):
-    """What is asked in these rows of the table is answered as there."""
+def assert_agreement(keys, **options):
     assert {key: row_of(check(load_row(key), **options)) for key in keys} == {
         key: TABLE[key] for key in keys
     }
 
 
 def row_of(result):
-    """What the table keeps of an answer."""
+    """Return the parts of a result that the table stores."""
     assert result.stats.complete
     counts = result.stats
     return {
@@ -113,7 +111,7 @@ def row_of(result):
 
 @pytest.fixture
 def engine(request, monkeypatch):
-    """The tabled engine is two: plain Python, or compiled loops."""
+    """Force the memoized or the compiled search, and return the engine's public name."""
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 0 if request.param == "compiled" else 10**9)
     return "reference" if request.param == "reference" else "tabled"
 
@@ -122,7 +120,7 @@ def sample():
     """Yield one small row per scenario, rotating engines and worlds: the fast tier's share."""
     rotation = zip(cycle(FAST), cycle(WORLDS), bundled_scenarios())
     for engine, world, name in rotation:
-        keys = [key for key in sorted(FIRST) if key.split()[1] == name]
+        keys = [key for key in sorted(DISTINCT_ROWS) if key.split()[1] == name]
         small = [key for key in keys if TABLE[key]["states"] <= FAST[engine]]
         if not small:
             engine, small = (
@@ -143,7 +141,7 @@ def sample():
 
 @pytest.mark.parametrize(("key", "engine"), list(sample()), indirect=["engine"])
 def test_one_row_per_scenario_agrees_with_the_table(key, engine):
-    agree([key], engine=engine, reduce=False)
+    assert_agreement([key], engine=engine, reduce=False)
 
 
 @pytest.mark.parametrize("engine", FAST, indirect=True)
@@ -161,32 +159,35 @@ def test_example_network_agrees_with_the_table(example, engine):
     ("keys", "engine"), list(cases("plain", "compiled", "reference")), indirect=["engine"]
 )
 def test_every_engine_agrees_with_the_table(keys, engine):
-    agree(keys, engine=engine, reduce=False)
+    assert_agreement(keys, engine=engine, reduce=False)
 
 
 @pytest.mark.parametrize(
-    ("keys", "engine"), list(cases("compiled", least=SEVERAL)), indirect=["engine"]
+    ("keys", "engine"), list(cases("compiled", min_states=MULTI_BATCH_STATES)), indirect=["engine"]
 )
-def test_many_batches_at_once_agree_with_the_table(monkeypatch, keys, engine):
-    monkeypatch.setattr(memory, "BATCH", SEVERAL // 8)
-    monkeypatch.setattr(workers, "FEW", SEVERAL // 32)  # so that each is cut in pieces
-    agree(keys, engine=engine, reduce=False, workers=2)
+def test_parallel_small_batches_agree_with_the_table(monkeypatch, keys, engine):
+    monkeypatch.setattr(memory, "BATCH", MULTI_BATCH_STATES // 8)
+    monkeypatch.setattr(workers, "FEW", MULTI_BATCH_STATES // 32)  # split every batch
+    assert_agreement(keys, engine=engine, reduce=False, workers=2)
 
 
 @pytest.mark.parametrize(("keys", "engine"), list(cases("compiled")), indirect=["engine"])
 def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, keys, engine):
-    monkeypatch.setattr(heuristic, "MOST", 2)  # also where it leaves out little
+    monkeypatch.setattr(heuristic, "MOST", 2)  # always reduce
     for key in keys:
         result = check(load_row(key), engine=engine)
-        found, row = row_of(result), TABLE[key]
+        reduced, row = row_of(result), TABLE[key]
         longer = {name for name in result.traces if not result[name].shortest}
-        assert (found["quiescent"], found["states"] <= row["states"]) == (row["quiescent"], True)
-        assert found["violated"].keys() == row["violated"].keys(), key
-        for prop, length in found["violated"].items():
+        assert (reduced["quiescent"], reduced["states"] <= row["states"]) == (
+            row["quiescent"],
+            True,
+        )
+        assert reduced["violated"].keys() == row["violated"].keys(), key
+        for prop, length in reduced["violated"].items():
             shortest = row["violated"][prop]
             assert length == shortest or (prop in longer and length > shortest), (key, prop)
-            at_rest = PROPERTIES[prop].scope == "every quiescent state"
-            assert not (at_rest and prop in longer), (key, prop)
+            is_quiescent_only = PROPERTIES[prop].scope == "every quiescent state"
+            assert not (is_quiescent_only and prop in longer), (key, prop)
 
 
 @pytest.mark.parametrize("key", sorted(EXPECTED))

@@ -1,8 +1,6 @@
-"""Imports run one way, the inner rooms touch nothing outside themselves, and no file says where it
-was written.
+"""Architecture rules: layered imports, pure `spec` and `model`, and no machine-specific paths.
 
-`spec ← model ← checker`: what a rule forbids is found by reading the syntax trees, so that a
-forbidden import inside a function counts too.
+The rules inspect syntax trees, so an import inside a function counts too.
 """
 
 import ast
@@ -16,9 +14,9 @@ from pathlib import Path
 import networkx as nx
 import pytest
 
-TOP = Path(__file__).parents[2]
-# what each room may import, beside itself; there is no other arrow
-ROOMS: dict[str, set[str]] = {
+ROOT = Path(__file__).parents[2]
+# The other packages that each package may import.
+LAYERS: dict[str, set[str]] = {
     "spec": set(),
     "model": {"spec"},
     "checker": {"model", "spec"},
@@ -27,10 +25,9 @@ ROOMS: dict[str, set[str]] = {
     "app": {"checker", "simulator", "server", "model", "spec"},
 }
 
-# what a pure function has no business with
-OUTSIDE = {"os", "pathlib", "io", "random", "time", "datetime", "subprocess", "socket"}
-RIM = {"click", "rich", "z3", "hypothesis", "pyspark"}  # imported in the checker only
-IMPORTED_IN = {  # and what these do by its help
+IO_MODULES = {"os", "pathlib", "io", "random", "time", "datetime", "subprocess", "socket"}
+BOUNDARY_LIBRARIES = {"click", "rich", "z3", "hypothesis", "pyspark"}  # never in spec or model
+IMPORTED_IN = {  # the only places that may import each library
     "z3": (
         "checker/pubsub/proofs/",
         "checker/pubsub/reach/",
@@ -38,15 +35,20 @@ IMPORTED_IN = {  # and what these do by its help
         "checker/pubsub/solver.py",
     ),
     "hypothesis": ("checker/sampling/hypothesis_guide.py",),
-    "pyspark": ("checker/spark/", "checker/sweeps/", "checker/pubsub/sweep/", "checker/engines/distributed/"),
+    "pyspark": (
+        "checker/spark/",
+        "checker/sweeps/",
+        "checker/pubsub/sweep/",
+        "checker/engines/distributed/",
+    ),
 }
 LOADER = "checker/loader.py"
 MAY_PRINT = {"app/report.py", "app/cli.py", "app/_parent/__main__.py"}
-LONGEST = 1000  # lines
+MAX_FILE_LINES = 1000
 MACHINE_PATH = re.compile(r"(?<![\w.~}-])/(?:work|root|home|Users|tmp)/[\w.-]")
 
 
-# ---- reading a source ----------------------------------------------------------------------------
+# ---- Syntax trees --------------------------------------------------------------------------------
 
 
 def package_of(file: str) -> str:
@@ -62,9 +64,7 @@ def module_of(file: str) -> str:
 
 
 def imports(tree: ast.AST, package: str) -> Iterator[str]:
-    """Every module that is imported anywhere, by its absolute name; of `from a
-    import b` both `a` and `a.b`, as `b` may be a module.
-    """
+    """Yield every imported module's absolute name; for `from a import b`, both `a` and `a.b`."""
     for node in ast.walk(tree):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
@@ -76,7 +76,7 @@ def imports(tree: ast.AST, package: str) -> Iterator[str]:
 
 
 def calls(tree: ast.AST, *names: str) -> Iterator[int]:
-    """The lines on which a function of one of these names is called, be it bare or an attribute."""
+    """Yield the lines that call a function or method with one of these names."""
     for node in ast.walk(tree):
         match node:
             case ast.Call(func=ast.Name(id=name) | ast.Attribute(attr=name)) if name in names:
@@ -84,7 +84,7 @@ def calls(tree: ast.AST, *names: str) -> Iterator[int]:
 
 
 def standard_streams(tree: ast.AST) -> Iterator[int]:
-    """The lines that take hold of sys.stdin, sys.stdout or sys.stderr."""
+    """Yield the lines that use sys.stdin, sys.stdout or sys.stderr."""
     streams = {"stdin", "stdout", "stderr", "__stdin__", "__stdout__", "__stderr__"}
     for node in ast.walk(tree):
         match node:
@@ -100,30 +100,30 @@ def within(module: str, *roots: str) -> bool:
     return any(module == root or module.startswith(root + ".") for root in roots)
 
 
-# ---- the rules: what a file breaks, given its path from the top and its tree ---------------------
+# ---- Rules: each yields a file's violations ------------------------------------------------------
 
 
-def arrow_breaches(file: str, tree: ast.AST) -> Iterator[str]:
+def layer_violations(file: str, tree: ast.AST) -> Iterator[str]:
     if file == "checker/cli.py":  # a deprecated import path; nothing imports it
         return
-    room = Path(file).parts[0]
-    later = ROOMS.keys() - ROOMS[room] - {room}
+    layer = Path(file).parts[0]
+    forbidden = LAYERS.keys() - LAYERS[layer] - {layer}
     for module in imports(tree, package_of(file)):
-        if within(module, *later, *(f"roamcheck.{room}" for room in later)):
+        if within(module, *forbidden, *(f"roamcheck.{layer}" for layer in forbidden)):
             yield f"{file} imports {module}"
 
 
-def purity_breaches(file: str, tree: ast.AST) -> Iterator[str]:
+def purity_violations(file: str, tree: ast.AST) -> Iterator[str]:
     if Path(file).parts[0] not in ("spec", "model"):
         return
     for module in imports(tree, package_of(file)):
-        if within(module, *OUTSIDE, *RIM):
+        if within(module, *IO_MODULES, *BOUNDARY_LIBRARIES):
             yield f"{file} imports {module}"
     yield from (f"{file}:{line} opens a file or prints" for line in calls(tree, "open", "print"))
-    yield from (f"{file}:{line} takes hold of a standard stream" for line in standard_streams(tree))
+    yield from (f"{file}:{line} uses a standard stream" for line in standard_streams(tree))
 
 
-def print_breaches(file: str, tree: ast.AST) -> Iterator[str]:
+def print_violations(file: str, tree: ast.AST) -> Iterator[str]:
     if file not in MAY_PRINT:
         yield from (
             f"{file}:{line} prints"
@@ -131,10 +131,8 @@ def print_breaches(file: str, tree: ast.AST) -> Iterator[str]:
         )
 
 
-def loop_breaches(file: str, tree: ast.AST) -> Iterator[str]:
-    """Compiled code depends on the sources in its folder alone, as that
-    folder's hash tells whether it is stale.
-    """
+def kernel_violations(file: str, tree: ast.AST) -> Iterator[str]:
+    """Kernels may depend only on their own folder, whose hash invalidates the compiled code."""
     compiled = file.startswith("checker/engines/compiled/kernels/")
     for module in imports(tree, package_of(file)):
         if not compiled and within(module, "numba", "llvmlite"):
@@ -163,64 +161,65 @@ def input_kind_violations(file: str, tree: ast.AST) -> Iterator[str]:
 
 
 RULES: tuple[Callable[[str, ast.AST], Iterator[str]], ...] = (
-    arrow_breaches,
-    purity_breaches,
-    print_breaches,
-    loop_breaches,
+    layer_violations,
+    purity_violations,
+    print_violations,
+    kernel_violations,
     pubsub_import_violations,
     input_kind_violations,
 )
 
 
-# ---- held against the repository -----------------------------------------------------------------
+# ---- The repository follows the rules ------------------------------------------------------------
 
 
 @cache
 def sources() -> dict[str, ast.AST]:
-    files = sorted(path for room in ROOMS for path in (TOP / room).rglob("*.py"))
+    files = sorted(path for layer in LAYERS for path in (ROOT / layer).rglob("*.py"))
     assert files
     return {
-        path.relative_to(TOP).as_posix(): ast.parse(path.read_text(encoding="utf-8"), str(path))
+        path.relative_to(ROOT).as_posix(): ast.parse(path.read_text(encoding="utf-8"), str(path))
         for path in files
     }
 
 
 @pytest.mark.parametrize("rule", RULES)
-def test_the_sources_keep(rule: Callable[[str, ast.AST], Iterator[str]]) -> None:
-    assert [breach for file, tree in sources().items() for breach in rule(file, tree)] == []
+def test_sources_follow_the_rule(rule: Callable[[str, ast.AST], Iterator[str]]) -> None:
+    assert [violation for file, tree in sources().items() for violation in rule(file, tree)] == []
 
 
-def test_there_are_no_circles() -> None:
-    """Not even of what is imported for its types alone."""
+def test_there_are_no_import_cycles() -> None:
+    """Imports that are only for type checking count too."""
     graph = nx.DiGraph()
     for file, tree in sources().items():
         here = package_of(file) if file.endswith("__init__.py") else module_of(file)
         graph.add_edges_from((here, module) for module in imports(tree, package_of(file)))
     modules = {module_of(file) for file in sources()}
-    circles = nx.strongly_connected_components(graph.subgraph(modules))
-    assert [sorted(circle) for circle in circles if len(circle) > 1] == []
+    cycles = nx.strongly_connected_components(graph.subgraph(modules))
+    assert [sorted(cycle) for cycle in cycles if len(cycle) > 1] == []
 
 
 @pytest.mark.parametrize("library", IMPORTED_IN)
-def test_imported_where_it_belongs(library: str) -> None:
-    places = [
+def test_library_is_imported_only_by_its_designated_packages(library: str) -> None:
+    importers = [
         file
         for file, tree in sources().items()
         if any(within(module, library) for module in imports(tree, package_of(file)))
     ]
-    assert places
-    assert [place for place in places if not place.startswith(IMPORTED_IN[library])] == []
+    assert importers
+    assert [
+        importer for importer in importers if not importer.startswith(IMPORTED_IN[library])
+    ] == []
 
 
-def test_what_takes_long_to_load_is_loaded_where_it_is_used() -> None:
-    """To list, show and replay takes none of it."""
-    told = (
+def test_cli_does_not_import_heavy_libraries_at_startup() -> None:
+    script = (
         "import sys, roamcheck.app.cli, roamcheck.app.report; print({'numba', 'numpy',"
         " 'networkx', 'z3', 'pyspark'} & {*sys.modules})"
     )
     assert (
         subprocess.run(
-            [sys.executable, "-c", told], check=True, capture_output=True, text=True
+            [sys.executable, "-c", script], check=True, capture_output=True, text=True
         ).stdout
         == "set()\n"
     )
@@ -228,25 +227,27 @@ def test_what_takes_long_to_load_is_loaded_where_it_is_used() -> None:
 
 def test_no_file_is_too_long() -> None:
     files = [
-        path for folder in (*ROOMS, "tests", "benchmarks") for path in (TOP / folder).rglob("*.py")
+        path
+        for folder in (*LAYERS, "tests", "benchmarks")
+        for path in (ROOT / folder).rglob("*.py")
     ]
     lengths = {
-        path.relative_to(TOP).as_posix(): len(path.read_text(encoding="utf-8").splitlines())
+        path.relative_to(ROOT).as_posix(): len(path.read_text(encoding="utf-8").splitlines())
         for path in files
     }
-    assert {file for file, length in lengths.items() if length > LONGEST} == set()
+    assert {file for file, length in lengths.items() if length > MAX_FILE_LINES} == set()
 
 
-def test_no_file_says_where_it_was_written() -> None:
-    if not (TOP / ".git").exists():
+def test_no_tracked_file_contains_a_machine_path() -> None:
+    if not (ROOT / ".git").exists():
         pytest.skip("not a git checkout: which files are tracked is unknown")
     listing = subprocess.run(
-        ["git", "ls-files", "-z"], cwd=TOP, check=True, capture_output=True, text=True
+        ["git", "ls-files", "-z"], cwd=ROOT, check=True, capture_output=True, text=True
     ).stdout
-    tracked = [TOP / name for name in listing.split("\0") if name]
+    tracked = [ROOT / name for name in listing.split("\0") if name]
     texts = ((path, path.read_bytes()) for path in tracked if path.is_file())
     assert [
-        f"{path.relative_to(TOP)}:{number}: {line.strip()}"
+        f"{path.relative_to(ROOT)}:{number}: {line.strip()}"
         for path, content in texts
         if b"\0" not in content
         for number, line in enumerate(
@@ -256,35 +257,35 @@ def test_no_file_says_where_it_was_written() -> None:
     ] == []
 
 
-# ---- each rule is seen to refuse and to allow ----------------------------------------------------
+# ---- Each rule rejects and accepts examples ------------------------------------------------------
 
 
 @pytest.mark.parametrize(
     ("rule", "file", "source"),
     [
-        (arrow_breaches, "spec/state.py", "import roamcheck.model.steps"),
-        (arrow_breaches, "spec/state.py", "from roamcheck import model"),
-        (arrow_breaches, "spec/state.py", "from ..checker import verdict"),
+        (layer_violations, "spec/state.py", "import roamcheck.model.steps"),
+        (layer_violations, "spec/state.py", "from roamcheck import model"),
+        (layer_violations, "spec/state.py", "from ..checker import verdict"),
         (
-            arrow_breaches,
+            layer_violations,
             "spec/algorithms/alg2_replay.py",
             "def f():\n    from ...model import steps",
         ),
-        (arrow_breaches, "spec/algorithms/__init__.py", "from ... import checker"),
-        (arrow_breaches, "model/steps.py", "from .. import checker"),
-        (arrow_breaches, "model/steps.py", "import checker"),
-        (purity_breaches, "spec/state.py", "import os.path"),
-        (purity_breaches, "model/radio.py", "from random import Random"),
-        (purity_breaches, "model/radio.py", "def f():\n    import z3"),
-        (purity_breaches, "model/scenario.py", "text = path.open()"),
-        (purity_breaches, "model/scenario.py", "text = open(name)"),
-        (purity_breaches, "model/scenario.py", "import sys\nsys.stdout.write('')"),
-        (print_breaches, "spec/state.py", "print()"),
-        (print_breaches, "checker/engines/reference.py", "from sys import stderr"),
-        (print_breaches, "checker/traces/replay.py", "click.echo('')"),
-        (loop_breaches, "checker/engines/compiled/search.py", "from numba import njit"),
+        (layer_violations, "spec/algorithms/__init__.py", "from ... import checker"),
+        (layer_violations, "model/steps.py", "from .. import checker"),
+        (layer_violations, "model/steps.py", "import checker"),
+        (purity_violations, "spec/state.py", "import os.path"),
+        (purity_violations, "model/radio.py", "from random import Random"),
+        (purity_violations, "model/radio.py", "def f():\n    import z3"),
+        (purity_violations, "model/scenario.py", "text = path.open()"),
+        (purity_violations, "model/scenario.py", "text = open(name)"),
+        (purity_violations, "model/scenario.py", "import sys\nsys.stdout.write('')"),
+        (print_violations, "spec/state.py", "print()"),
+        (print_violations, "checker/engines/reference.py", "from sys import stderr"),
+        (print_violations, "checker/traces/replay.py", "click.echo('')"),
+        (kernel_violations, "checker/engines/compiled/search.py", "from numba import njit"),
         (
-            loop_breaches,
+            kernel_violations,
             "checker/engines/compiled/kernels/rows.py",
             "from roamcheck.checker.engines.compiled.store import Chunk",
         ),
@@ -294,7 +295,9 @@ def test_no_file_says_where_it_was_written() -> None:
         (input_kind_violations, "checker/check.py", "from .loader import is_python as test"),
     ],
 )
-def test_refused(rule: Callable[[str, ast.AST], Iterator[str]], file: str, source: str) -> None:
+def test_rule_rejects_a_violating_source(
+    rule: Callable[[str, ast.AST], Iterator[str]], file: str, source: str
+) -> None:
     assert list(rule(file, ast.parse(source))) != []
 
 
@@ -302,26 +305,34 @@ def test_refused(rule: Callable[[str, ast.AST], Iterator[str]], file: str, sourc
     ("rule", "file", "source"),
     [
         (
-            arrow_breaches,
+            layer_violations,
             "spec/algorithms/alg2_replay.py",
             "from ..state import Broker\nfrom roamcheck.spec import messages",
         ),
         (
-            arrow_breaches,
+            layer_violations,
             "model/steps.py",
             "from roamcheck.spec import state\nfrom . import interface",
         ),
-        (arrow_breaches, "checker/engines/reference.py", "from ...model import interface"),
-        (arrow_breaches, "app/_parent/__main__.py", "from .checker.cli import main"),
+        (layer_violations, "checker/engines/reference.py", "from ...model import interface"),
+        (layer_violations, "app/_parent/__main__.py", "from .checker.cli import main"),
         (
-            purity_breaches,
+            purity_violations,
             "spec/state.py",
             "from dataclasses import dataclass\nimport sys\nname = sys.intern('b1')",
         ),
-        (purity_breaches, "spec/state.py", "from . import time"),
-        (purity_breaches, "checker/traces/trace.py", "from pathlib import Path\ntext = open(name)"),
-        (print_breaches, "app/report.py", "print()"),
-        (loop_breaches, "checker/engines/compiled/kernels/rows.py", "from .kernels import look"),
+        (purity_violations, "spec/state.py", "from . import time"),
+        (
+            purity_violations,
+            "checker/traces/trace.py",
+            "from pathlib import Path\ntext = open(name)",
+        ),
+        (print_violations, "app/report.py", "print()"),
+        (
+            kernel_violations,
+            "checker/engines/compiled/kernels/rows.py",
+            "from .kernels import look",
+        ),
         (pubsub_import_violations, LOADER, "from .pubsub import system"),
         (pubsub_import_violations, "checker/pubsub/system.py", "from . import labels"),
         (
@@ -332,12 +343,14 @@ def test_refused(rule: Callable[[str, ast.AST], Iterator[str]], file: str, sourc
         (input_kind_violations, LOADER, "is_python(target)"),
     ],
 )
-def test_allowed(rule: Callable[[str, ast.AST], Iterator[str]], file: str, source: str) -> None:
+def test_rule_accepts_a_conforming_source(
+    rule: Callable[[str, ast.AST], Iterator[str]], file: str, source: str
+) -> None:
     assert list(rule(file, ast.parse(source))) == []
 
 
 @pytest.mark.parametrize("folder", ["work", "root", "home", "Users", "tmp"])
-def test_a_machine_path_is_seen(folder: str) -> None:
+def test_machine_path_pattern_matches_paths_but_not_urls(folder: str) -> None:
     assert MACHINE_PATH.search(f"see /{folder}/here.txt")
     assert MACHINE_PATH.search(f'"/{folder}/here.txt"')
     assert not MACHINE_PATH.search(f"https://example.org/{folder}/here")

@@ -1,6 +1,4 @@
-"""The Promela model is that of roamcheck: the same counts; and a scenario
-that it cannot express is refused in one line.
-"""
+"""The Promela model has roamcheck's state counts, and rejects scenarios that it cannot express."""
 
 from __future__ import annotations
 
@@ -16,8 +14,8 @@ import pytest
 from roamcheck import check, load
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 
-TOP = Path(__file__).parents[2]
-TABLE = json.loads((TOP / "tests" / "agreement" / "ideal.json").read_text())
+ROOT = Path(__file__).parents[2]
+TABLE = json.loads((ROOT / "tests" / "agreement" / "ideal.json").read_text())
 PEERS = load_scenario("peers-b")
 
 SMALL = """
@@ -73,13 +71,13 @@ event = "warm"
 
 @pytest.fixture
 def generate(monkeypatch):
-    monkeypatch.syspath_prepend(str(TOP / "benchmarks"))
+    monkeypatch.syspath_prepend(str(ROOT / "benchmarks"))
     return importlib.import_module("spin.generate")
 
 
 @pytest.fixture
 def pan(monkeypatch):
-    monkeypatch.syspath_prepend(str(TOP / "benchmarks"))
+    monkeypatch.syspath_prepend(str(ROOT / "benchmarks"))
     return importlib.import_module("spin.pan")
 
 
@@ -110,7 +108,7 @@ def to_its_own_branch(scenario):
         ),
         (lambda s: replace(s, assume=replace(s.assume, bounce="later")), "returned at once"),
         (lambda s: replace(s, settled=False), "all subscriptions are settled at the start"),
-        (lambda s: replace(s, free=replace(s.free, crashes=1)), "nothing is free"),
+        (lambda s: replace(s, free=replace(s.free, crashes=1)), "free moves are not supported"),
         (lambda s: replace(s, leaders=("b1", "b2"), links=s.links[1:]), "the network is one tree"),
         (
             lambda s: replace(s, subscribers=(replace(s.subscribers[0], filters=("f6", "f7")),)),
@@ -122,7 +120,7 @@ def to_its_own_branch(scenario):
         ),
         (
             lambda s: replace(s, moves=(replace(s.moves[0], when="quiescent"), *s.moves[1:])),
-            "waits neither for silence",
+            "may depend only on its own link",
         ),
         (
             lambda s: replace(s, events=tuple(replace(e, publisher="p0") for e in s.events)),
@@ -136,37 +134,37 @@ def to_its_own_branch(scenario):
         (to_its_own_branch, "b3 may find b7 in its own branch"),
         (
             lambda s: replace(s, moves=tuple(m for m in s.moves if m.id != "b6-joins")),
-            "a broker moves once, and no link falls otherwise",
+            "a broker moves once, and no other link goes down",
         ),
     ],
 )
-def test_what_it_cannot_express_is_refused(generate, change, why):
+def test_generator_rejects_inexpressible_scenarios(generate, change, why):
     with pytest.raises(generate.InexpressibleError) as refused:
         generate.header(change(PEERS))
     assert why in str(refused.value)
     assert "\n" not in str(refused.value)
 
 
-def test_the_refusal_is_one_line_and_exit_code_2():
-    ran = subprocess.run(
-        [sys.executable, str(TOP / "benchmarks" / "spin" / "generate.py"), "figure-1b"],
+def test_rejection_is_one_line_and_exit_code_2():
+    process = subprocess.run(
+        [sys.executable, str(ROOT / "benchmarks" / "spin" / "generate.py"), "figure-1b"],
         capture_output=True,
         text=True,
         check=False,
     )
-    assert (ran.returncode, ran.stdout) == (2, "")
-    assert ran.stderr.startswith("error: figure-1b: the Promela model cannot express it: ")
-    assert ran.stderr.count("\n") == 1
+    assert (process.returncode, process.stdout) == (2, "")
+    assert process.stderr.startswith("error: figure-1b: the Promela model cannot express it: ")
+    assert process.stderr.count("\n") == 1
 
 
 @pytest.mark.parametrize("name", ["peers-b", "peers-c", "peers-d", "peers-e", "peers-f"])
-def test_the_peers_can_be_expressed(generate, name):
+def test_generator_accepts_the_peers_scenarios(generate, name):
     assert f"#define NS {len(load_scenario(name).subscribers)}\n" in generate.header(
         load_scenario(name)
     )
 
 
-def test_a_run_that_proves_nothing_is_told(pan):
+def test_failed_spin_search_raises_instead_of_returning_counts(pan):
     with pytest.raises(pan.SpinError, match="pan:1: block in d_step seq"):
         pan.counts(
             "pan:1: block in d_step seq (at depth 9)\n   10 states, stored\n   12 transitions (="
@@ -180,7 +178,7 @@ def test_a_run_that_proves_nothing_is_told(pan):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["peers-b", "four-brokers"])
-def test_spin_counts_what_roamcheck_counts(pan, tmp_path, name):
+def test_spin_and_roamcheck_count_the_same_states_and_transitions(pan, tmp_path, name):
     if pan.missing():
         pytest.skip(pan.missing())
     if name == "peers-b":
@@ -193,7 +191,7 @@ def test_spin_counts_what_roamcheck_counts(pan, tmp_path, name):
         counts = check(load(tmp_path / "small.toml", world="ideal")).stats
         expected = counts.states, counts.transitions
     verifier = pan.build(name if name == "peers-b" else str(tmp_path / "small.toml"), tmp_path)
-    ran = subprocess.run(
+    process = subprocess.run(
         [str(verifier), *pan.ARGUMENTS], cwd=tmp_path, capture_output=True, text=True, check=False
     )
-    assert pan.counts(ran.stdout) == expected
+    assert pan.counts(process.stdout) == expected

@@ -20,27 +20,27 @@ TABLE = json.loads((ROOT / "tests" / "agreement" / "real.json").read_text())
 
 
 @pytest.mark.parametrize("path", TRACES, ids=lambda path: path.stem)
-def test_it_replays_with_its_breach_and_is_written_back_byte_for_byte(path):
+def test_stored_trace_replays_and_round_trips_byte_for_byte(path):
     text = path.read_text(encoding="utf-8")
     trace = loads(text, path.name)
-    found = replay(path)
-    assert len(found.steps) == trace.header.length > 0
+    replayed = replay(path)
+    assert len(replayed.steps) == trace.header.length > 0
     assert dumps(trace) == text
 
 
 @pytest.mark.integration
-def test_there_is_a_shortest_one_for_each_figure_and_each_violated_pair():
+def test_every_figure_and_violated_property_has_a_shortest_trace():
     shortest: dict[str, int] = {}
     for key, row in TABLE.items():
         scenario, protocol, readings = key.split()
-        by_messages = load_scenario(scenario).overlay is not None
-        if readings == "printed" and by_messages == (protocol == "none"):
+        has_heartbeats = load_scenario(scenario).overlay is not None
+        if readings == "printed" and has_heartbeats == (protocol == "none"):
             for prop, length in row["violated"].items():
                 name = f"{protocol}.{prop}"
                 shortest[name] = min(shortest.get(name, length), length)
-    found = {
+    lengths = {
         path.stem: loads(path.read_text(encoding="utf-8"), path.name).header.length
         for path in TRACES
     }
-    assert {name: found[name] for name in shortest} == shortest
-    assert set(found) == {*shortest, *FIGURES, *OVERLAYS}
+    assert {name: lengths[name] for name in shortest} == shortest
+    assert set(lengths) == {*shortest, *FIGURES, *OVERLAYS}

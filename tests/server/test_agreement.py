@@ -99,7 +99,9 @@ def test_run_accepts_its_own_logs(name, tmp_path):
 def test_logs_of_random_networks_with_losses_are_executions(seed, tmp_path):
     network = random_network(seed, early=ALL)
     for ran, result in run(network, tmp_path, most=0.1, loss=0.2 * bool(network.losses)):
-        assert result.verdict in (Conformance.RUN, ran.silent or Conformance.UNFINISHED), result
+        assert result.verdict in (Conformance.RUN, ran.is_quiescent or Conformance.UNFINISHED), (
+            result
+        )
 
 
 def test_run_draws_among_the_alternatives_of_a_move(tmp_path):

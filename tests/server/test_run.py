@@ -1,4 +1,4 @@
-"""Nodes run as processes, and their logs are runs of the model."""
+"""Nodes run over TCP, and their logs conform to the model."""
 
 from __future__ import annotations
 
@@ -23,88 +23,95 @@ from roamcheck.server.driver import RunRecord, RunTiming
 from roamcheck.server.processes import start
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
-FIXED = [name for name in bundled_scenarios() if load_scenario(name).free == Free()]
+WITHOUT_FREE_MOVES = [name for name in bundled_scenarios() if load_scenario(name).free == Free()]
 
 
-def ran(
-    name: str, folder: Path, times: int = 1, mutant: str | None = None, pace: RunTiming | None = None,
-    processes: bool = False, **asked: Any,
-) -> list[tuple[RunRecord, ValidationResult]]:  # fmt: skip
-    """Runs of a scenario or file, and what their logs are."""
-    system = load(name, **asked).on_sockets()
-    settings = system.node_configs(mutant)
+def run_model(
+    name: str,
+    folder: Path,
+    times: int = 1,
+    mutant: str | None = None,
+    timing: RunTiming | None = None,
+    processes: bool = False,
+    **options: Any,
+) -> list[tuple[RunRecord, ValidationResult]]:
+    """Return the runs of a scenario or model file, each with the validation of its logs."""
+    system = load(name, **options).on_sockets()
+    configs = system.node_configs(mutant)
     with system.imports():
-        at = start(settings) if processes else {}
-        return [*execute_runs(system, settings, at, pace or RunTiming(), times, 0, folder)]
+        addresses = start(configs) if processes else {}
+        return [*execute_runs(system, configs, addresses, timing or RunTiming(), times, 0, folder)]
 
 
-def roamcheck(*words: object, **options: Any) -> subprocess.Popen[str]:
-    """The command, started."""
-    command = [sys.executable, "-m", "roamcheck", *map(str, words)]
+def roamcheck(*args: object, **options: Any) -> subprocess.Popen[str]:
+    """Start the command as a subprocess."""
+    command = [sys.executable, "-m", "roamcheck", *map(str, args)]
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
     return subprocess.Popen(command, **{**pipes, **options})
 
 
 @pytest.mark.parametrize("protocol", ["mft-pubsub", "mft-pubsub-r"])
 @pytest.mark.integration
-def test_every_scenario_runs_as_the_model_does(protocol: str, tmp_path: Path) -> None:
-    for name in FIXED[::4]:
+def test_runs_of_bundled_scenarios_conform_to_the_model(protocol: str, tmp_path: Path) -> None:
+    for name in WITHOUT_FREE_MOVES[::4]:
         if "peers" not in name:
-            for done, held in ran(name, tmp_path / name, protocol=protocol):
-                assert (name, done.is_quiescent, held.verdict, held.explanation.mismatches) == (
+            for record, validation in run_model(name, tmp_path / name, protocol=protocol):
+                assert (name, record.is_quiescent, validation.verdict, validation.explanation.mismatches) == (
                     name, True, Conformance.RUN, (),
                 )  # fmt: skip
 
 
 @pytest.mark.parametrize("example", ["cafe", "paxos", "phone", "home_agent"])
-def test_networks_of_ones_own_run_as_well(example: str, tmp_path: Path) -> None:
-    for _, held in ran(str(EXAMPLES / f"{example}.py"), tmp_path, 3):
-        assert held.verdict is Conformance.RUN
+def test_runs_of_example_networks_conform_to_the_model(example: str, tmp_path: Path) -> None:
+    for _, validation in run_model(str(EXAMPLES / f"{example}.py"), tmp_path, 3):
+        assert validation.verdict is Conformance.RUN
 
 
-def test_what_check_finds_happens(tmp_path: Path) -> None:
-    runs = ran("client-then-broker", tmp_path, 2, processes=True)
-    assert all("delivered" in held.violations for _, held in runs)
+def test_run_reproduces_a_violation_that_check_finds(tmp_path: Path) -> None:
+    runs = run_model("client-then-broker", tmp_path, 2, processes=True)
+    assert all("delivered" in validation.violations for _, validation in runs)
 
 
-def test_a_planted_fault_is_found_where_it_is(tmp_path: Path) -> None:
+def test_validation_blames_the_node_with_the_mutant(tmp_path: Path) -> None:
     fault = "tr19-1-l34-no-flush@b1"
-    runs = ran("client-migration-publish", tmp_path, 8, fault, protocol="phoenix")
-    wrong = [held for _, held in runs if held.verdict is Conformance.NONE]
-    assert wrong
-    assert {held.explanation.mismatches[0][0] for held in wrong} == {"b1"}
-    assert {held.alternative for held in wrong} == {None}
+    runs = run_model("client-migration-publish", tmp_path, 8, fault, protocol="phoenix")
+    rejected = [validation for _, validation in runs if validation.verdict is Conformance.NONE]
+    assert rejected
+    assert {validation.explanation.mismatches[0][0] for validation in rejected} == {"b1"}
+    assert {validation.alternative for validation in rejected} == {None}
 
 
 @pytest.mark.integration
-def test_what_gets_lost_on_acknowledged_links_is_sent_again(tmp_path: Path) -> None:
+def test_acknowledged_links_retransmit_lost_messages(tmp_path: Path) -> None:
     readings = {"acknowledged-links": "on"}
-    asked = {"protocol": "mft-pubsub-r", "reading": readings}
-    runs = ran("client-migration-publish", tmp_path, 3, pace=RunTiming(loss=0.2), **asked)
-    assert sum(done.lost for done, _ in runs)
-    assert {held.verdict for _, held in runs} == {Conformance.RUN}
+    options = {"protocol": "mft-pubsub-r", "reading": readings}
+    runs = run_model("client-migration-publish", tmp_path, 3, timing=RunTiming(loss=0.2), **options)
+    assert sum(record.lost for record, _ in runs)
+    assert {validation.verdict for _, validation in runs} == {Conformance.RUN}
 
 
-def test_a_run_that_never_rests_is_ended(tmp_path: Path) -> None:
-    ((done, held),) = ran("child-above-parent", tmp_path, pace=RunTiming(time_limit=0.001))
-    assert not done.is_quiescent
-    assert held.verdict is not Conformance.NONE
+def test_run_is_cut_off_at_its_time_limit(tmp_path: Path) -> None:
+    ((record, validation),) = run_model(
+        "child-above-parent", tmp_path, timing=RunTiming(time_limit=0.001)
+    )
+    assert not record.is_quiescent
+    assert validation.verdict is not Conformance.NONE
 
 
-# ---- the commands --------------------------------------------------------------------------------
+# ---- Commands ------------------------------------------------------------------------------------
 
 
-def test_the_table_stands_beside_what_check_says(tmp_path: Path) -> None:
+def test_summary_includes_the_verdicts_of_check(tmp_path: Path) -> None:
     command = roamcheck("run", "client-then-broker", "--times", 2, "--logs", tmp_path / "runs.d")
-    told, _ = command.communicate(timeout=60)
+    output, _ = command.communicate(timeout=60)
     assert command.returncode == 1
-    assert "delivered" in told
-    assert "violated, in 15 steps" in told
+    assert "delivered" in output
+    assert "violated, in 15 steps" in output
     assert (tmp_path / "runs.d/0001/scenario.toml").is_file()
 
 
 @pytest.mark.parametrize(
-    ("words", "why"),
+    ("args", "message"),
     [
         (["broker-migration", "--fault", "loss=0.1"], "TCP loses nothing"),
         (["broker-migration", "--fault", "rain=1"], "there are half-open=200ms"),
@@ -118,15 +125,15 @@ def test_the_table_stands_beside_what_check_says(tmp_path: Path) -> None:
     ],
 )
 @pytest.mark.integration
-def test_bad_input_is_answered_by_one_line(words: list[str], why: str) -> None:
-    command = roamcheck("run", *words)
-    told, _ = command.communicate(timeout=60)
-    assert (command.returncode, told.count("\n")) == (2, 1)
-    assert why in told
+def test_bad_input_gets_one_line_and_exit_code_2(args: list[str], message: str) -> None:
+    command = roamcheck("run", *args)
+    output, _ = command.communicate(timeout=60)
+    assert (command.returncode, output.count("\n")) == (2, 1)
+    assert message in output
 
 
 @pytest.mark.integration
-def test_no_process_is_left_behind() -> None:
+def test_node_processes_exit_when_the_command_is_killed() -> None:
     command = roamcheck("run", "broker-migration", "--times", 1_000_000, stdout=subprocess.DEVNULL)
     children: list[str] = []
     task = Path(f"/proc/{command.pid}/task/{command.pid}/children")
@@ -138,50 +145,50 @@ def test_no_process_is_left_behind() -> None:
         children = task.read_text().split()
     os.kill(command.pid, signal.SIGKILL)
     command.wait()
-    until = time.monotonic() + 10
+    deadline = time.monotonic() + 10
     while any(Path(f"/proc/{child}").exists() for child in children):
-        assert time.monotonic() < until, "a node goes on without the command"
+        assert time.monotonic() < deadline, "a node outlived the command"
         time.sleep(0.05)
 
 
-def places(folder: Path) -> tuple[Path, Path, dict[str, int]]:
-    """A scenario, and free ports for its nodes."""
+def write_deployment(folder: Path) -> tuple[Path, Path, dict[str, int]]:
+    """Write a scenario and a peers file with free ports; return their paths and the ports."""
     ports, peers, scenario = dict[str, int](), folder / "peers.toml", folder / "two.toml"
-    for me in ("b1", "p1", "s1"):
+    for name in ("b1", "p1", "s1"):
         with socket.create_server(("127.0.0.1", 0)) as free:
-            ports[me] = free.getsockname()[1]
-    peers.write_text("".join(f'{me} = "127.0.0.1:{port}"\n' for me, port in ports.items()))
-    scenario.write_text(TWO)
+            ports[name] = free.getsockname()[1]
+    peers.write_text("".join(f'{name} = "127.0.0.1:{port}"\n' for name, port in ports.items()))
+    scenario.write_text(SCENARIO)
     return scenario, peers, ports
 
 
 @pytest.mark.integration
-def test_several_machines_take_part(tmp_path: Path) -> None:
-    scenario, peers, ports = places(tmp_path)
-    nodes = [roamcheck("serve", scenario, me, "--peers", peers) for me in ports]
+def test_run_drives_nodes_started_by_serve(tmp_path: Path) -> None:
+    scenario, peers, ports = write_deployment(tmp_path)
+    nodes = [roamcheck("serve", scenario, name, "--peers", peers) for name in ports]
     for node in nodes:
         assert node.stdout is not None
         assert "listens" in node.stdout.readline()
     command = roamcheck("run", scenario, "--peers", peers, "--times", 2)
-    told, _ = command.communicate(timeout=60)
+    output, _ = command.communicate(timeout=60)
     for node in nodes:
         node.kill()
         node.communicate()
-    assert (command.returncode, "s1: e1" in told) == (0, True), told
+    assert (command.returncode, "s1: e1" in output) == (0, True), output
 
 
-def test_clients_of_any_kind_talk_to_a_broker(tmp_path: Path) -> None:
-    scenario, peers, ports = places(tmp_path)
-    at = "127.0.0.1", ports["b1"]
+def test_served_broker_accepts_plain_socket_clients(tmp_path: Path) -> None:
+    scenario, peers, ports = write_deployment(tmp_path)
+    address = "127.0.0.1", ports["b1"]
     command = roamcheck("serve", scenario, "b1", "--peers", peers, "--log", tmp_path)
     assert command.stdout is not None
     assert "b1 listens" in command.stdout.readline()
-    with socket.create_connection(at) as s1, socket.create_connection(at) as p1:
+    with socket.create_connection(address) as s1, socket.create_connection(address) as p1:
         s1.sendall(b'{"hello": "s1"}\n')
         assert json.loads(s1.makefile().readline()) == {"welcome": "b1"}
         p1.sendall(b'{"hello": "p1"}\n{"kind": "PUB", "event": "e1", "sent_for": []}\n')
         assert json.loads(s1.makefile().readline())["event"] == "e1"
-    with socket.create_connection(at) as stranger:
+    with socket.create_connection(address) as stranger:
         stranger.sendall(b'{"hello": "nobody"}\n')
         assert stranger.recv(100) == b""
     command.send_signal(signal.SIGINT)
@@ -189,11 +196,11 @@ def test_clients_of_any_kind_talk_to_a_broker(tmp_path: Path) -> None:
     assert command.returncode == 0
     log = (tmp_path / "b1.ndjson").read_text()
     assert '"do":"take","from":"p1"' in log
-    assert "nobody: there is no such node" in log
+    assert "nobody: expected the name of another node" in log
     assert log.endswith('{"do":"end"}\n')
 
 
-TWO = """
+SCENARIO = """
 format = "roamcheck-scenario/1"
 name = "two"
 title = "one broker, one subscriber, one event"

@@ -1,4 +1,4 @@
-"""`roamcheck evaluate`: the papers' evaluation in small, cut off and gone on with."""
+"""`roamcheck evaluate` on a small grid: resuming, output files and bad input."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ pytestmark = pytest.mark.integration
 SMALL = ("--set", "publishes=20", "--set", "lasts=30", "--speeds", "2", "--seeds", "2")
 
 
-def evaluate(*words: str, cwd: Path) -> subprocess.CompletedProcess[str]:
+def evaluate(*args: str, cwd: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, "-m", "roamcheck", "evaluate", *words, "--out", "kept"],
+        [sys.executable, "-m", "roamcheck", "evaluate", *args, "--out", "kept"],
         capture_output=True,
         text=True,
         cwd=cwd,
@@ -25,31 +25,31 @@ def evaluate(*words: str, cwd: Path) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_what_was_cut_off_is_done_again_and_the_rest_kept(tmp_path: Path) -> None:
-    whole = ("C2", *SMALL, "--protocols", "mft-pubsub,aodv", "--master", "none")
-    first = evaluate(*whole, "--json", "-", cwd=tmp_path)
+def test_resume_repeats_a_truncated_run_and_keeps_the_others(tmp_path: Path) -> None:
+    options = ("C2", *SMALL, "--protocols", "mft-pubsub,aodv", "--master", "none")
+    first = evaluate(*options, "--json", "-", cwd=tmp_path)
     assert first.returncode == 0
     records = [json.loads(line) for line in first.stdout.splitlines()]
     assert [record["protocol"] for record in records] == ["mft-pubsub", "aodv"] * 2
     assert all(record["rate"] > 0.9 for record in records)
     lines = tmp_path / "kept" / "grid.jsonl"
     lines.write_text(lines.read_text(encoding="utf-8")[:-40], encoding="utf-8")
-    assert "pass --resume to continue" in evaluate(*whole, cwd=tmp_path).stderr
-    other = evaluate(*whole, "--set", "shadow=0", "--resume", cwd=tmp_path)
+    assert "pass --resume to continue" in evaluate(*options, cwd=tmp_path).stderr
+    other = evaluate(*options, "--set", "shadow=0", "--resume", cwd=tmp_path)
     assert (other.returncode, other.stdout) == (2, "")
-    again = evaluate(*whole, "--resume", "--json", "-", "--figures", "drawn", cwd=tmp_path)
+    again = evaluate(*options, "--resume", "--json", "-", "--figures", "drawn", cwd=tmp_path)
     assert again.stdout == first.stdout
     assert pq.read_table(tmp_path / "kept" / "runs.parquet").num_rows == 4
     assert len([*(tmp_path / "drawn").glob("*.svg")]) == 5
 
 
-def test_bad_input_is_told_before_anything_runs(tmp_path: Path) -> None:
-    for words, what in (
+def test_bad_input_is_rejected_before_anything_runs(tmp_path: Path) -> None:
+    for args, message in (
         (("C3",), "no configuration 'C3'"),
         (("C2", "--speeds", "fast"), "a number is meant"),
         (("C2", "--protocols", "mft"), "no protocol is called 'mft'"),
     ):
-        found = evaluate(*words, cwd=tmp_path)
-        assert found.returncode == 2
-        assert what in found.stderr
+        result = evaluate(*args, cwd=tmp_path)
+        assert result.returncode == 2
+        assert message in result.stderr
     assert not (tmp_path / "kept").exists()

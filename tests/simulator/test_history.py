@@ -1,4 +1,4 @@
-"""What a radio lost is found again by the checker, in a few steps."""
+"""A delivery failure in the radio simulation becomes a scenario and a short counterexample."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ HISTORY = [
 LOST = DeliveryFailure("p1-10", "p1", "s1", 10.0)
 
 
-def test_the_moves_around_an_event_are_a_scenario() -> None:
+def test_scenario_lists_the_moves_around_the_failed_event() -> None:
     scenario = failure_scenario(LOST, BROKERS, HISTORY, 1, 2)
     assert scenario is not None
     assert scenario.links == (("b2", "b1"), ("b3", "b1"))
@@ -39,19 +39,19 @@ def test_the_moves_around_an_event_are_a_scenario() -> None:
     assert [m.after for m in scenario.moves[:2]] == [(), ("m1",)]
 
 
-def test_a_leader_that_joins_another_merges() -> None:
+def test_leader_that_gains_a_next_hop_becomes_a_merge_move() -> None:
     scenario = failure_scenario(DeliveryFailure("p1-3", "p1", "s1", 3.5), BROKERS, HISTORY, 9, 0)
     assert scenario is not None
     assert [m.do for m in scenario.moves] == ["merge", "merge", "publish"]
 
 
-def test_where_next_hops_lead_round_there_is_none() -> None:
+def test_cyclic_next_hops_give_no_scenario() -> None:
     ring = [Attachment(1.0, "b1", "b2"), Attachment(1.5, "b2", "b1"), *HISTORY[2:4]]
     assert failure_scenario(LOST, BROKERS, ring, 0, 0) is None
 
 
 @pytest.mark.integration
-def test_a_run_on_the_radio_leaves_a_short_trace(tmp_path: Path) -> None:
+def test_radio_simulation_saves_a_replayable_counterexample(tmp_path: Path) -> None:
     options = ["--speed", "10", "--set", "lasts=60", "--set", "publishes=40", "--seed", "2"]
     command = [sys.executable, "-m", "roamcheck"]
     simulated = subprocess.run(

@@ -1,4 +1,4 @@
-"""The papers' radio world against closed forms, and what its nodes deliver."""
+"""The radio model matches closed-form results, and the protocols deliver events over it."""
 
 from __future__ import annotations
 
@@ -21,63 +21,63 @@ WORLD = RadioParameters(shadow=0.0)
 SIZE = 130  # bytes of an event with all overhead
 
 
-class Clock:
-    """Air, and the time that it takes."""
+class RadioHarness:
+    """A radio channel with its own event queue."""
 
     def __init__(self, power: list[list[float]]) -> None:
         self.heap: list[Any] = []
-        self.order, self.heard = count(), list[tuple[int, Frame]]()
-        arrived = lambda at, frame: self.heard.append((at, frame))  # noqa: E731
-        self.air = RadioChannel(
-            len(power), WORLD, Random(1), self.later, arrived, lambda frame: None
+        self.order, self.received = count(), list[tuple[int, Frame]]()
+        arrived = lambda at, frame: self.received.append((at, frame))  # noqa: E731
+        self.radio = RadioChannel(
+            len(power), WORLD, Random(1), self.schedule, arrived, lambda frame: None
         )
-        self.air.power = power
+        self.radio.power = power
 
-    def later(self, seconds: float, what: Any, *arguments: Any) -> None:
-        heappush(self.heap, (self.air.now + seconds, next(self.order), what, arguments))
+    def schedule(self, seconds: float, callback: Any, *arguments: Any) -> None:
+        heappush(self.heap, (self.radio.now + seconds, next(self.order), callback, arguments))
 
     def run(self) -> None:
         while self.heap:
-            self.air.now, _, what, arguments = heappop(self.heap)
-            what(*arguments)
+            self.radio.now, _, callback, arguments = heappop(self.heap)
+            callback(*arguments)
 
 
 def milliwatts(metres: float) -> float:
-    """What is left of one milliwatt."""
+    """Return the power received from a 1 mW transmitter at this distance."""
     return float(10 ** (-(WORLD.near + 10 * WORLD.exponent * log10(metres)) / 10))
 
 
 @pytest.mark.parametrize("metres", [20, 30, 33, 36, 40])
-def test_a_link_loses_as_many_frames_as_its_distance_says(metres: float) -> None:
+def test_frame_loss_matches_the_bit_error_rate_at_each_distance(metres: float) -> None:
     strength, frames = milliwatts(metres), 4000
-    clock = Clock([[0.0, strength], [strength, 0.0]])
+    clock = RadioHarness([[0.0, strength], [strength, 0.0]])
     for k in range(frames):
-        clock.later(k * 0.01, clock.air.send, Frame(0, 1, SIZE, k))
+        clock.schedule(k * 0.01, clock.radio.send, Frame(0, 1, SIZE, k))
     clock.run()
-    wrong = bit_error_rate(strength / 10 ** (WORLD.noise / 10), WORLD)
-    assert len(clock.heard) / frames == pytest.approx((1 - wrong) ** (SIZE * 8), abs=0.02)
+    error_rate = bit_error_rate(strength / 10 ** (WORLD.noise / 10), WORLD)
+    assert len(clock.received) / frames == pytest.approx((1 - error_rate) ** (SIZE * 8), abs=0.02)
 
 
-def test_two_equal_signals_destroy_each_other_and_a_much_stronger_one_survives() -> None:
+def test_equal_signals_collide_and_a_stronger_one_is_captured() -> None:
     near, far = milliwatts(5), milliwatts(40)
-    for one, heard in ((near, []), (far, [1])):  # of 0 and 1, who do not hear each other, at 2
-        clock = Clock([[0, 0, one], [0, 0, near], [one, near, 0]])
+    for strength, heard in ((near, []), (far, [1])):  # 0 and 1 are hidden terminals
+        clock = RadioHarness([[0, 0, strength], [0, 0, near], [strength, near, 0]])
         for u in (0, 1):
-            clock.air.send(Frame(u, 2, SIZE, u))
+            clock.radio.send(Frame(u, 2, SIZE, u))
         clock.run()
-        assert [frame.sender for _, frame in clock.heard] == heard
+        assert [frame.sender for _, frame in clock.received] == heard
 
 
-def test_who_hears_another_waits() -> None:
+def test_sender_backs_off_while_the_channel_is_busy() -> None:
     near = milliwatts(5)
-    clock = Clock([[0, near, near], [near, 0, near], [near, near, 0]])
-    clock.later(0.0, clock.air.send, Frame(0, 2, SIZE, "a"))
-    clock.later(0.001, clock.air.send, Frame(1, 2, SIZE, "b"))
+    clock = RadioHarness([[0, near, near], [near, 0, near], [near, near, 0]])
+    clock.schedule(0.0, clock.radio.send, Frame(0, 2, SIZE, "a"))
+    clock.schedule(0.001, clock.radio.send, Frame(1, 2, SIZE, "b"))
     clock.run()
-    assert [frame.payload for _, frame in clock.heard] == ["a", "b"]
+    assert [frame.payload for _, frame in clock.received] == ["a", "b"]
 
 
-def test_nodes_walk_as_fast_as_they_should_and_stay_in_their_square() -> None:
+def test_nodes_respect_the_speed_limit_and_the_area() -> None:
     walkers = RandomWaypoint(5, 30.0, RadioParameters(speed=3.0), Random(2))
     for _ in range(100):
         before = walkers.positions[:]
@@ -88,8 +88,8 @@ def test_nodes_walk_as_fast_as_they_should_and_stay_in_their_square() -> None:
             assert 0 <= v <= 30
 
 
-def ran(name: str, protocol: str, seed: int = 0, **changes: float) -> Metrics:
-    """A run of a minute, and what came of it."""
+def simulate(name: str, protocol: str, seed: int = 0, **changes: float) -> Metrics:
+    """Return the metrics of a run with one minute of publishing."""
     world = RadioParameters(shadow=0.0, publishes=60.0, lasts=100.0, **changes)  # type: ignore[arg-type]
     run = Experiment(CONFIGURATIONS[name], protocol, PRINTED, world, seed)
     while run.advance(30.0):
@@ -97,25 +97,25 @@ def ran(name: str, protocol: str, seed: int = 0, **changes: float) -> Metrics:
     return run.metrics()
 
 
-def test_in_the_smallest_field_everything_arrives_by_one_broker() -> None:
-    of = ran("C2", "mft-pubsub")
-    assert of.rate > 0.99
-    assert 2.0 <= of.hops < 2.05
-    assert ran("C2", "mft-pubsub") == of
-    assert ran("C2", "mft-pubsub", seed=1) != of
+def test_smallest_configuration_delivers_in_two_hops_reproducibly() -> None:
+    metrics = simulate("C2", "mft-pubsub")
+    assert metrics.rate > 0.99
+    assert 2.0 <= metrics.hops < 2.05
+    assert simulate("C2", "mft-pubsub") == metrics
+    assert simulate("C2", "mft-pubsub", seed=1) != metrics
 
 
 @pytest.mark.parametrize(
     "protocol", ["phoenix-2016", "phoenix", "modular", "mft-pubsub-2023", "aodv"]
 )
-def test_every_protocol_runs_there(protocol: str) -> None:
-    assert ran("C4", protocol).received > 0
+def test_every_protocol_delivers_events_over_the_radio(protocol: str) -> None:
+    assert simulate("C4", protocol).received > 0
 
 
 @pytest.mark.integration
-def test_the_repaired_protocol_delivers_what_the_printed_one_loses() -> None:
+def test_repaired_protocol_has_a_higher_delivery_rate_than_the_published_one() -> None:
     printed, repaired = (
-        sum(ran("C8", protocol, seed).rate for seed in range(3)) / 3
+        sum(simulate("C8", protocol, seed).rate for seed in range(3)) / 3
         for protocol in ("mft-pubsub", "mft-pubsub-r")
     )
     assert printed < 0.95 < repaired

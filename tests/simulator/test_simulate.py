@@ -1,4 +1,4 @@
-"""Runs in time: durations are kept, shares are right, and nothing goes wrong that cannot."""
+"""`simulate` honours delays and probabilities, and finds only violations that `check` finds."""
 
 from __future__ import annotations
 
@@ -16,104 +16,106 @@ from roamcheck.simulator.timing import Timing
 from support.commands import roamcheck
 
 TABLE = json.loads((Path(__file__).parents[1] / "agreement" / "real.json").read_text())
-ALIKE = Timing(latency=(0.0, 1.0), moves=0.0, most=100.0)
+UNIFORM_TIMING = Timing(latency=(0.0, 1.0), moves=0.0, most=100.0)
 
 
 @dataclass(frozen=True)
 class Sender:
-    """Tells c something at the beginning."""
+    """Sends numbered messages to c at the start."""
 
-    word: str
+    prefix: str
     times: int = 1
 
     def start(self) -> Any:
-        return self, [("c", f"{self.word}{n}") for n in range(self.times)]
+        return self, [("c", f"{self.prefix}{n}") for n in range(self.times)]
 
 
 @dataclass(frozen=True)
-class Hearer:
-    """Remembers what it hears, in order."""
+class Receiver:
+    """Records its messages in order."""
 
-    heard: tuple[str, ...] = ()
+    received: tuple[str, ...] = ()
 
-    def receive(self, sender: str | None, word: str) -> Any:
-        return replace(self, heard=(*self.heard, word))
+    def receive(self, sender: str | None, message: str) -> Any:
+        return replace(self, received=(*self.received, message))
 
 
 @dataclass(frozen=True)
-class Waiter:
-    """Waits two seconds, and then once more."""
+class Alarm:
+    """Fires twice, two seconds apart."""
 
-    rang: int = 0
+    fired: int = 0
 
     def timers(self) -> dict[str, float]:
-        return {f"ring {self.rang}": 2.0} if self.rang < 2 else {}
+        return {f"ring {self.fired}": 2.0} if self.fired < 2 else {}
 
     def timeout(self, name: str) -> Any:
-        return Waiter(self.rang + 1)
+        return Alarm(self.fired + 1)
 
 
-def a_is_first(c: Hearer) -> bool:
-    return c.heard[:1] != ("b0",)
+def a_is_first(c: Receiver) -> bool:
+    return c.received[:1] != ("b0",)
 
 
-def in_order(c: Hearer) -> bool:
-    return list(c.heard) == sorted(c.heard)
+def in_order(c: Receiver) -> bool:
+    return list(c.received) == sorted(c.received)
 
 
-def all_there(c: Hearer) -> bool:
-    return len(c.heard) == 1
+def has_received(c: Receiver) -> bool:
+    return len(c.received) == 1
 
 
-def has_rung_twice(w: Waiter) -> bool:
-    return w.rang == 2
+def has_rung_twice(w: Alarm) -> bool:
+    return w.fired == 2
 
 
-def test_of_two_messages_either_is_first_in_half_of_the_runs() -> None:
-    nodes = {"a": Sender("a"), "b": Sender("b"), "c": Hearer()}
+def test_each_of_two_racing_messages_wins_half_of_the_runs() -> None:
+    nodes = {"a": Sender("a"), "b": Sender("b"), "c": Receiver()}
     net = Network(nodes, [("a", "c"), ("b", "c")], always=[a_is_first])
-    low, high = simulate(net, runs=2000, timing=ALIKE).interval(a_is_first)
+    low, high = simulate(net, runs=2000, timing=UNIFORM_TIMING).interval(a_is_first)
     assert low < 0.5 < high
     assert high - low < 0.05
 
 
-def test_messages_of_one_link_do_not_overtake_each_other_unless_they_may() -> None:
-    nodes = {"a": Sender("a", 3), "c": Hearer()}
-    for order, wrong in (("fifo", False), ("any", True)):
+def test_messages_are_reordered_only_on_unordered_channels() -> None:
+    nodes = {"a": Sender("a", 3), "c": Receiver()}
+    for order, is_violated in (("fifo", False), ("any", True)):
         net = Network(nodes, [("a", "c")], always=[in_order], order=order)
-        assert bool(simulate(net, runs=100, timing=ALIKE)[in_order].runs) == wrong
+        assert bool(simulate(net, runs=100, timing=UNIFORM_TIMING)[in_order].runs) == is_violated
 
 
-def test_so_many_messages_are_lost_as_are_said_to_be() -> None:
-    nodes = {"a": Sender("a"), "c": Hearer()}
-    net = Network(nodes, [("a", "c")], at_rest=[all_there], losses=1)
-    assert simulate(net, runs=100, timing=ALIKE).ok
-    low, high = simulate(net, runs=2000, timing=replace(ALIKE, loss=0.2)).interval(all_there)
+def test_observed_loss_rate_matches_the_configured_one() -> None:
+    nodes = {"a": Sender("a"), "c": Receiver()}
+    net = Network(nodes, [("a", "c")], at_rest=[has_received], losses=1)
+    assert simulate(net, runs=100, timing=UNIFORM_TIMING).ok
+    low, high = simulate(net, runs=2000, timing=replace(UNIFORM_TIMING, loss=0.2)).interval(
+        has_received
+    )
     assert low < 0.2 < high
 
 
-def test_timers_take_as_long_as_they_say() -> None:
-    net = Network({"w": Waiter()}, sometimes=[has_rung_twice])
-    seen = simulate(net, runs=1, timing=ALIKE)[has_rung_twice]
+def test_timers_fire_after_their_declared_duration() -> None:
+    net = Network({"w": Alarm()}, sometimes=[has_rung_twice])
+    seen = simulate(net, runs=1, timing=UNIFORM_TIMING)[has_rung_twice]
     assert (seen.first_run, seen.first_time, seen.path.length) == (1, 4.0, 2)
 
 
-def test_a_run_is_looked_at_only_so_long() -> None:
-    net = Network({"w": Waiter()}, sometimes=[has_rung_twice])
-    assert simulate(net, runs=1, timing=replace(ALIKE, most=3.9))[has_rung_twice].runs == 0
+def test_run_is_cut_off_at_its_time_limit() -> None:
+    net = Network({"w": Alarm()}, sometimes=[has_rung_twice])
+    assert simulate(net, runs=1, timing=replace(UNIFORM_TIMING, most=3.9))[has_rung_twice].runs == 0
 
 
-def test_moves_come_at_any_time() -> None:
-    net = Network({"c": Hearer()}, moves=[Tell("c", "x")], sometimes=[all_there])
-    seen = simulate(net, runs=200, timing=replace(ALIKE, moves=10.0))[all_there]
+def test_moves_happen_within_the_configured_time() -> None:
+    net = Network({"c": Receiver()}, moves=[Tell("c", "x")], sometimes=[has_received])
+    seen = simulate(net, runs=200, timing=replace(UNIFORM_TIMING, moves=10.0))[has_received]
     assert 0 < seen.first_time < 10
     assert seen.runs == 200
 
 
 @pytest.mark.parametrize("protocol", ["mft-pubsub", "mft-pubsub-r"])
 @pytest.mark.integration
-def test_nothing_goes_wrong_that_check_does_not_find(protocol: str) -> None:
-    """With moves close together, so that they meet."""
+def test_every_simulated_violation_is_in_the_agreement_table(protocol: str) -> None:
+    """The moves are close together, so that they race."""
     seen = set()
     for name in bundled_scenarios():
         row = TABLE.get(f"{name} {protocol} printed")
@@ -128,11 +130,11 @@ def test_nothing_goes_wrong_that_check_does_not_find(protocol: str) -> None:
 
 
 @pytest.mark.integration
-def test_the_same_seed_gives_the_same_answer_and_its_runs_replay(tmp_path: Path) -> None:
-    words = ("simulate", "child-above-parent", "--moves", "1", "--runs", "50", "--traces", "t")
-    one, other = (roamcheck(*words, cwd=tmp_path) for _ in range(2))
-    assert one.stdout == other.stdout
-    assert (one.returncode, one.stderr) == (1, "")
+def test_same_seed_gives_the_same_output_and_replayable_traces(tmp_path: Path) -> None:
+    args = ("simulate", "child-above-parent", "--moves", "1", "--runs", "50", "--traces", "t")
+    first, second = (roamcheck(*args, cwd=tmp_path) for _ in range(2))
+    assert first.stdout == second.stdout
+    assert (first.returncode, first.stderr) == (1, "")
     traces = sorted((tmp_path / "t").iterdir())
     assert traces
     for trace in traces:

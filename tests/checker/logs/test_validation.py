@@ -1,4 +1,4 @@
-"""Logs held against the model: a run, none, or the beginning of one."""
+"""`validate` classifies logs as an execution of the model, a prefix of one, or neither."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from roamcheck.checker.logs import validation
 
 pytest_plugins = ["pytester"]
 
-# as a broker in another language would write them: b1 hands an event on, and s3 moves with b3
+# As another implementation would write them: b1 forwards two events, then b3 migrates with s3.
 LOGS = {
     "p1": [{"do": "publish", "event": "e1"}, {"do": "publish", "event": "e2"}],
     "b1": [
@@ -42,7 +42,7 @@ Write = Callable[..., Path]
 
 @pytest.fixture
 def logs(tmp_path: Path) -> Write:
-    """Writes the logs, with changes to some of them."""
+    """Return a function that writes the logs, with some of them replaced."""
 
     def write(end: bool = True, **changed: Any) -> Path:
         for node, lines in (LOGS | changed).items():
@@ -60,69 +60,69 @@ def as_line(data: dict[str, Any]) -> str:
     return json.dumps(data) + "\n"
 
 
-def validate(folder: Path, *words: str) -> tuple[int, str]:
-    """What the command says."""
+def validate(folder: Path, *args: str) -> tuple[int, str]:
+    """Run `roamcheck validate` and return its exit code and output."""
     command = [sys.executable, "-m", "roamcheck", "validate", str(folder)]
-    of = [] if "--of" in words else ["--of", "broker-migration-publish"]
-    ran = subprocess.run([*command, *of, *words], capture_output=True, text=True, timeout=60)
-    return ran.returncode, ran.stdout + ran.stderr
+    target = [] if "--of" in args else ["--of", "broker-migration-publish"]
+    process = subprocess.run([*command, *target, *args], capture_output=True, text=True, timeout=60)
+    return process.returncode, process.stdout + process.stderr
 
 
-def test_logs_in_no_common_order_are_a_run(logs: Write, tmp_path: Path) -> None:
+def test_logs_without_a_global_order_are_accepted(logs: Write, tmp_path: Path) -> None:
     trace = tmp_path / "run.jsonl"
-    code, told = validate(logs(), "--trace", str(trace), "--tell")
-    assert (code, told.splitlines()[0]) == (0, "a run of the model: 13 lines, 12 steps")
-    assert "b3 migrates to b2" in told
+    code, output = validate(logs(), "--trace", str(trace), "--tell")
+    assert (code, output.splitlines()[0]) == (0, "a run of the model: 13 lines, 12 steps")
+    assert "b3 migrates to b2" in output
     command = [sys.executable, "-m", "roamcheck", "replay", str(trace)]
     replayed = subprocess.run(command, capture_output=True, text=True, timeout=60)
     assert (replayed.returncode, "12 steps, recorded by log" in replayed.stdout) == (0, True)
 
 
-def test_a_line_that_no_step_explains_is_told_with_what_the_model_does(logs: Write) -> None:
-    took = {**LOGS["b1"][0], "sends": {}}
-    code, told = validate(logs(b1=[took, *LOGS["b1"][1:]]))
+def test_mismatching_line_is_reported_with_the_expected_sends(logs: Write) -> None:
+    delivery = {**LOGS["b1"][0], "sends": {}}
+    code, output = validate(logs(b1=[delivery, *LOGS["b1"][1:]]))
     assert code == 1
-    assert told.startswith("not a run of the model: 2 lines")
-    assert "b1.ndjson:1:" in told
-    assert 'b1 sends nothing, and the model [{"kind": "PUB", "event": "e1"' in told
+    assert output.startswith("not a run of the model: 2 lines")
+    assert "b1.ndjson:1:" in output
+    assert 'b1 sends nothing, and the model [{"kind": "PUB", "event": "e1"' in output
 
 
-def test_what_nobody_took_is_told(logs: Write) -> None:
-    code, told = validate(logs(s3=LOGS["s3"][:1]))
-    assert (code, told.splitlines()[:2]) == (
+def test_undelivered_message_makes_the_run_unfinished(logs: Write) -> None:
+    code, output = validate(logs(s3=LOGS["s3"][:1]))
+    assert (code, output.splitlines()[:2]) == (
         3,
         ["unfinished: 12 lines, 11 steps", "  deliver(b3, s3) has yet to come, and is in no log"],
     )
 
 
-def test_a_log_that_was_cut_off_is_the_beginning_of_a_run(logs: Write) -> None:
-    code, told = validate(logs(end=False, s3=[LOGS["s3"][0], '{"do": "ta']))
+def test_truncated_log_is_accepted_as_a_prefix(logs: Write) -> None:
+    code, output = validate(logs(end=False, s3=[LOGS["s3"][0], '{"do": "ta']))
     assert code == 3
-    assert "s3.ndjson: its last line is cut short, and was left out" in told
+    assert "s3.ndjson: its last line is cut short, and was left out" in output
 
 
-def test_who_keeps_no_log_may_have_done_anything(logs: Write) -> None:
+def test_node_without_a_log_is_unconstrained(logs: Write) -> None:
     folder = logs()
     (folder / "b2.ndjson").unlink()
     (folder / "s3.ndjson").unlink()
     assert validate(folder)[0] == 0
 
 
-def test_the_assumption_is_named_that_the_network_does_not_keep(logs: Write) -> None:
-    back = {"do": "returned", "from": "b3", "message": LOGS["b3"][1]["message"]}
-    b1 = [*LOGS["b1"][:3], back, LOGS["b1"][3]]
-    code, told = validate(logs(b1=b1, b2=[*LOGS["b2"]]))
+def test_rejection_names_the_assumption_that_the_network_breaks(logs: Write) -> None:
+    returned = {"do": "returned", "from": "b3", "message": LOGS["b3"][1]["message"]}
+    b1 = [*LOGS["b1"][:3], returned, LOGS["b1"][3]]
+    code, output = validate(logs(b1=b1, b2=[*LOGS["b2"]]))
     assert code == 1
-    assert "is it a run under another assumption? yes, with in-flight = doubtful" in told
+    assert "is it a run under another assumption? yes, with in-flight = doubtful" in output
 
 
-def test_a_breach_on_the_way_counts(logs: Write) -> None:
+def test_violation_in_an_unfinished_run_is_reported(logs: Write) -> None:
     late = {"do": "returned", "from": "b3", "message": LOGS["b3"][0]["message"]}
     b1 = [LOGS["b1"][0], LOGS["b1"][3], LOGS["b1"][2], late]
     changed = {"p1": LOGS["p1"][:1], "b1": b1, "b3": LOGS["b3"][2:], "s3": []}
-    code, told = validate(logs(**changed))
-    assert (code, told.splitlines()[0]) == (1, "unfinished: 8 lines, 7 steps")
-    assert "delivered is violated after step 7" in told
+    code, output = validate(logs(**changed))
+    assert (code, output.splitlines()[0]) == (1, "unfinished: 8 lines, 7 steps")
+    assert "delivered is violated after step 7" in output
 
 
 @pytest.mark.parametrize(
@@ -140,12 +140,12 @@ def test_a_breach_on_the_way_counts(logs: Write) -> None:
     ],
 )
 @pytest.mark.integration
-def test_what_makes_no_sense_is_refused_with_its_place(
+def test_malformed_line_is_rejected_with_its_location(
     logs: Write, node: str, line: str, why: str
 ) -> None:
-    code, told = validate(logs(**{node: [line + "\n"]}))
-    assert (code, told.count("\n")) == (2, 1)
-    assert why in told
+    code, output = validate(logs(**{node: [line + "\n"]}))
+    assert (code, output.count("\n")) == (2, 1)
+    assert why in output
 
 
 def test_a_folder_without_logs_is_refused(tmp_path: Path) -> None:
@@ -155,7 +155,7 @@ def test_a_folder_without_logs_is_refused(tmp_path: Path) -> None:
     )
 
 
-def test_tests_claim_things_of_logs(logs: Write, pytester: pytest.Pytester) -> None:
+def test_pytest_fixture_asserts_on_logs(logs: Write, pytester: pytest.Pytester) -> None:
     folder = logs(s3=LOGS["s3"][:1])
     pytester.makepyfile(f"""
         def test_whole(roamcheck):

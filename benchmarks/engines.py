@@ -146,7 +146,9 @@ def run_roamcheck(contender: str, scenario: str) -> Run:
 
 def search_in_process(explore: Callable[..., Exploration], scenario: str) -> Run:
     """Load the kernels, then time one search. Raises FileError."""
-    config = make_config(load_scenario(scenario), protocol="mft-pubsub", readings="printed")
+    config = make_config(
+        load_scenario(scenario), protocol="mft-pubsub", readings="printed", world="ideal"
+    )
     model = executor_model(scenario_system(config))
     load()
     result = explore(model)

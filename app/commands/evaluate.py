@@ -48,7 +48,7 @@ Cell = tuple[str, str, str]  # configuration, speed, protocol
     "--protocols",
     default=",".join(PROTOCOLS),
     show_default=True,
-    help="Each with its readings as printed, or with a set of them behind its name.",
+    help="Protocols, each optionally followed by a space and a set of readings.",
 )
 @click.option(
     "--seeds",
@@ -57,7 +57,7 @@ Cell = tuple[str, str, str]  # configuration, speed, protocol
     default=10,
     show_default=True,
     metavar="N",
-    help="Runs of each.",
+    help="Runs per configuration, speed and protocol.",
 )
 @SEED
 @click.option("--set", "given", multiple=True, metavar="NAME=VALUE", help="As in `simulate`.")
@@ -67,8 +67,8 @@ Cell = tuple[str, str, str]  # configuration, speed, protocol
     metavar="MASTER",
     help="The Spark master (default: this machine); none: one process, without Spark.",
 )
-@click.option("--out", required=True, metavar="DIR", help="Where the runs are kept.")
-@click.option("--resume", is_flag=True, help="Go on with what is in DIR.")
+@click.option("--out", required=True, metavar="DIR", help="The output folder.")
+@click.option("--resume", is_flag=True, help="Continue the evaluation in DIR.")
 @click.option("--figures", metavar="DIR", help="Draw the papers' figures 5 to 9 into DIR.")
 @common_options
 def evaluate(
@@ -85,11 +85,11 @@ def evaluate(
     figures: str | None,
     json_to: str | None,
 ) -> None:
-    """Run the papers' evaluation again: C2 to C32, each at all speeds, with all protocols.
+    """Reproduce the papers' evaluation: C2 to C32, at every speed, with every protocol.
 
-    The runs are Parquet in DIR; beside the medians stands what was published.
+    The runs are stored in DIR as Parquet. Their medians are printed with the published values.
 
-    Exit code: 0 all was run, 2 bad input, 130 interrupted; what is finished is kept.
+    Exit code: 0 finished, 2 bad input, 130 interrupted (finished runs are kept).
     """
     require_pyarrow()
     lines, folder = report.JsonLines(json_to), Path(out)
@@ -120,7 +120,7 @@ def evaluate(
         for path in figure_paths:
             report.say(str(path))
     if not complete:
-        report.warn("interrupted; what is finished is kept, and --resume goes on from there")
+        report.warn("interrupted; finished runs are kept, and --resume continues")
         sys.exit(ExitCode.INTERRUPTED)
 
 
@@ -239,11 +239,11 @@ def print_medians(records: Sequence[Mapping[str, Any]]) -> None:
 
 
 FIGURES = (  # file name, metric, axis label, and whether the axis is logarithmic
-    ("figure-5-delivery-rate", "rate", "delivered, of what was to be received", False),
-    ("figure-6-delivered", "received", "events that a subscriber got", False),
+    ("figure-5-delivery-rate", "rate", "fraction of expected events delivered", False),
+    ("figure-6-delivered", "received", "events received per subscriber", False),
     ("figure-7-delay", "delay", "seconds from publisher to subscriber", True),
     ("figure-8-hops", "hops", "hops from publisher to subscriber", False),
-    ("figure-9-messages", "sent", "frames that a node sent", True),
+    ("figure-9-messages", "sent", "frames sent per node", True),
 )
 
 

@@ -34,8 +34,8 @@ COLUMNS = (
     ("delay", "delay, s", "{:.3f}"),
     ("sent", "frames", "{:,.0f}"),
     ("migrations", "migrated", "{:.1f}"),
-    ("twice", "twice", "{:,.1f}"),
-    ("rounds", "round", "{:,.0f}"),
+    ("twice", "dupl.", "{:,.1f}"),
+    ("rounds", "looped", "{:,.0f}"),
 )
 
 
@@ -52,11 +52,11 @@ def parse_parameters(
     changes: dict[str, Any] = {}
     for name, text in overrides.items():
         if name not in types:
-            raise UsageError(f"--set {name}: no such parameter; there are {', '.join(types)}")
+            raise UsageError(f"--set {name}: no such parameter; choose from {', '.join(types)}")
         try:
             changes[name] = types[name](text)
         except ValueError:
-            raise UsageError(f"--set {name}={text}: a number is meant") from None
+            raise UsageError(f"--set {name}={text}: expected a number") from None
     aodv_options = {name: changes.pop(name) for name in Careful._fields if name in changes}
     return replace(RadioParameters(), **changes), Careful(**aodv_options)
 
@@ -67,7 +67,7 @@ def parse_readings(protocol: str, label: str, overrides: Mapping[str, str]) -> R
         choices = ", ".join([*PROTOCOLS, "aodv"])
         raise UsageError(f"no protocol is called {protocol!r}; choose from {choices}")
     if "attach" not in PROTOCOLS[protocol].moves:
-        raise UsageError(f"{protocol} knows no clients that move, and here all do")
+        raise UsageError(f"{protocol} does not support the simulation's mobile clients")
     label = label or "printed"
     if label not in NAMED_SETS:
         raise UsageError(f"no set of readings is called {label!r}; choose from printed, amended")
@@ -100,14 +100,14 @@ def parse_config(
 ) -> ExperimentConfig:
     """Validate the command's options and return their configuration. Raises ValueError."""
     if name not in CONFIGURATIONS:
-        raise UsageError(f"no configuration {name!r}; there are {', '.join(CONFIGURATIONS)}")
+        raise UsageError(f"no configuration {name!r}; choose from {', '.join(CONFIGURATIONS)}")
     world, aodv_options = parse_parameters({"speed": speed, **overrides}, protocol)
     if protocol != "aodv":
         return ExperimentConfig(
             name, protocol, parse_readings(protocol, readings, reading), world, aodv_options, mutant
         )
     if mutant or reading or readings:
-        raise UsageError("aodv has no readings and no mutants: give --set keeps=0 or the like")
+        raise UsageError("aodv has no readings or mutants; use --set, for example --set keeps=0")
     return ExperimentConfig(name, protocol, PRINTED, world, aodv_options)
 
 
@@ -187,12 +187,12 @@ def describe_failure(run: Experiment, diagnosis: Diagnosis | None) -> str:
     failures = run.delivery_failures()
     if diagnosis is None:
         if not failures:
-            return "every event arrived, and once"
-        return f"{len(failures)} events went astray, and the checker finds no short run like it"
-    verb = "came twice to" if diagnosis.failure.is_duplicate else "never reached"
+            return "every event was delivered exactly once"
+        return f"{len(failures)} events were lost or duplicated; no short counterexample found"
+    verb = "was delivered twice to" if diagnosis.failure.is_duplicate else "never reached"
     return (
-        f"{diagnosis.failure.event} {verb} {diagnosis.failure.subscriber}; the checker loses one"
-        f" by the same moves, in {diagnosis.steps} steps: {diagnosis.trace}"
+        f"{diagnosis.failure.event} {verb} {diagnosis.failure.subscriber}; the checker"
+        f" reproduces this in {diagnosis.steps} steps: {diagnosis.trace}"
     )
 
 

@@ -55,27 +55,27 @@ Runs = list[tuple[RunRecord, ValidationResult]]
 @click.option("--protocol", metavar="NAME", help="The protocol (default: the scenario's).")
 @click.option("--readings", metavar="SET", help="A named set of readings.")
 @click.option("--reading", multiple=True, metavar="NAME=VALUE", help="One reading (repeatable).")
-@click.option("--mutant", metavar="NAME[@NODE]", help="Plant a fault, in all nodes or in one.")
+@click.option("--mutant", metavar="NAME[@NODE]", help="Inject a bug into all nodes, or one.")
 @set_option
 @click.option(
     "--times", type=click.IntRange(1, 1_000_000), default=10, show_default=True, metavar="N",
-    help="How many runs, one after the other.",
+    help="The number of runs.",
 )  # fmt: skip
 @SEED
 @click.option(
     "--spread", type=Seconds(), default="0-5ms", show_default=True, metavar="SPAN",
-    help="How long after one move the next one comes.",
+    help="The pause between moves.",
 )  # fmt: skip
 @click.option(
     "--fault", "faults", multiple=True, metavar="NAME=VALUE",
-    help="half-open=200ms: who is left finds out so late; delay=5ms: messages take longer;"
-    " loss=0.05: so many get lost, on links that repair it (repeatable).",
+    help="half-open=200ms: time to detect a disconnect; delay=5ms: added latency;"
+    " loss=0.05: loss rate, if the model allows losses (repeatable).",
 )  # fmt: skip
-@click.option("--peers", metavar="FILE", help="Play it with nodes that `serve` runs elsewhere.")
-@click.option("--tasks", is_flag=True, help="All nodes in one process: sooner there, fewer races.")
+@click.option("--peers", metavar="FILE", help="Use nodes that `serve` runs elsewhere.")
+@click.option("--tasks", is_flag=True, help="Use one process: starts faster, has fewer races.")
 @click.option(
     "--for", "most", type=click.FloatRange(min=0, min_open=True), default=30.0, show_default=True,
-    metavar="S", help="A run that never falls silent is ended after S seconds.",
+    metavar="S", help="Cut a run off if it is not quiescent after S seconds.",
 )  # fmt: skip
 @click.option("--logs", metavar="DIR", help="Keep the logs of each run in DIR, for `validate`.")
 @common_options
@@ -96,14 +96,13 @@ def run(
     logs: str | None,
     json_to: str | None,
 ) -> None:
-    """Run the nodes of a MODEL, each as a process, over TCP on
-    this machine.
+    """Run each node of a MODEL as a process, connected over TCP on this machine.
 
-    They are the very functions that `check` explores. Their logs are held against the model, and
-    what went wrong stands beside what `check` says.
+    The processes execute the handlers that `check` explores. Their logs are validated against the
+    model, and violations are shown beside the verdicts of `check`.
 
-    Exit code: 0 nothing went wrong, 1 something did, 2 bad input, 3 a run was still going, 130
-    interrupted.
+    Exit code: 0 no violation, 1 a violation or a log that does not match the model, 2 bad input, 3
+    a run was cut off, 130 interrupted.
     """
     lines, runs = report.JsonLines(json_to), Runs()
     try:
@@ -118,7 +117,7 @@ def run(
                 raise
             sys.exit(report_failed_start(name, system, error, lines))
         if noted := getattr(next(iter(configs.values())).layout, "noted", None):
-            report.warn(f"note: {', '.join(noted)}: a Note is no message, and nobody sends it")
+            report.warn(f"note: {', '.join(noted)}: `run` does not transmit a Note")
         if tasks:
             reject_options(["peers"], "does not go with --tasks, which runs every node here")
         if peers is not None:
@@ -130,7 +129,7 @@ def run(
                 for done in execute_runs(system, configs, addresses, timing, times, seed, folder):
                     runs.append(done)
             except KeyboardInterrupt:
-                report.warn("interrupted; this is what was seen so far")
+                report.warn("interrupted; the results cover the finished runs")
         system = system.allowing_losses(max((record.lost for record, _ in runs), default=0))
         with report.redirect_model_output(), report.progress(f"check {system.name}") as progress:
             verdicts = (
@@ -171,7 +170,7 @@ def parse_timing(
     for fault, value in faults.items():
         if fault not in FAULTS:
             known = ", ".join(f"{name}={example}" for name, example in FAULTS.items())
-            raise ModelError(f"--fault {fault}: there are {known}")
+            raise ModelError(f"--fault {fault}: unknown fault; expected one of {known}")
         try:
             values[fault] = (
                 float(value)
@@ -179,13 +178,15 @@ def parse_timing(
                 else upper_bound(f"--fault {fault}", Seconds().convert(value, None, None))
             )
         except (ValueError, click.BadParameter):
-            raise ModelError(f"--fault {fault}={value}: write {fault}={FAULTS[fault]}") from None
+            raise ModelError(
+                f"--fault {fault}={value}: expected e.g. {fault}={FAULTS[fault]}"
+            ) from None
     loss = values.get("loss", 0.0)
     if not 0 <= loss <= 1:
         raise ModelError(f"--fault loss must be between 0 and 1, got {faults['loss']}")
     if loss and not system.tolerates_loss:
         raise ModelError(
-            "--fault loss: TCP loses nothing; add --reading acknowledged-links=on, which"
+            "--fault loss: the model allows no losses; add --reading acknowledged-links=on, which"
             " mft-pubsub-r has, or `losses` to your network"
         )
     detection_delay = values.get("half-open", RunTiming().detection_delay)
@@ -251,7 +252,7 @@ def outcome(
     unknown = "?" if validation.verdict is Conformance.NONE else "–"
     violated = ", ".join(validation.violations) or unknown
     if not record.is_quiescent and validation.exception is None:
-        return deliveries, violated, "still going"
+        return deliveries, violated, "cut off"
     if validation.verdict is Conformance.NONE:
         return (
             deliveries,
@@ -286,7 +287,7 @@ def print_summary(
         f" {seconds:.1f} s"
     )
     outcomes = Counter(outcome(system, record, validation) for record, validation in runs)
-    columns = ["runs", "received", "properties breached", "a run of the model?"]
+    columns = ["runs", "received", "properties violated", "a run of the model?"]
     rows = [[str(n), *cells] for cells, n in outcomes.most_common()]
     if not system.subscribers:
         for row in (columns, *rows):
@@ -308,13 +309,13 @@ def print_summary(
             )
             rows.append([prop, f"{violated[prop]} of {judged}", format_verdict(verdict), path])
     if rows:
-        report.table(("property", "breached in", "check says", "the first"), rows)
+        report.table(("property", "violated in", "verdict of check", "first run"), rows)
     if (index := first.get(NO_EXCEPTION)) is not None:
         report.say(f"{NO_EXCEPTION} is violated in run {index + 1}: {runs[index][1].exception}")
     if violated and not logs:
         option = "" if system.required_target is None else f" --of {name}"
         command = f"`roamcheck validate DIR/{min(first.values()):04}{option} --tell`"
-        report.say(f"with --logs DIR the logs are kept, and {command} tells the first of them")
+        report.say(f"to see the first violation, rerun with --logs DIR, then use {command}")
 
 
 def format_verdict(verdict: Verdict) -> str:

@@ -43,7 +43,7 @@ from roamcheck.spec.errors import (
 @click.option("--protocol", metavar="NAME", help="The protocol (default: the scenario's).")
 @click.option("--readings", metavar="SET", help="A named set of readings.")
 @click.option("--reading", multiple=True, metavar="NAME=VALUE", help="One reading (repeatable).")
-@click.option("--mutant", metavar="NAME", help="Plant a fault.")
+@click.option("--mutant", metavar="NAME", help="Inject a bug (see `roamcheck list mutants`).")
 @set_option
 @click.option("--log", metavar="DIR", help="Write what the node does to DIR/NODE.ndjson.")
 @common_options
@@ -59,10 +59,10 @@ def serve(
     log: str | None,
     json_to: str | None,
 ) -> None:
-    """Run one NODE of a MODEL, until it is interrupted.
+    """Run one NODE of a MODEL until it is interrupted.
 
-    `roamcheck run … --peers FILE` plays the moves, once all nodes are there. Clients may be written
-    in any language: they connect, say {"hello": "s1"}, and then one message a line.
+    Once all nodes are up, `roamcheck run MODEL --peers FILE` applies the moves. A client in any
+    language can connect, send {"hello": "s1"}, and then one JSON message per line.
 
     Exit code: 0 interrupted, 2 bad input.
     """
@@ -88,7 +88,7 @@ def serve(
         sys.exit(refuse(error))
     if not lines.quiet:
         report.say(
-            f"{node} listens at {addresses[node][0]}:{addresses[node][1]}; Ctrl-C ends it",
+            f"{node} listens at {addresses[node][0]}:{addresses[node][1]}; Ctrl-C stops it",
             flush=True,
         )
     server = Node(node, configs[node])
@@ -109,7 +109,7 @@ def read_peers(path: str, nodes: Mapping[str, object]) -> dict[str, Address]:
     for node in nodes:
         address = re.fullmatch(r"(.+):(\d{1,5})", str(table.get(node, "")))
         if address is None:
-            raise FileError(f'{path}: where does {node} listen? write {node} = "127.0.0.1:7001"')
+            raise FileError(f'{path}: no valid address for {node}; add {node} = "127.0.0.1:7001"')
         addresses[node] = address[1], int(address[2])
     return addresses
 

@@ -52,26 +52,25 @@ RADIO_OPTIONS = {
     "given",
     multiple=True,
     metavar="NAME=VALUE",
-    help="A parameter of the function that makes the network of FILE.py, or of the papers' world"
-    " (repeatable).",
+    help="A parameter of the model's function, or of the radio simulation (repeatable).",
 )
 @click.option(
     "--speed",
     type=click.FloatRange(min=0),
     metavar="M/S",
-    help="Of C2 to C32: how fast all walk (default: 2).",
+    help="For C2 to C32: the nodes' speed (default: 2).",
 )
 @click.option(
     "--mutant",
     metavar="NAME",
-    help="Plant a fault in a published protocol (see `roamcheck list mutants`).",
+    help="Inject a bug into a published protocol (see `roamcheck list mutants`).",
 )
 @click.option(
     "--runs",
     "--seeds",
     type=click.IntRange(1, 10_000_000),
     metavar="N",
-    help=f"How many runs (default: 200; {DEFAULT_RADIO_RUNS} of C2 to C32).",
+    help=f"The number of runs (default: 200; {DEFAULT_RADIO_RUNS} for C2 to C32).",
 )
 @SEED
 @click.option(
@@ -80,7 +79,7 @@ RADIO_OPTIONS = {
     metavar="SPAN",
     default=format_span(DEFAULT_TIMING.latency),
     show_default=True,
-    help="How long a message takes.",
+    help="The latency of a message.",
 )
 @click.option(
     "--finds-out",
@@ -88,7 +87,7 @@ RADIO_OPTIONS = {
     metavar="SPAN",
     default=format_span(DEFAULT_TIMING.notice),
     show_default=True,
-    help="When an end of a link notices that it has fallen.",
+    help="The time until a node detects that a link is down.",
 )
 @click.option(
     "--moves",
@@ -104,7 +103,7 @@ RADIO_OPTIONS = {
     metavar="P",
     default=DEFAULT_TIMING.loss,
     show_default=True,
-    help="The share of messages that get lost, where any may.",
+    help="The probability of losing a message, if the model allows losses.",
 )
 @click.option(
     "--seconds",
@@ -120,8 +119,8 @@ RADIO_OPTIONS = {
 @click.option(
     "--log",
     metavar="DIR",
-    help="Write each run to DIR, as a trace; of C2 to C32 the first event that went astray, as a"
-    " short run of the checker.",
+    help="Write each run to DIR as a trace. For C2 to C32, write a counterexample for"
+    " each run's first lost or duplicated event.",
 )
 @common_options
 @click.pass_context
@@ -144,17 +143,16 @@ def simulate(
     json_to: str | None,
     **options: Unpack[ConfigOptions],
 ) -> None:
-    """Run a MODEL in time, and say in how many runs each property is
-    violated.
+    """Simulate a MODEL with random delays, and count the runs that violate each property.
 
-    C2 to C32 are the papers' evaluation: nodes that walk and have a radio, beside the published
-    figures.
+    `check` decides whether a violation is possible; `simulate` estimates how often it happens with
+    the given timing. Every run can be replayed.
 
-    `check` says whether something can go wrong, and this how often it does, if messages, timers and
-    moves take as long as you say. Each run can be replayed.
+    C2 to C32 are the configurations of the papers' evaluation, with mobile nodes on a simulated
+    radio.
 
-    Exit code: 0 nothing went wrong, 1 something did, 2 bad input, 3 a run was cut off before it
-    decided a property, 130 interrupted.
+    Exit code: 0 no violation, 1 a violation, 2 bad input, 3 a run was cut off before it decided a
+    property, 130 interrupted.
     """
     lines = report.JsonLines(json_to)
     try:
@@ -198,7 +196,7 @@ def simulate(
         if failure is not None:
             report.say(f"\n{NO_EXCEPTION}: a counterexample, {failure.length} steps\n{failure}")
     if result.interrupted:
-        report.warn("interrupted; this is what was seen so far")
+        report.warn("interrupted; the results cover the finished runs")
     sys.exit(result.exit_code)
 
 

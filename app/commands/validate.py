@@ -28,13 +28,13 @@ from roamcheck.spec.errors import (
     "--of",
     "name",
     metavar="MODEL",
-    help="What these are logs of (default: what `run` has written beside them).",
+    help="The model (default: the one that `run` saved with the logs).",
 )
-@click.option("--protocol", metavar="NAME", help="Hold them against another protocol.")
+@click.option("--protocol", metavar="NAME", help="Validate against another protocol.")
 @click.option("--readings", metavar="SET", help="A named set of readings.")
 @click.option("--reading", multiple=True, metavar="NAME=VALUE", help="One reading (repeatable).")
 @set_option
-@click.option("--tell", is_flag=True, help="Tell the run, step by step.")
+@click.option("--tell", is_flag=True, help="Print the run, step by step.")
 @click.option("--trace", metavar="FILE", help="Write the run to FILE, for `replay` and `explore`.")
 @common_options
 def validate(
@@ -48,13 +48,13 @@ def validate(
     trace: str | None,
     json_to: str | None,
 ) -> None:
-    """Say whether the logs of a folder are a run of the model.
+    """Check that the logs in a folder are a run of the model.
 
-    LOGS has a file for each node, NAME.ndjson: a line of JSON for each thing that it did. Whoever
-    writes such lines can be held against the model, in whatever language.
+    LOGS holds one NODE.ndjson per node, with a JSON line for each event. An implementation in any
+    language can write them.
 
-    Exit code: 0 a run that breaches nothing, 1 a run that breaches a property, or none, 2 bad
-    input, 3 unfinished.
+    Exit code: 0 a run without violations, 1 a violation or not a run of the model, 2 bad input, 3
+    an unfinished run.
     """
     lines = report.JsonLines(json_to)
     try:
@@ -76,8 +76,8 @@ def validate(
         warn_unused(["tell"], "with --json -")
     else:
         for log in result.truncated:
-            report.warn(f"note: {log}: its last line is cut short, and was left out")
+            report.warn(f"note: {log}: skipped its incomplete last line")
         if result.unlogged:
-            report.warn(f"note: no log of {', '.join(result.unlogged)}: what they did is assumed")
+            report.warn(f"note: no log of {', '.join(result.unlogged)}; any behaviour is allowed")
         report.say(f"{result}\n{text}".rstrip())
     sys.exit(result.exit_code)

@@ -186,17 +186,17 @@ class Matcher:
         """Return the step's match with the logs, the mismatch, or why the step is disabled."""
         step, state = self.model.steps[number], cursor.state
         if step.only_when_quiescent and not self.model.quiescent(tuple(state), step.serves):
-            return "the network is not silent"
+            return "the step requires a quiescent network"
         budget = None
         if step.cost is not None:
             slot, claim = step.cost
             budget = slot, claim(state[slot])
             if isinstance(budget[1], Disabled):
-                return f"this does not hold: {budget[1].guard}"
+                return f"the step is disabled unless {budget[1].guard}"
         takes, head = step.footprint.takes, None
         if takes is not None:
             if not state[takes]:
-                return f"nothing is under way there: {self.model.layout.slots[takes].name}"
+                return f"no message is in flight on {self.model.layout.slots[takes].name}"
             head = state[takes][0]
         try:
             outcome = self.execute(
@@ -207,7 +207,7 @@ class Matcher:
                 raise
             return f"the model raises {summarize(error)}"
         if isinstance(outcome, Disabled):
-            return f"this does not hold: {outcome.guard}"
+            return f"the step is disabled unless {outcome.guard}"
         context, expected_lines = outcome
         lines = []
         for expected in expected_lines:
@@ -218,10 +218,10 @@ class Matcher:
                     return f"the log of {node} stops before this step"
                 continue  # a truncated log allows any continuation
             if line is None:
-                return f"{node} has ended, and the model goes on: it {format_event(expected.line)}"
+                return f"the log of {node} has ended, but the model expects {format_event(expected.line)}"
             for key, value in expected.line.items():
                 if not self.matches(line.data.get(key), value):
-                    return Mismatch(node, f"the model {format_event(expected.line)}")
+                    return Mismatch(node, f"the model expects {format_event(expected.line)}")
             if (reason := self.describe_difference(line.data, expected)) is not None:
                 if self.divergence is None or self.divergence[0] < cursor.matched:
                     self.divergence = Divergence(
@@ -279,22 +279,23 @@ class Matcher:
             sends = {to: messages for to, messages in line["sends"].items() if messages}
             if not self.matches(sends, model.sends):
                 return (
-                    f"{node} sends {format_sends(sends)}, and the model {format_sends(model.sends)}"
+                    f"{node} sends {format_sends(sends)},"
+                    f" but the model sends {format_sends(model.sends)}"
                 )
         if "changes" in line and line["changes"] != model.changes:
             logged, modelled = line["changes"], model.changes
             for name in dict.fromkeys([*logged, *modelled]):
                 if not self.matches(logged.get(name), modelled.get(name)):
-                    actual = format_json(logged[name]) if name in logged else "as it was"
-                    expected = format_json(modelled[name]) if name in modelled else "as it was"
-                    return f"{node} has {name} {actual}, and the model {expected}"
+                    actual = format_json(logged[name]) if name in logged else "unchanged"
+                    expected = format_json(modelled[name]) if name in modelled else "unchanged"
+                    return f"{node} has {name} {actual}, but the model has {expected}"
         for name, value in line.get("state", {}).items():
             try:
                 modelled = self.terms.field(model.node_state, name)
             except AttributeError:
-                return f"nodes of the model have no {name}"
+                return f"the model's node has no field {name}"
             if not self.matches(value, modelled):
-                return f"{node} has {name} = {format_json(value)}, and the model {format_json(modelled)}"
+                return f"{node} has {name} = {format_json(value)}, but the model has {format_json(modelled)}"
         return None
 
     def advance(self, cursor: Cursor, match: Match) -> None:
@@ -346,4 +347,4 @@ def format_sends(sends: Mapping[str, Any]) -> str:
 
 def format_event(line: Mapping[str, Any]) -> str:
     rest = ", ".join(f"{key} = {format_json(value)}" for key, value in line.items() if key != "do")
-    return f"has {line['do']}{f', {rest}' if rest else ''}"
+    return f"{line['do']}{f', {rest}' if rest else ''}"

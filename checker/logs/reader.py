@@ -74,7 +74,7 @@ class Log:
                     if end < 0 and is_cut_off(text):
                         self.is_truncated = True
                         return None
-                    raise self.error(number, "no JSON", 'a line is an object, {"do": …}') from None
+                    raise self.error(number, "invalid JSON", 'expected {"do": …}') from None
                 data = data if self.validate_event(data, number) else {}
                 if len(self.parsed) > MAX_CACHED_LINES:
                     self.parsed.clear()
@@ -82,7 +82,7 @@ class Log:
             if data:
                 if data["do"] == "end":
                     if offset < self.last_offset:
-                        raise self.error(number, "goes on after its end", "end is the last line")
+                        raise self.error(number, "events follow `end`", "it must be the last line")
                     return None
                 return Line(number, data["do"], data, next_offset)
             offset = next_offset
@@ -91,27 +91,31 @@ class Log:
     def validate_event(self, data: Any, number: int) -> bool:
         """Return True for an event and False for a comment. Raises FileError if it is malformed."""
         if not isinstance(data, dict):
-            raise self.error(number, "no object", 'a line is an object, {"do": …}')
+            raise self.error(number, "not a JSON object", 'expected {"do": …}')
         keys = without_comments(data).keys()
         if not keys:
             return False
         do = data.get("do")
         if not isinstance(do, str) or do not in ACTION_KEYS:
-            raise self.error(number, f"do = {show(do)}", f"there are {', '.join(ACTION_KEYS)}")
+            raise self.error(
+                number, f"do = {show(do)}", f"expected one of {', '.join(ACTION_KEYS)}"
+            )
         for key in sorted(keys - KEYS[do]):
-            raise self.error(number, f"{key} says nothing to {do}", "begin a remark with x-")
+            raise self.error(number, f"unknown key {key} for {do}", "prefix your own keys with x-")
         for key in ACTION_KEYS[do]:
             if key not in keys:
-                raise self.error(number, f"{do} has no {key}", f"give {', '.join(ACTION_KEYS[do])}")
+                raise self.error(
+                    number, f"{do} lacks the key {key}", f"it requires {', '.join(ACTION_KEYS[do])}"
+                )
             name, allowed = data[key], self.valid_names.get(key)
             is_injected = key == "from" and do == "take" and name is None
             if key == "message" or is_injected:
                 continue
             if not isinstance(name, str) or (allowed is not None and name not in allowed):
-                raise self.error(number, f"{key} = {show(name)}", "the scenario has no such")
+                raise self.error(number, f"{key} = {show(name)}", "the model has no such name")
         for key in COMMON_KEYS & keys - {"do"}:
             if not isinstance(data[key], dict):
-                raise self.error(number, f"{key} = {show(data[key])}", "an object is meant")
+                raise self.error(number, f"{key} = {show(data[key])}", "expected an object")
         return True
 
     def error(self, number: int, problem: str, hint: str) -> FileError:
@@ -162,10 +166,10 @@ def read_logs(folder: Path, valid_names: Mapping[str, Collection[str]]) -> dict[
     """Return the logs in `folder`, by node. Raises FileError."""
     paths = sorted(path for path in folder.glob("*") if path.suffix.lower() == LOG_SUFFIX)
     if not paths:
-        raise FileError(f"{folder}: no logs; each node writes its own, NAME.ndjson")
+        raise FileError(f"{folder}: no logs found; expected one NODE.ndjson per node")
     for path in paths:
         if not path.is_file():
-            raise FileError(f"{path.name}: is no regular file; each log is one")
+            raise FileError(f"{path.name}: a log must be a regular file")
         reject_newer_log(path)
     if (size := sum(path.stat().st_size for path in paths)) > MAX_TOTAL_BYTES:
         raise FileError(f"{folder}: {size:,} bytes of logs; at most {MAX_TOTAL_BYTES:,} are read")
@@ -174,7 +178,7 @@ def read_logs(folder: Path, valid_names: Mapping[str, Collection[str]]) -> dict[
     for path in paths:
         node = nodes.get(path.stem + LOG_SUFFIX, path.stem)  # an unencoded name is accepted too
         if node not in valid_names["by"]:
-            raise FileError(f"{path.name}: the scenario has no {node}")
+            raise FileError(f"{path.name}: the model has no node {node}")
         if node in logs:
             raise FileError(
                 f"{path.name}: {logs[node].path.name} is also a log of {node}; keep one"

@@ -284,13 +284,13 @@ class LogSearch(Matcher):
                 if isinstance(reason, Mismatch) and reason.node == node
             ]
             indirect = [
-                f"{reason.node} does something else before"
+                f"{reason.node} logs another event first"
                 if isinstance(reason, Mismatch)
                 else reason
                 for reason in attempts
                 if not isinstance(reason, Match)
             ]
-            reason = (*direct, *indirect, "the other end of the link says nothing of it")[0]
+            reason = (*direct, *indirect, "the peer's log has no matching event")[0]
             entries.append((not direct, node, line, reason))
         yield from (
             (node, line, reason)

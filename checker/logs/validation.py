@@ -120,7 +120,7 @@ class ValidationResult:
         """Yield the verdict, the log lines that do not match, and the violations."""
         explanation = self.explanation
         extent = f"{explanation.lines:,} lines, {len(explanation.steps):,} steps"
-        yield f"{self.verdict.value}: {extent}{'' if explanation.is_complete else ' up to there'}"
+        yield f"{self.verdict.value}: {extent}{'' if explanation.is_complete else ' matched'}"
         for node, line, reason in explanation.mismatches[:MAX_LINES_SHOWN]:
             event = {k: v for k, v in line.data.items() if k not in ("sends", "changes", "state")}
             place = f"{log_file_name(node)}:{line.number}"
@@ -132,13 +132,13 @@ class ValidationResult:
             answer = f"yes, with {self.alternative}" if self.alternative else "no"
             yield f"is it a run under another assumption? {answer}"
         for pending in explanation.pending[:MAX_LINES_SHOWN]:
-            yield f"  {pending} has yet to come, and is in no log"
+            yield f"  {pending} is still enabled, and is in no log"
         for name, (step, violation) in self.violations.items():
             yield f"{name} is violated after step {step}: {violation}"
         if self.exception is not None:
             yield from self.exception.split("\n")[1:]
         elif not self.violations:
-            yield "no property is violated on the way"
+            yield "this run violates no property"
 
     def __repr__(self) -> str:
         return "\n".join(self.lines())

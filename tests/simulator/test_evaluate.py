@@ -46,7 +46,7 @@ def test_resume_repeats_a_truncated_run_and_keeps_the_others(tmp_path: Path) -> 
 def test_bad_input_is_rejected_before_anything_runs(tmp_path: Path) -> None:
     for args, message in (
         (("C3",), "no configuration 'C3'"),
-        (("C2", "--speeds", "fast"), "a number is meant"),
+        (("C2", "--speeds", "fast"), "expected a number"),
         (("C2", "--protocols", "mft"), "no protocol is called 'mft'"),
     ):
         result = evaluate(*args, cwd=tmp_path)

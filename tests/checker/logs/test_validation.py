@@ -84,21 +84,21 @@ def test_mismatching_line_is_reported_with_the_expected_sends(logs: Write) -> No
     assert code == 1
     assert output.startswith("not a run of the model: 2 lines")
     assert "b1.ndjson:1:" in output
-    assert 'b1 sends nothing, and the model [{"kind": "PUB", "event": "e1"' in output
+    assert 'b1 sends nothing, but the model sends [{"kind": "PUB", "event": "e1"' in output
 
 
 def test_undelivered_message_makes_the_run_unfinished(logs: Write) -> None:
     code, output = validate(logs(s3=LOGS["s3"][:1]))
     assert (code, output.splitlines()[:2]) == (
         3,
-        ["unfinished: 12 lines, 11 steps", "  deliver(b3, s3) has yet to come, and is in no log"],
+        ["unfinished: 12 lines, 11 steps", "  deliver(b3, s3) is still enabled, and is in no log"],
     )
 
 
 def test_truncated_log_is_accepted_as_a_prefix(logs: Write) -> None:
     code, output = validate(logs(end=False, s3=[LOGS["s3"][0], '{"do": "ta']))
     assert code == 3
-    assert "s3.ndjson: its last line is cut short, and was left out" in output
+    assert "s3.ndjson: skipped its incomplete last line" in output
 
 
 def test_node_without_a_log_is_unconstrained(logs: Write) -> None:
@@ -128,15 +128,15 @@ def test_violation_in_an_unfinished_run_is_reported(logs: Write) -> None:
 @pytest.mark.parametrize(
     ("node", "line", "why"),
     [
-        ("b1", '{"do": "tkae"}', 'b1.ndjson:1: do = "tkae"; there are take, returned'),
-        ("b1", "take", "b1.ndjson:1: no JSON"),
-        ("b1", "[]", "b1.ndjson:1: no object"),
-        ("b1", '{"do": "left", "by": "b9"}', 'b1.ndjson:1: by = "b9"; the scenario has no such'),
-        ("p1", '{"do": "publish", "event": "e9"}', 'p1.ndjson:1: event = "e9"; the scenario has'),
-        ("b1", '{"do": "left"}', "b1.ndjson:1: left has no by"),
-        ("b1", '{"do": "detach", "why": 1}', "why says nothing to detach; begin a remark with x-"),
-        ("b1", '{"do": "detach", "sends": 1}', "sends = 1; an object is meant"),
-        ("b9", '{"do": "end"}', "b9.ndjson: the scenario has no b9"),
+        ("b1", '{"do": "tkae"}', 'b1.ndjson:1: do = "tkae"; expected one of take, returned'),
+        ("b1", "take", "b1.ndjson:1: invalid JSON"),
+        ("b1", "[]", "b1.ndjson:1: not a JSON object"),
+        ("b1", '{"do": "left", "by": "b9"}', 'b1.ndjson:1: by = "b9"; the model has no such'),
+        ("p1", '{"do": "publish", "event": "e9"}', 'p1.ndjson:1: event = "e9"; the model has'),
+        ("b1", '{"do": "left"}', "b1.ndjson:1: left lacks the key by"),
+        ("b1", '{"do": "detach", "why": 1}', "unknown key why for detach; prefix your own keys"),
+        ("b1", '{"do": "detach", "sends": 1}', "sends = 1; expected an object"),
+        ("b9", '{"do": "end"}', "b9.ndjson: the model has no node b9"),
     ],
 )
 @pytest.mark.integration
@@ -151,7 +151,7 @@ def test_malformed_line_is_rejected_with_its_location(
 def test_a_folder_without_logs_is_refused(tmp_path: Path) -> None:
     assert validate(tmp_path) == (
         2,
-        f"roamcheck: error: {tmp_path}: no logs; each node writes its own, NAME.ndjson\n",
+        f"roamcheck: error: {tmp_path}: no logs found; expected one NODE.ndjson per node\n",
     )
 
 

@@ -422,9 +422,9 @@ def execute_sweep(
             import_hypothesis_guide()
         if resume and folder.manifest() is None:
             report.warn(f"note: {folder.path} holds no sweep yet: it begins anew")
-        if folder.begin(identity, jobs, resume):
+        if folder.prepare(identity, jobs, resume):
             folder.remove_partial_files()
-            folder.see()
+            folder.verify_files()
     except RoamcheckError as error:
         return refuse(error)
     except KeyboardInterrupt:
@@ -492,6 +492,6 @@ def print_outcomes(out: str, counts: Any, configurations: int, seconds: float) -
         ["outcome", "explored", "searched"],
         [[name, f"{counts.explored[name]:,}", f"{counts.searched[name]:,}"] for name in names],
     )
-    for origin, error in [*counts.refused, *counts.failed]:
+    for origin, error in [*counts.rejected, *counts.failed]:
         report.warn(f"error: {error if error.startswith(origin) else f'{origin}: {error}'}")
     report.say(f"the rows are in {out}; roamcheck report {out} tells what they say")

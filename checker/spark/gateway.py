@@ -49,8 +49,8 @@ JVM_FLAGS = (
     "--sun-misc-unsafe-memory-access=allow",
     "--enable-native-access=ALL-UNNAMED",
 )
-# Reduce start-up CPU time (about ten seconds without them): C1 compiler only, serial collector,
-# preallocated memory, no bytecode verification.
+# Reduce start-up CPU time: C1 compiler only, serial collector, preallocated memory and no bytecode
+# verification.
 FAST_START_FLAGS = (
     "-XX:TieredStopAtLevel=1",
     "-XX:+UseSerialGC",

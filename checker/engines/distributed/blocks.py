@@ -173,7 +173,7 @@ def concatenate_blocks(blocks: Sequence[Block]) -> Block:
     first = blocks[0]
     fingerprints, labels, flags = (
         np.concatenate([getattr(block, name) for block in blocks])
-        for name in ("prints", "labels", "flags")
+        for name in ("fingerprints", "labels", "flags")
     )
     if all(block.widths == first.widths and not block.extra_values for block in blocks):
         return Block(

@@ -222,7 +222,7 @@ class Expander:
         )
         return out
 
-    def changing(self, batch: Chunk, deltas: Any) -> tuple[Any, Any]:
+    def edges_with_deltas(self, batch: Chunk, deltas: Any) -> tuple[Any, Any]:
         """Return the source rows and target fingerprints of matching protocol steps.
 
         A step matches if the XOR of its two fingerprints is in the sorted array `deltas`.
@@ -245,7 +245,7 @@ class Expander:
         )
         return source[:n], target[:n]
 
-    def able(self, block: Block, changes: Iterable[Change]) -> Any:
+    def rows_admitting(self, block: Block, changes: Iterable[Change]) -> Any:
         """Return the indices of the states that hold all old values of at least one change.
 
         Raises CorruptDataError.

@@ -328,10 +328,10 @@ def scan(task: EdgeScan, batches: Batches) -> Iterator[Any]:
 def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int) -> Any:
     """Return the edges from a block's states that match the scan. Raises CorruptDataError."""
     if task.changes is not None:
-        block = block.take(expander.able(block, task.changes))
+        block = block.take(expander.rows_admitting(block, task.changes))
     batch = expander.to_chunk(block)
     source, target = (
-        expander.changing(batch, task.deltas)
+        expander.edges_with_deltas(batch, task.deltas)
         if len(batch)
         else (np.empty(0, np.uint32), np.empty(0, np.uint64))
     )
@@ -376,5 +376,5 @@ def load_distributed_kernels() -> None:
     # Arrays read from files are read-only, which Numba compiles separately.
     kernels.mark_visited(zeros, pa.array(zeros).to_numpy(), np.zeros(1, np.uint8))
     kernels.add_ranks(zeros, zeros, zeros.copy())
-    expander.changing(batch, zeros)
-    expander.able(first, [[(0, 1, 2)]])
+    expander.edges_with_deltas(batch, zeros)
+    expander.rows_admitting(first, [[(0, 1, 2)]])

@@ -18,7 +18,7 @@ from .worker import JobResult, execute_job
 JobFunction = Callable[[Job, JobLimits], JobResult]
 ProgressCallback = Callable[[str], None]
 # Runs the named chunks. Propagates their exceptions and KeyboardInterrupt.
-ChunkRunner = Callable[["Work", Sequence[str], ProgressCallback], None]
+ChunkRunner = Callable[["ChunkTask", Sequence[str], ProgressCallback], None]
 
 
 @dataclass(frozen=True, slots=True)

@@ -308,7 +308,7 @@ def print_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
 
     shown = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
     for column in columns:
-        shown.add_column(escape(column), overflow="fold")
+        shown.add_column("\n".join(map(escape, column.split("\n"))), overflow="fold")
     for row in rows:
         shown.add_row(*row)
     out().print(shown)

@@ -152,14 +152,14 @@ FORMS = [
     Form(
         f"simulate C2 --runs 1 {SHORT}",
         refused=f"{ASSUMPTIONS} world losses property latency finds-out moves loss seconds traces",
-        reaches={f"{COMMAND}.fields.Run": "readings reading mutant"},
+        reaches={f"{COMMAND}.radio_simulation.Experiment": "readings reading mutant"},
         values="--set period=2",
         slow=True,
     ),
     Form(
         f"evaluate C2 --speeds 2 --protocols mft-pubsub --seeds 1 --master none --out out {SHORT}",
         reaches={
-            f"{COMMAND}.fields.Run": "reading",
+            f"{COMMAND}.radio_simulation.Experiment": "reading",
             f"{CHECKER}.sweeps.grid.spark_session": "master",
             f"{CHECKER}.sweeps.grid.open_folder": "resume",
         },

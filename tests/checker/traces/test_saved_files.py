@@ -92,7 +92,7 @@ def test_saved_log_of_a_newer_format_is_refused(variant, tmp_path):
 
 def test_events_on_one_line_are_not_taken_for_a_truncated_log(tmp_path):
     (tmp_path / "a.ndjson").write_text('{"do":"detach"}{"do":"end"}')
-    with pytest.raises(FileError, match="1: no JSON"):
+    with pytest.raises(FileError, match="1: invalid JSON"):
         read_logs(tmp_path, {"by": ["a"]})["a"].line(0, 0)
 
 

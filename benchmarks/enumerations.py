@@ -68,7 +68,7 @@ def main() -> None:
     parser.add_argument("--of", nargs="+", default=[], metavar="READINGS=FILE")
     parser.add_argument("--keep", action="store_true")
     args = parser.parse_args()
-    files = dict(pair.split("=", 1) for pair in args.of) or {
+    files = dict(pair.split("=", 1) for pair in args.max_examples) or {
         readings: str(run_enumeration(readings, args.workers)) for readings in READINGS
     }
     summaries = {readings: summary(Path(path)) for readings, path in files.items()}

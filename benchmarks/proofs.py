@@ -15,7 +15,7 @@ from pathlib import Path
 import z3
 
 from roamcheck import __version__
-from roamcheck.checker.pubsub.proofs.prover import Prover, as_record, asked_readings
+from roamcheck.checker.pubsub.proofs.prover import Prover, as_record, select_readings
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 
@@ -32,7 +32,7 @@ def main() -> int:
     started, rows, prover = time.monotonic(), [], Prover()
     for label in NAMED_SETS:
         for protocol in PROTOCOLS:
-            for proof in prover.prove(protocol, *asked_readings(label, {}, protocol)):
+            for proof in prover.prove(protocol, *select_readings(label, {}, protocol)):
                 record = as_record(proof)
                 rows.append({name: value for name, value in record.items() if name != "readings"})
                 reached = record["explorer"]

@@ -389,7 +389,7 @@ def write_examples(summary: Any, options: CheckOptions, folder: str | None) -> d
         return {}
     traces, saved, paths = TraceFolder(Path(folder)), dict[str, dict[str, Path]](), {}
     limits = EngineOptions(options["max_states"], options["max_depth"], reduce=False)
-    for cause, example in summary.ordered():
+    for cause, example in summary.ranked_causes():
         name = example.scenario.name
         if name not in saved:
             result = check_system(load_target(example.scenario, options), options=limits)

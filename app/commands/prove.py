@@ -1,4 +1,4 @@
-"""`roamcheck prove`: local properties for runs of any length, and the algebra of filters."""
+"""`roamcheck prove`: prove invariants by induction, or compare the filters of a scenario."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ STYLES = {"violated": "bold red", "proved": "green"}
 
 
 class ProveOptions(TypedDict):
-    """What is to be proved."""
+    """The command-line options that select and limit the proofs."""
 
     properties: tuple[str, ...]
     readings: str
@@ -114,36 +114,36 @@ def prove(
 
 
 def prove_all(protocols: tuple[str, ...], lines: Any, options: ProveOptions) -> ExitCode:
-    """Every property of every protocol.  Raises UsageError."""
+    """Prove and report the selected properties of each protocol. Raises UsageError."""
     from roamcheck.app import report
-    from roamcheck.checker.pubsub.proofs import prover as proving
+    from roamcheck.checker.pubsub.proofs import prover
 
     for name in options["properties"]:
-        if name not in proving.PROVABLE:
+        if name not in prover.PROVABLE:
             raise UsageError(
                 f"no property that can be proved is called {name!r}; choose from"
-                f" {', '.join(proving.PROVABLE)}"
+                f" {', '.join(prover.PROVABLE)}"
             )
     values = parse_assignments(options["reading"], "--reading")
-    asked = [
-        (name, *proving.asked_readings(options["readings"], values, name))
-        for name in proving.asked_protocols(protocols, options["mutant"])
+    targets = [
+        (name, *prover.select_readings(options["readings"], values, name))
+        for name in prover.select_protocols(protocols, options["mutant"])
     ]
     started, proofs, interrupted = time.monotonic(), [], False
     with report.status() as observe:
-        prover = proving.Prover(options["mutant"], started + options["timeout"], observe)
+        engine = prover.Prover(options["mutant"], started + options["timeout"], observe)
         try:
             with defer_interrupts():
-                for protocol, readings, label in asked:
-                    for proof in prover.prove(
-                        protocol, readings, label, options["properties"] or proving.PROVABLE
+                for protocol, readings, label in targets:
+                    for proof in engine.prove(
+                        protocol, readings, label, options["properties"] or prover.PROVABLE
                     ):
                         proofs.append(proof)
-                        lines.add(proving.as_record(proof))
+                        lines.add(prover.as_record(proof))
         except KeyboardInterrupt:
             interrupted = True
     if not lines.quiet:
-        tell(proofs, time.monotonic() - started)
+        print_proofs(proofs, time.monotonic() - started)
     if interrupted:
         report.warn("interrupted; this is what was proved so far")
         return ExitCode.INTERRUPTED
@@ -151,21 +151,28 @@ def prove_all(protocols: tuple[str, ...], lines: Any, options: ProveOptions) -> 
 
 
 def exit_code(proofs: Sequence[Any]) -> ExitCode:
-    """A breach that a run reaches before what is not decided."""
+    """Return the overall exit code. A violation takes precedence over an undecided proof."""
     verdicts = {proof.verdict for proof in proofs}
     if "violated" in verdicts:
         return ExitCode.VIOLATED
-    undecided = verdicts & {"not-inductive", "unknown"} or any(proof.rests_on for proof in proofs)
+    undecided = verdicts & {"not-inductive", "unknown"} or any(
+        proof.unproved_assumptions for proof in proofs
+    )
     return ExitCode.UNDECIDED if undecided else ExitCode.HOLDS
 
 
-def tell(proofs: Sequence[Any], seconds: float) -> None:
-    """The table, what was assumed, and each reaction that does not preserve its property."""
+def print_proofs(proofs: Sequence[Any], seconds: float) -> None:
+    """Print the verdicts, the scope and strengthening of the proofs, and any counterexamples."""
     from roamcheck.app import report
     from roamcheck.checker.pubsub.proofs import arrow_links, next_hops
-    from roamcheck.checker.pubsub.proofs.induction import ASSUMED
+    from roamcheck.checker.pubsub.proofs.induction import LINK_ASSUMPTION
     from roamcheck.checker.pubsub.proofs.next_hops import NO_HOP_CYCLE
-    from roamcheck.checker.pubsub.proofs.prover import ARROW, EXCEPTED, STRENGTHENED, told
+    from roamcheck.checker.pubsub.proofs.prover import (
+        ALL_STRENGTHENINGS,
+        ARROW,
+        EXCEPTED,
+        format_counterexample,
+    )
     from roamcheck.checker.pubsub.proofs.universe import SAYS
 
     rows = [
@@ -174,7 +181,7 @@ def tell(proofs: Sequence[Any], seconds: float) -> None:
             p.label,
             p.property,
             p.verdict,
-            remark(p),
+            verdict_details(p),
             f"{p.paths:,}" if p.paths else "",
             f"{p.seconds:.1f}",
         ]
@@ -192,21 +199,21 @@ def tell(proofs: Sequence[Any], seconds: float) -> None:
         ),
         rows,
     )
-    asked = dict.fromkeys(p.property for p in proofs if p.verdict != "not-applicable")
-    links = {ARROW: arrow_links.SAYS, NO_HOP_CYCLE: next_hops.SAYS}
-    local = ", ".join(name for name in asked if name not in links)
-    if not asked:
+    attempted = dict.fromkeys(p.property for p in proofs if p.verdict != "not-applicable")
+    link_scopes = {ARROW: arrow_links.SCOPE, NO_HOP_CYCLE: next_hops.SCOPE}
+    local = ", ".join(name for name in attempted if name not in link_scopes)
+    if not attempted:
         report.say("nothing to prove: no such property is asked there")
         return
     report.say(f"{seconds:.1f} s in all\n\nproved: for runs of any length, from every state")
-    for name, says in {local: (*SAYS, ASSUMED), **links}.items():
-        if name and (name == local or name in asked):
+    for name, scope in {local: (*SAYS, LINK_ASSUMPTION), **link_scopes}.items():
+        if name and (name == local or name in attempted):
             report.say(f"of this universe, {name}:")
-            for line in says:
+            for line in scope:
                 report.say(f"  {line}")
-    for name in asked:
+    for name in attempted:
         report.say(f"{name} is strengthened by:")
-        for line in STRENGTHENED[name]:
+        for line in ALL_STRENGTHENINGS[name]:
             report.say(f"  {line}")
         if name in EXCEPTED:
             report.say(f"  and says nothing of {EXCEPTED[name]}")
@@ -216,22 +223,22 @@ def tell(proofs: Sequence[Any], seconds: float) -> None:
                 f"\n{p.protocol}, {p.property}: a reaction that does not preserve"
                 f" {'it' if example.own else 'what strengthens it'}"
             )
-            for line in told(example):
+            for line in format_counterexample(example):
                 report.say(line)
 
 
-def remark(proof: Any) -> str:
-    """What the table says beside the verdict."""
-    from roamcheck.checker.pubsub.proofs.witness import Reached
+def verdict_details(proof: Any) -> str:
+    """Return the explanation that is shown next to a verdict."""
+    from roamcheck.checker.pubsub.proofs.witness import Witness
 
     parts = [proof.why] if proof.why else []
-    if isinstance(proof.reached, Reached):
+    if isinstance(proof.reached, Witness):
         radio = "" if proof.reached.radio == "reliable" else f", radio = {proof.reached.radio}"
         parts.append(f"{proof.reached.scenario}, {proof.reached.length} steps{radio}")
     elif proof.reached is not None:
         parts.append(str(proof.reached))
-    if proof.rests_on:
-        parts.append(f"while {', '.join(proof.rests_on)} holds, which is not proved")
+    if proof.unproved_assumptions:
+        parts.append(f"while {', '.join(proof.unproved_assumptions)} holds, which is not proved")
     if proof.shared:
         parts.append(
             f"the paths of {proof.shared}: the same functions, and no reading that differs is"
@@ -241,23 +248,23 @@ def remark(proof: Any) -> str:
 
 
 def compare_filters(name: str, lines: Any) -> ExitCode:
-    """How the filters of a scenario lie to each other.  Raises what load_scenario raises."""
+    """Print the relations between the filters of a scenario. Raises RoamcheckError."""
     from roamcheck.app import report
     from roamcheck.checker.pubsub.proofs.filter_logic import relations
     from roamcheck.checker.pubsub.scenario_files import load_scenario
     from roamcheck.spec.filters import describe
 
     scenario = load_scenario(name)
-    found = list(relations(dict(scenario.filters)))
-    if not found and not lines.quiet:
+    results = list(relations(dict(scenario.filters)))
+    if not results and not lines.quiet:
         warn_unused(["json_to"], "without filters to compare")
-    for relation in found:
+    for relation in results:
         lines.add({"scenario": scenario.name, **relation.as_record()})
     if not lines.quiet:
-        for f, meaning in scenario.filters:
-            report.say(f"{f}: {describe(meaning)}")
+        for f, definition in scenario.filters:
+            report.say(f"{f}: {describe(definition)}")
         report.table(
             ("filter", "relation", "filter", "an event that shows it"),
-            [relation.as_row() for relation in found],
+            [relation.as_row() for relation in results],
         )
     return ExitCode.HOLDS

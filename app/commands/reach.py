@@ -1,4 +1,4 @@
-"""`roamcheck search --guide z3 --reach "…"`: can this come about, and how?"""
+"""`roamcheck search --guide z3 --reach CONDITION`: find an execution that meets a condition."""
 
 from __future__ import annotations
 
@@ -29,8 +29,9 @@ def reach_all(
     tell: str,
     options: SearchOptions,
 ) -> None:
-    """Ask of each scenario; exits with the first that occurs of 130, 2, 1 (it
-    cannot arise), 3 (not found) and 0 (it arises).
+    """Run the query on each scenario, then exit.
+
+    Exit codes, by precedence: 130 interrupted, 2 bad input, 1 unreachable, 3 undecided, 0 reached.
     """
     from roamcheck.app import report
 
@@ -56,38 +57,40 @@ def reach_all(
 def reach_one(
     name: str, text: str, lines: Any, folder: str | None, tell: str, options: SearchOptions
 ) -> ExitCode:
-    """One scenario; a bad one is told and the rest go on."""
+    """Run the query on one scenario. Bad input is reported without stopping the others."""
     from roamcheck.app import report
     from roamcheck.checker.pubsub.reach import search
 
-    began = monotonic()
+    start_time = monotonic()
 
-    def late() -> bool:
-        return options["seconds"] is not None and monotonic() - began > options["seconds"]
+    def is_timed_out() -> bool:
+        return options["seconds"] is not None and monotonic() - start_time > options["seconds"]
 
     try:
-        asked = to_config(load_scenario(name), options)
-        with report.progress(asked.scenario.name) as observe, defer_interrupts():
-            found = search.reach(
-                asked,
+        config = to_config(load_scenario(name), options)
+        with report.progress(config.scenario.name) as observe, defer_interrupts():
+            result = search.reach(
+                config,
                 text,
                 solutions=options["examples"],
                 seed=options["seed"],
-                stop=late,
+                stop=is_timed_out,
                 observe=observe,
             )
     except RoamcheckError as error:
         lines.add({"scenario": None, "file": name, "error": str(error)})
         return refuse(error)
     path = None
-    if found.trace is not None and folder is not None:
-        stem = f"{asked.scenario.name}.{asked.protocol}.reach"
-        path = TraceFolder(Path(folder)).save(found.trace, stem)
-    lines.add(search.as_record(found, path))
+    if result.trace is not None and folder is not None:
+        stem = f"{config.scenario.name}.{config.protocol}.reach"
+        path = TraceFolder(Path(folder)).save(result.trace, stem)
+    lines.add(search.as_record(result, path))
     if not lines.quiet:
         where = "" if path is None else f"  {path}"
-        tried = f"orders tried: {found.solutions:,}, runs among them: {found.replayed:,}"
-        report.say(f"{asked.scenario.name}: {text}: {found.answer} ({found.how}; {tried}){where}")
-        if found.trace is not None and tell != "none":
-            report.say(str(found.trace))
-    return found.exit_code
+        tried = f"orders tried: {result.solutions:,}, runs among them: {result.replayed:,}"
+        report.say(
+            f"{config.scenario.name}: {text}: {result.verdict} ({result.method}; {tried}){where}"
+        )
+        if result.trace is not None and tell != "none":
+            report.say(str(result.trace))
+    return result.exit_code

@@ -1,4 +1,4 @@
-"""`roamcheck search`: beyond what can be exhausted, run by run."""
+"""`roamcheck search`: randomized search of models that are too large to check exhaustively."""
 
 from __future__ import annotations
 
@@ -204,8 +204,8 @@ def search_target(
 def progress_text(progress: SamplingProgress) -> str:
     rate = progress.steps / progress.seconds if progress.seconds else 0
     return (
-        f"{progress.examples:,} of {progress.of:,} runs, {progress.steps:,} steps,"
-        f" {rate:,.0f} steps/s, {progress.states:,} states seen, {progress.found} traces found"
+        f"{progress.examples:,} of {progress.max_examples:,} runs, {progress.steps:,} steps,"
+        f" {rate:,.0f} steps/s, {progress.states:,} states seen, {progress.traces} traces found"
     )
 
 

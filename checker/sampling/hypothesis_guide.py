@@ -27,7 +27,7 @@ from .sampler import Choices, Run, Sampler, peak_measures
 DRAW_OFFSET = 1_700_000_000_000
 PHASES = (Phase.reuse, Phase.generate, Phase.target, Phase.shrink)
 WEIGHTS = (1, 4, 16, 64, 0)  # 0: taken only when nothing else is enabled
-T = TypeVar("Some")
+T = TypeVar("T")
 
 
 class ViolationFound(Exception):

@@ -131,13 +131,13 @@ class SampledCounterexample:
 
 @dataclass(frozen=True, slots=True)
 class SamplingProgress:
-    """A progress report: `examples` of `of` runs are done and produced `found` traces."""
+    """A progress report. `examples` is the number of completed runs."""
 
     examples: int
-    of: int
+    max_examples: int
     steps: int
     states: int
-    found: int
+    traces: int
     seconds: float
 
 

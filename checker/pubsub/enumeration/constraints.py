@@ -35,7 +35,7 @@ from .space import (
 if TYPE_CHECKING:
     from .generator import ScenarioEncoding
 
-Constraint = Callable[["Problem"], z3.BoolRef]
+Constraint = Callable[["ScenarioEncoding"], z3.BoolRef]
 # (index of a move or publication, formula that is true if it has the requested kind)
 Units = list[tuple[int, z3.BoolRef]]
 

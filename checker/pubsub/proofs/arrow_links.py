@@ -1,11 +1,9 @@
-"""Property arrow for runs of any length: a link in every condition that meets it, and what each
-reaction at one of its ends makes of it.
+"""Inductive proof of the `arrow` invariant, by case analysis on one link at a time.
 
-The real transition functions run on a broker with one to four neighbours and on every message
-about one subscriber; numbers are unknown integers. A reaction changes what its own broker holds and
-what is on its way, so of the far end three facts and its role are enough.
-
-One file, since it is one argument, made case by case.
+The real handlers run symbolically on a broker with one to four neighbours, for every message about
+one subscriber s. A transition changes only that broker and the in-flight messages, so the far end
+of the link is abstracted to three Booleans and its role (`LinkEnd`). A channel is abstracted to a
+string with one letter per message (`message_letter`).
 """
 
 from __future__ import annotations
@@ -47,23 +45,23 @@ from roamcheck.spec.repaired.state import HOST, JOINER, ArrowBroker
 from roamcheck.spec.rules import Reaction
 from roamcheck.spec.violation import Violation
 
-from .induction import RAISED, Induction, Unkept
+from .induction import RAISED, InductionResult, LinkCounterexample
 from .symbolic import Infeasible, Oracle, concrete, paths
-from .universe import B1, E1, F1, S1, S2, universe_question
+from .universe import B1, E1, F1, S1, S2, universe_config
 
 NEIGHBOURS = tuple(BrokerId(f"b{n}") for n in range(2, 6))
-MOST = 2  # messages about s1 on their way in each direction
+MAX_IN_FLIGHT = 2  # messages about s1, per direction
 LETTERS = "TCO-cd"
-NONE = Reaction(ArrowBroker(B1, (), (), ()))  # of a function that raises
+HANDLER_RAISED = Reaction(ArrowBroker(B1, (), (), ()))  # sentinel
 ARROW = "one end of each link points over it, or one reversal is on its way"
-SAYS = (
+SCOPE = (
     (
         "a broker with one to four neighbours (of a network of up to five brokers), and one"
         " subscriber: attached or not, known, half known or unknown"
     ),
     (
         "a link at a time, its far end in every state; on their way in each direction at most"
-        f" {MOST} messages about the subscriber"
+        f" {MAX_IN_FLIGHT} messages about the subscriber"
     ),
     "message numbers: any integers from 1 on",
 )
@@ -89,26 +87,32 @@ STRENGTHENING = (
 )
 
 
-# ---- what is assumed and asked -------------------------------------------------------------------
+# ---- the strengthened invariant ------------------------------------------------------------------
 
 
-class End(NamedTuple):
-    """What one end of a link holds of s."""
+class LinkEnd(NamedTuple):
+    """The abstract state of one end of a link, with respect to subscriber s.
 
-    points: bool  # over this link
+    `heard`: it has a next hop for s. `knows`: it has a sequence number for s.
+    """
+
+    points: bool  # its next hop for s is this link
     heard: bool
     knows: bool
     role: str | None
 
 
-def end(i: ArrowBroker, z: BrokerId) -> End:
-    """Of i, on its link to z."""
-    return End(i.direction(S1) == z, i.direction(S1) is not None, bool(i.number(S1) > 0), i.role(z))
+def link_end(i: ArrowBroker, z: BrokerId) -> LinkEnd:
+    """Return the abstraction of broker `i` on its link to `z`."""
+    return LinkEnd(
+        i.direction(S1) == z, i.direction(S1) is not None, bool(i.number(S1) > 0), i.role(z)
+    )
 
 
-def letter(m: Message) -> str:
-    """What a message on a link is to s: T a TURN, C, O and - a BMIG that lists s in C,
-    in O or not at all, c a claim, d other data of s.
+def message_letter(m: Message) -> str:
+    """Abstract a message to one letter, or to "" if it is irrelevant to s.
+
+    T: TURN. C, O, -: a BMIG that lists s in C, in O or not at all. c: a claim. d: other data on s.
     """
     match m:
         case Turn():
@@ -121,45 +125,52 @@ def letter(m: Message) -> str:
 
 
 @cache
-def failing(i: End, y: End, there: str, back: str) -> str | None:
-    """Which part of the invariant a link between i and y does not meet; `there` is on
-    its way to y, `back` to i.  None if it meets all.
+def violated_link_conjunct(i: LinkEnd, y: LinkEnd, outgoing: str, incoming: str) -> str | None:
+    """Return the first conjunct that the link between `i` and `y` violates, if any.
+
+    `outgoing` is in flight to `y`, and `incoming` to `i`.
     """
     if {i.role, y.role} not in ({JOINER, HOST}, {JOINER, None}):
         return "one end of a link is its joiner, the other its host or not yet greeted"
-    j, h, to_host, to_joiner = (i, y, there, back) if i.role == JOINER else (y, i, back, there)
-    greetings = [at for at, what in enumerate(to_host) if what in "CO-"]
-    if any(what in "CO-" for what in to_joiner) or greetings != ([0] if h.role is None else []):
+    joiner, host, to_host, to_joiner = (
+        (i, y, outgoing, incoming) if i.role == JOINER else (y, i, incoming, outgoing)
+    )
+    greetings = [index for index, code in enumerate(to_host) if code in "CO-"]
+    if any(code in "CO-" for code in to_joiner) or greetings != ([0] if host.role is None else []):
         return "BMIG is the first message on a link, and the only one"
-    if h.role is None and (to_joiner or h.points):
+    if host.role is None and (to_joiner or host.points):
         return "until BMIG arrives the host sends nothing, and does not point over the link"
-    pointing = j.points + h.points + sum(what in "TCc" for what in to_host) + to_joiner.count("T")
-    if pointing != j.knows:
-        return ARROW if j.knows else "nothing points over a link whose joiner does not know s"
-    if not j.knows and h.knows and h.role == HOST and "c" not in to_joiner:
+    pointing = (
+        joiner.points + host.points + sum(code in "TCc" for code in to_host) + to_joiner.count("T")
+    )
+    if pointing != joiner.knows:
+        return ARROW if joiner.knows else "nothing points over a link whose joiner does not know s"
+    if not joiner.knows and host.knows and host.role == HOST and "c" not in to_joiner:
         return "a joiner that does not know s will be told by a claim"
-    if not j.knows and to_joiner.replace("T", "").startswith("d"):
+    if not joiner.knows and to_joiner.replace("T", "").startswith("d"):
         return "the first that a host tells a joiner who does not know s is a claim"
-    return _untold(j, h, to_host) or _untold(h, j, to_joiner)
+    return _violated_knowledge_conjunct(joiner, host, to_host) or _violated_knowledge_conjunct(
+        host, joiner, to_joiner
+    )
 
 
-def _untold(one: End, other: End, on_its_way: str) -> str | None:
-    if not one.knows and any(what in "cdCO" for what in on_its_way):
+def _violated_knowledge_conjunct(sender: LinkEnd, receiver: LinkEnd, in_flight: str) -> str | None:
+    if not sender.knows and any(code in "cdCO" for code in in_flight):
         return "who tells of s knows s"
-    if not one.heard and "T" in on_its_way:
+    if not sender.heard and "T" in in_flight:
         return "who turns s has heard of s"
-    told = [at for at, what in enumerate(on_its_way) if what in "CO"]
+    announcements = [index for index, code in enumerate(in_flight) if code in "CO"]
     if (
-        not other.heard
-        and (one.points or "T" in on_its_way)
-        and (not told or "T" in on_its_way[: told[0]])
+        not receiver.heard
+        and (sender.points or "T" in in_flight)
+        and (not announcements or "T" in in_flight[: announcements[0]])
     ):
         return "who is turned or pointed at has heard of s, or will before, from BMIG"
     return None
 
 
-def astray(i: ArrowBroker) -> str | None:
-    """What i holds of s does not fit together."""
+def violated_broker_conjunct(i: ArrowBroker) -> str | None:
+    """Return the conjunct that the broker's own record of s violates, if any."""
     y = i.direction(S1)
     if y in NEIGHBOURS and i.role(cast(BrokerId, y)) is None:
         return "a next hop is a greeted neighbour, s or lost"
@@ -167,12 +178,12 @@ def astray(i: ArrowBroker) -> str | None:
 
 
 @cache
-def conditions(i: End) -> tuple[tuple[End, str, str], ...]:
-    """Everything that the far end and the messages on their way may be: the
-    far end, what goes there, what comes back.
-    """
-    on_their_way = ["".join(some) for n in range(MOST + 1) for some in product(LETTERS, repeat=n)]
-    # who points has heard
+def link_states(i: LinkEnd) -> tuple[tuple[LinkEnd, str, str], ...]:
+    """Return every (far end, outgoing, incoming) that satisfies the invariant together with `i`."""
+    in_flight = [
+        "".join(letters) for n in range(MAX_IN_FLIGHT + 1) for letters in product(LETTERS, repeat=n)
+    ]
+    # (points, heard, knows); each of `points` and `knows` implies `heard`
     facts = [
         (False, False, False),
         (False, True, False),
@@ -180,38 +191,39 @@ def conditions(i: End) -> tuple[tuple[End, str, str], ...]:
         (True, True, False),
         (True, True, True),
     ]
-    possible = [
-        End(*held, role)
-        for held in facts
+    far_ends = [
+        LinkEnd(*flags, role)
+        for flags in facts
         for role in (JOINER, HOST, None)
-        if not (held[0] and role is None)
+        if not (flags[0] and role is None)
     ]
     return tuple(
-        (y, there, back)
-        for y, there, back in product(possible, on_their_way, on_their_way)
-        if failing(i, y, there, back) is None
+        (y, outgoing, incoming)
+        for y, outgoing, incoming in product(far_ends, in_flight, in_flight)
+        if violated_link_conjunct(i, y, outgoing, incoming) is None
     )
 
 
-# ---- the reactions -------------------------------------------------------------------------------
+# ---- transitions ---------------------------------------------------------------------------------
 
 
-Condition = tuple[End, str, str]  # of a link: the far end, what is on its way there, and back
-# what the broker does, and the message that it takes
+LinkState = tuple[LinkEnd, str, str]  # far end, outgoing messages, incoming messages
+# Returns the broker's reaction and the message that it consumed, if any.
 React = Callable[[ArrowBroker, Oracle], tuple[Reaction, Message | None]]
 
 
 @dataclass(frozen=True)
-class Case:
-    """A broker, what happens to it, and the link that is judged, in each of these
-    conditions: without the message that is taken over it.
+class ProofCase:
+    """One proof obligation: a broker, a transition, and the link to `y` that is checked.
+
+    `link_states` excludes the message that the transition consumes.
     """
 
     reaction: str
-    here: Here
+    shape: BrokerShape
     react: React
     y: BrokerId
-    conditions: Sequence[Condition]
+    link_states: Sequence[LinkState]
 
 
 def induct(
@@ -219,77 +231,90 @@ def induct(
     algorithms: Mapping[str, ModuleType] | None,
     oracle: Oracle,
     observe: Callable[[int], None],
-    found: Induction,
+    result: InductionResult,
 ) -> None:
-    """Add to `found`, by reaction, in how many conditions of a link it was looked at, and the first
-    in which it does not keep a part of the invariant.  Raises Undecided.
+    """Check every case. Raises Undecided.
+
+    Adds to `result` the number of link states checked per kind of transition, and the first
+    counterexample to each conjunct.
     """
-    world, total = universe_question(PROTOCOLS["mft-pubsub-r"], readings, {}).world(algorithms), 0
+    world, total = universe_config(PROTOCOLS["mft-pubsub-r"], readings, {}).world(algorithms), 0
     for case in cases(world):
         for before, m, reaction in paths(partial(_run, case), oracle):
-            after, raised = cast(ArrowBroker, reaction.broker), RAISED if reaction is NONE else None
-            mine, sent = (
-                end(after, case.y),
-                "".join(letter(send.message) for send in reaction.sends if send.to == case.y),
+            after, raised = (
+                cast(ArrowBroker, reaction.broker),
+                RAISED if reaction is HANDLER_RAISED else None,
             )
-            for condition in case.conditions:
-                far, there, back = condition
-                wrong = raised or astray(after) or failing(mine, far, there + sent, back)
+            near, sent = (
+                link_end(after, case.y),
+                "".join(
+                    message_letter(send.message) for send in reaction.sends if send.to == case.y
+                ),
+            )
+            for link_state in case.link_states:
+                far, outgoing, incoming = link_state
+                conjunct = (
+                    raised
+                    or violated_broker_conjunct(after)
+                    or violated_link_conjunct(near, far, outgoing + sent, incoming)
+                )
                 if (
-                    wrong is not None
-                    and ("arrow", case.reaction, wrong) not in found.counterexamples
+                    conjunct is not None
+                    and ("arrow", case.reaction, conjunct) not in result.counterexamples
                 ):
-                    found.counterexamples["arrow", case.reaction, wrong] = _shown(
-                        case, condition, before, m, reaction, wrong, oracle
+                    result.counterexamples["arrow", case.reaction, conjunct] = _make_counterexample(
+                        case, link_state, before, m, reaction, conjunct, oracle
                     )
-            found.paths[case.reaction] = found.paths.get(case.reaction, 0) + len(case.conditions)
+            result.paths[case.reaction] = result.paths.get(case.reaction, 0) + len(case.link_states)
             if (total := total + 1) % 2_000 == 0:
-                observe(sum(found.paths.values()))
+                observe(sum(result.paths.values()))
 
 
-def _run(case: Case, oracle: Oracle) -> tuple[ArrowBroker, Message | None, Reaction]:
-    i = case.here.broker(oracle)
+def _run(case: ProofCase, oracle: Oracle) -> tuple[ArrowBroker, Message | None, Reaction]:
+    i = case.shape.broker(oracle)
     try:
         reaction, m = case.react(i, oracle)
     except (Infeasible, Undecided):
         raise
-    except Exception:  # of the transition function
-        return i, None, NONE
+    except Exception:  # raised by the handler under proof
+        return i, None, HANDLER_RAISED
     return i, m, reaction
 
 
-def _shown(
-    case: Case,
-    condition: Condition,
+def _make_counterexample(
+    case: ProofCase,
+    link_state: LinkState,
     before: ArrowBroker,
     m: Message | None,
     reaction: Reaction,
-    wrong: str,
+    conjunct: str,
     oracle: Oracle,
-) -> Unkept:
-    numbers, (far, there, back) = oracle.solution(), condition
-    i, after = concrete(before, numbers), concrete(reaction.broker, numbers)
-    known = (
+) -> LinkCounterexample:
+    solution, (far, outgoing, incoming) = oracle.solution(), link_state
+    i, after = concrete(before, solution), concrete(reaction.broker, solution)
+    far_text = (
         f"{case.y} {'points back' if far.points else 'does not point back'} and"
         f" {'knows' if far.knows else 'does not know'} {S1}"
     )
     lines = [
-        f"before  {_told(i)}",
-        f"link    {known}; on its way there: {_words(there)}; back: {_words(back)}",
+        f"before  {_format_broker(i)}",
+        f"link    {far_text}; on its way there: {_format_channel(outgoing)}; back: {_format_channel(incoming)}",
     ]
-    lines += [f"takes   {describe(concrete(m, numbers))}"] if m is not None else []
+    lines += [f"takes   {describe(concrete(m, solution))}"] if m is not None else []
     lines += [
-        f"after   {_told(after)}",
+        f"after   {_format_broker(after)}",
         *(
-            f"sends   {describe(concrete(message, numbers))} to {to}"
+            f"sends   {describe(concrete(message, solution))} to {to}"
             for to, message in reaction.sends
         ),
     ]
-    breach = Violation(wrong, (("link", f"{i.me}–{case.y}"), ("subscriber", str(S1))))
-    return Unkept("arrow", wrong == ARROW, case.reaction, breach, (*lines, f"fails   {wrong}"))
+    violation = Violation(conjunct, (("link", f"{i.me}–{case.y}"), ("subscriber", str(S1))))
+    return LinkCounterexample(
+        "arrow", conjunct == ARROW, case.reaction, violation, (*lines, f"fails   {conjunct}")
+    )
 
 
-def _told(i: ArrowBroker) -> str:
+def _format_broker(i: ArrowBroker) -> str:
     roles = ", ".join(f"{role} to {b}" for b, role in i.greeted)
     return (
         f"{i.me}: next hop of s1 {i.direction(S1) or 'none'}, number {i.number(S1)};"
@@ -297,7 +322,7 @@ def _told(i: ArrowBroker) -> str:
     )
 
 
-def _words(on_their_way: str) -> str:
+def _format_channel(in_flight: str) -> str:
     names = {
         "T": "TURN",
         "C": "BMIG (C)",
@@ -306,11 +331,11 @@ def _words(on_their_way: str) -> str:
         "c": "a claim",
         "d": "filters",
     }
-    return ", ".join(names[what] for what in on_their_way) or "nothing"
+    return ", ".join(names[code] for code in in_flight) or "nothing"
 
 
-def cases(w: World) -> Iterator[Case]:
-    """Every reaction at every broker, judged at the link that it comes by and at another."""
+def cases(world: World) -> Iterator[ProofCase]:
+    """Yield every transition of every broker shape, for the link involved and for another link."""
     for n in range(len(NEIGHBOURS) + 1):
         neighbours = NEIGHBOURS[:n]
         for near in product((JOINER, HOST, None), repeat=min(n, 2)):
@@ -324,11 +349,11 @@ def cases(w: World) -> Iterator[Case]:
                 )
                 for hop, knows, attached in product(hops, (False, True), (False, True)):
                     if not (knows and hop is None) and not (hop == S1 and not attached):
-                        yield from _at(w, Here(roles, hop, knows, attached))
+                        yield from _cases_for(world, BrokerShape(roles, hop, knows, attached))
 
 
-class Here(NamedTuple):
-    """A broker that is looked at."""
+class BrokerShape(NamedTuple):
+    """The finite part of the state of the broker under proof."""
 
     roles: Mapping[BrokerId, str | None]  # by neighbour, None before it is greeted
     hop: Interface | None
@@ -336,16 +361,16 @@ class Here(NamedTuple):
     attached: bool
 
     def broker(self, oracle: Oracle | None) -> ArrowBroker:
-        """With an unknown number, or with 1."""
-        number = 0 if not self.knows else 1 if oracle is None else number_of("T", oracle)
+        """Build the broker. Its sequence number is symbolic, or 1 without an oracle."""
+        number = 0 if not self.knows else 1 if oracle is None else positive_symbol("T", oracle)
         stamps = ((S1, Timestamp(number, 1)),) if self.knows else ()
         directions = ((S1, self.hop),) if self.hop is not None else ()
-        here = (S1,) if self.attached else ()
+        subscribers = (S1,) if self.attached else ()
         greeted = tuple((z, role) for z, role in self.roles.items() if role is not None)
         return ArrowBroker(
             B1,
             tuple(self.roles),
-            here,
+            subscribers,
             (),
             timestamps=stamps,
             directions=directions,
@@ -353,53 +378,63 @@ class Here(NamedTuple):
         )
 
 
-def number_of(name: str, oracle: Oracle) -> Any:
-    """An unknown integer from 1 on."""
-    number = oracle.unknown(name)
-    oracle.at_most(1, number)
+def positive_symbol(name: str, oracle: Oracle) -> Any:
+    """Return a symbolic integer that is at least 1."""
+    number = oracle.symbol(name)
+    oracle.assume_at_most(1, number)
     return number
 
 
-def _at(w: World, here: Here) -> Iterator[Case]:
-    near, opens = tuple(here.roles)[:2], len(here.roles) < len(NEIGHBOURS)
-    links = {z: conditions(end(here.broker(None), z)) for z in near}
+def _cases_for(world: World, shape: BrokerShape) -> Iterator[ProofCase]:
+    near, can_open_link = tuple(shape.roles)[:2], len(shape.roles) < len(NEIGHBOURS)
+    links = {z: link_states(link_end(shape.broker(None), z)) for z in near}
     for z in near[:1]:
-        for kind in MESSAGES:
-            what = letter(message(kind, None))
-            over = [
-                (far, there, back.removeprefix(what))
-                for far, there, back in links[z]
-                if back.startswith(what)
+        for kind in MESSAGE_KINDS:
+            code = message_letter(make_message(kind, None))
+            after_delivery = [
+                (far, outgoing, incoming.removeprefix(code))
+                for far, outgoing, incoming in links[z]
+                if incoming.startswith(code)
             ]
-            if over and (what or here.roles[z] is not None):  # nothing comes before BMIG
-                yield Case(f"{kind} from a broker", here, _delivered(w, z, kind), z, over)
+            if after_delivery and (code or shape.roles[z] is not None):  # BMIG must come first
+                yield ProofCase(
+                    f"{kind} from a broker", shape, _deliver(world, z, kind), z, after_delivery
+                )
                 yield from (
-                    Case(f"{kind} from a broker", here, _delivered(w, z, kind), y, links[y])
+                    ProofCase(f"{kind} from a broker", shape, _deliver(world, z, kind), y, links[y])
                     for y in near[1:]
                 )
-        for kind in ("MIG", "SUB", "UNS") if here.attached else ():
-            yield Case(f"{kind} from its subscriber", here, _delivered(w, S1, kind), z, links[z])
-        yield Case("detach" if here.attached else "attach", here, _come_or_gone(w), z, links[z])
-        if "reroot-is-nothing" in w.rules.readings.removed:
-            yield Case("turn", here, _rerooted(w, z), z, links[z])
+        for kind in ("MIG", "SUB", "UNS") if shape.attached else ():
+            yield ProofCase(
+                f"{kind} from its subscriber", shape, _deliver(world, S1, kind), z, links[z]
+            )
+        yield ProofCase(
+            "detach" if shape.attached else "attach", shape, _toggle_attachment(world), z, links[z]
+        )
+        if "reroot-is-nothing" in world.rules.readings.removed:
+            yield ProofCase("turn", shape, _reroot(world, z), z, links[z])
     for y in near[1:]:
-        yield Case("link-down", here, _fallen(w, near[0]), y, links[y])
-        if opens:
-            yield Case("migrate", here, _moved(w, near[0]), y, links[y])
-    if opens:  # the new link, and another
-        new, stranger = (
+        yield ProofCase("link-down", shape, _link_down(world, near[0]), y, links[y])
+        if can_open_link:
+            yield ProofCase("migrate", shape, _migrate(world, near[0]), y, links[y])
+    if can_open_link:  # check the new link and an existing one
+        new, new_link_states = (
             NEIGHBOURS[-1],
             [
-                (End(False, heard, knows, None), "", "")
+                (LinkEnd(False, heard, knows, None), "", "")
                 for heard, knows in ((False, False), (True, False), (True, True))
             ],
         )
-        yield Case("merge", here, _opened(w, None), new, stranger)
-        yield from (Case("migrate", here, _moved(w, z), new, stranger) for z in near[:1])
-        yield from (Case("merge", here, _opened(w, None), z, links[z]) for z in near[:1])
+        yield ProofCase("merge", shape, _open_link(world, None), new, new_link_states)
+        yield from (
+            ProofCase("migrate", shape, _migrate(world, z), new, new_link_states) for z in near[:1]
+        )
+        yield from (
+            ProofCase("merge", shape, _open_link(world, None), z, links[z]) for z in near[:1]
+        )
 
 
-MESSAGES = (
+MESSAGE_KINDS = (
     "TURN",
     "BMIG (C)",
     "BMIG (O)",
@@ -415,11 +450,11 @@ MESSAGES = (
 )
 
 
-def message(kind: str, oracle: Oracle | None) -> Message:
-    """A message of that kind about s1, its numbers unknown or 1."""
-    t = 1 if oracle is None else number_of("t", oracle)
-    base = 1 if oracle is None else number_of("base", oracle)
-    made: dict[str, Callable[[], Message]] = {
+def make_message(kind: str, oracle: Oracle | None) -> Message:
+    """Build a message about s1. Its numbers are symbolic, or 1 without an oracle."""
+    t = 1 if oracle is None else positive_symbol("t", oracle)
+    base = 1 if oracle is None else positive_symbol("base", oracle)
+    builders: dict[str, Callable[[], Message]] = {
         "TURN": lambda: Turn((Numbered(S1, t),)),
         "BMIG (C)": lambda: BmigOnce((Numbered(S1, t),), ()),
         "BMIG (O)": lambda: BmigOnce((), (Numbered(S1, t),)),
@@ -433,49 +468,53 @@ def message(kind: str, oracle: Oracle | None) -> Message:
         "BQUERY": lambda: BqueryNumber(S1, t - 1),
         "PUB": lambda: PubFor(E1, (S1, S2)),
     }
-    return made[kind]()
+    return builders[kind]()
 
 
-def _delivered(w: World, z: Interface, kind: str) -> React:
+def _deliver(world: World, z: Interface, kind: str) -> React:
     def react(i: ArrowBroker, oracle: Oracle) -> tuple[Reaction, Message | None]:
         if isinstance(z, str) and z == S1:
-            t = number_of("t", oracle)
+            t = positive_symbol("t", oracle)
             m: Message = (
                 Mig(S1, B1, t, 0)
                 if kind == "MIG"
                 else (Sub if kind == "SUB" else Uns)(F1, S1, t, 0)
             )
         else:
-            m = message(kind, oracle)
-        return w.acts.handle(i, z, m, w.rules), m
+            m = make_message(kind, oracle)
+        return world.acts.handle(i, z, m, world.rules), m
 
     return react
 
 
-def _fallen(w: World, z: BrokerId | SubscriberId) -> React:
-    return lambda i, oracle: (Reaction(BrokerNode(i, w.family).dropped(z)), None)
+def _link_down(world: World, z: BrokerId | SubscriberId) -> React:
+    return lambda i, oracle: (Reaction(BrokerNode(i, world.family).dropped(z)), None)
 
 
-def _come_or_gone(w: World) -> React:
+def _toggle_attachment(world: World) -> React:
     return lambda i, oracle: (
-        Reaction(BrokerNode(i, w.family).dropped(S1) if S1 in i.subscribers else i.joined_by(S1)),
+        Reaction(
+            BrokerNode(i, world.family).dropped(S1) if S1 in i.subscribers else i.joined_by(S1)
+        ),
         None,
     )
 
 
-def _opened(w: World, old: BrokerId | None) -> React:
-    assert w.acts.migrate is not None
-    migrate, new = w.acts.migrate, NEIGHBOURS[-1]
-    return lambda i, oracle: (migrate(i.linked(new), old, new, w.rules), None)
+def _open_link(world: World, old: BrokerId | None) -> React:
+    assert world.acts.migrate is not None
+    migrate, new = world.acts.migrate, NEIGHBOURS[-1]
+    return lambda i, oracle: (migrate(i.linked(new), old, new, world.rules), None)
 
 
-def _moved(w: World, old: BrokerId) -> React:
-    opened = _opened(w, old)
-    return lambda i, oracle: opened(cast(ArrowBroker, BrokerNode(i, w.family).dropped(old)), oracle)
+def _migrate(world: World, old: BrokerId) -> React:
+    opened = _open_link(world, old)
+    return lambda i, oracle: opened(
+        cast(ArrowBroker, BrokerNode(i, world.family).dropped(old)), oracle
+    )
 
 
-def _rerooted(w: World, z: BrokerId) -> React:
+def _reroot(world: World, z: BrokerId) -> React:
     """Return the reaction that treats reversing the existing link to `z` as a migration."""
-    migrate = w.acts.migrate
+    migrate = world.acts.migrate
     assert migrate is not None
-    return lambda i, oracle: (migrate(i, None, z, w.rules), None)
+    return lambda i, oracle: (migrate(i, None, z, world.rules), None)

@@ -1,12 +1,10 @@
-"""The algebra of filters, decided exactly by Z3: satisfiable, covers, overlaps, equivalent (the
-language of `roamcheck.spec.filters`).
+"""An exact Z3 decision procedure for satisfiability, covering, overlap and equivalence of filters.
 
-Only the order of an attribute's value among the constants matters, so a value is a rank: 2k is
-the k-th constant, 2k + 1 anything between it and the next.  Under order "values" a gap is left out
-that no value lies in (no string lies between "a" and "a\\0", no number between 2^60 and 2^60 + 1);
-under order "dense" there is always something between, which is what
-`roamcheck.spec.filters.satisfiable` assumes.  An event that is given under "values" has been judged
-by the filters themselves.
+Only the position of an attribute's value among the constants matters, so it is encoded as a rank:
+2k is the k-th constant, and 2k + 1 the gap after it. The order "values" excludes empty gaps, such
+as the one between 2^60 and 2^60 + 1, or between a string and the same string with NUL appended. The
+order "dense" treats every gap as non-empty, as `spec.filters.satisfiable` does. Under "values",
+each witness event is confirmed by evaluating the filters on it.
 """
 
 from __future__ import annotations
@@ -24,45 +22,46 @@ from roamcheck.checker.pubsub.solver import Undecided, new_solver
 from roamcheck.spec.filters import Attributes, Constraint, Filter, Value, matches, show
 
 Order = Literal["values", "dense"]
-LEAST, MOST = Fraction(-(2**63)), Fraction(2**63 - 1)  # of the integers
-LAST = 0x10FFFF  # code point
+INT_MIN, INT_MAX = Fraction(-(2**63)), Fraction(2**63 - 1)
+MAX_CODE_POINT = 0x10FFFF
 
 
 # ---- values between constants --------------------------------------------------------------------
 
 
-def after_prefix(text: str) -> str | None:
-    """The least string that is above all that begin with `text`; None if there is none.
+def prefix_upper_bound(text: str) -> str | None:
+    """Return the least string greater than all that start with `text`, if there is one.
 
-    Code points of surrogates are in no value.
+    Surrogate code points are skipped, because no value contains them.
     """
     for length in range(len(text), 0, -1):
         code = ord(text[length - 1])
-        if code < LAST:
+        if code < MAX_CODE_POINT:
             return text[: length - 1] + chr(0xE000 if code + 1 == 0xD800 else code + 1)
     return None
 
 
 def string_between(low: str, high: str | None) -> str | None:
-    """A string above `low` and below `high` (None: no bound); None if there is none."""
+    """Return a string strictly between `low` and `high` (None: unbounded), if there is one."""
     following = low + "\0"
     return following if high is None or following < high else None
 
 
 def number_between(low: Fraction | None, high: Fraction | None) -> int | float | None:
-    """A 64-bit integer or finite float above `low` and below `high`
-    (None: no bound); None if there is none.
+    """Return a 64-bit integer or finite float strictly between the bounds, if there is one.
+
+    A bound of None is infinite.
     """
-    whole = (
-        max(LEAST, Fraction(math.floor(low) + 1))
+    integer = (
+        max(INT_MIN, Fraction(math.floor(low) + 1))
         if low is not None
-        else LEAST
-        if high is None or high > LEAST
+        else INT_MIN
+        if high is None or high > INT_MIN
         else None
     )
-    if whole is not None and whole <= MOST and (high is None or whole < high):
-        return int(whole)
-    near = -math.inf if low is None else _float(low)
+    if integer is not None and integer <= INT_MAX and (high is None or integer < high):
+        return int(integer)
+    near = -math.inf if low is None else _floor_float(low)
     for candidate in (near, math.nextafter(near, math.inf)):
         if (
             math.isfinite(candidate)
@@ -75,8 +74,8 @@ def number_between(low: Fraction | None, high: Fraction | None) -> int | float |
     return None
 
 
-def _float(x: Fraction) -> float:
-    """The float nearest to x, or that one of the two next to it that is below."""
+def _floor_float(x: Fraction) -> float:
+    """Return the greatest float that is at most `x`."""
     near = float(x)
     return math.nextafter(near, -math.inf) if Fraction(near) > x else near
 
@@ -86,45 +85,43 @@ def _float(x: Fraction) -> float:
 
 @dataclass(frozen=True)
 class _Attribute:
-    """An attribute of an unknown event: is it there, of which kind, and
-    where among the constants of its kind.
-    """
+    """The Z3 variables for one attribute of a symbolic event."""
 
     name: str
-    there: Any
+    exists: Any
     kind: Any  # 0 bool, 1 number, 2 string
     truth: Any
     rank: Any
     numbers: tuple[Fraction, ...]
-    strings: tuple[str, ...]  # the first is ""; ends of prefixes are among them
+    strings: tuple[str, ...]  # includes "" and the upper bound of each prefix
     order: Order
 
-    def rules(self) -> Iterator[Any]:
-        """The rank is one that a value of its kind has."""
+    def domain_constraints(self) -> Iterator[Any]:
+        """Yield constraints that restrict the rank to values of the attribute's type."""
         yield z3.And(self.kind >= 0, self.kind <= 2)
         for kind, constants in ((1, self.numbers), (2, self.strings)):
             ranks = [
                 rank
                 for rank in range(-1, 2 * len(constants))
-                if rank % 2 == 0 or self.between(kind, rank) is not None
+                if rank % 2 == 0 or self.gap_value(kind, rank) is not None
             ]
             yield z3.Implies(self.kind == kind, z3.Or([self.rank == rank for rank in ranks]))
 
-    def between(self, kind: int, rank: int) -> Value | None:
-        """A value of an odd rank; None if there is none."""
-        at = rank // 2
+    def gap_value(self, kind: int, rank: int) -> Value | None:
+        """Return a value with this odd rank, or None if the gap is empty."""
+        index = rank // 2
         if kind == 2:
-            if at < 0:
+            if index < 0:
                 return None
-            high = self.strings[at + 1] if at + 1 < len(self.strings) else None
-            return string_between(self.strings[at], high) if self.order == "values" else ""
-        low = self.numbers[at] if at >= 0 else None
-        above = self.numbers[at + 1] if at + 1 < len(self.numbers) else None
+            high = self.strings[index + 1] if index + 1 < len(self.strings) else None
+            return string_between(self.strings[index], high) if self.order == "values" else ""
+        low = self.numbers[index] if index >= 0 else None
+        above = self.numbers[index + 1] if index + 1 < len(self.numbers) else None
         return number_between(low, above) if self.order == "values" else 0
 
     def value(self, model: Any) -> Value | None:
-        """What the model says it is; None where it is not there."""
-        if not z3.is_true(model.eval(self.there, model_completion=True)):
+        """Return the attribute's value in a Z3 model, or None if it is absent."""
+        if not z3.is_true(model.eval(self.exists, model_completion=True)):
             return None
         kind, rank = (
             model.eval(x, model_completion=True).as_long() for x in (self.kind, self.rank)
@@ -132,14 +129,14 @@ class _Attribute:
         if kind == 0:
             return bool(z3.is_true(model.eval(self.truth, model_completion=True)))
         if rank % 2:
-            return self.between(int(kind), int(rank))
+            return self.gap_value(int(kind), int(rank))
         if kind == 2:
             return self.strings[int(rank) // 2]
         number = self.numbers[int(rank) // 2]
         return int(number) if number.denominator == 1 and abs(number) < 2**63 else float(number)
 
     def equals(self, kind: str, constant: Value) -> Any:
-        """It is the constant."""
+        """Return the formula: the attribute equals `constant`."""
         if kind == "b":
             return z3.And(self.kind == 0, self.truth == bool(constant))
         return z3.And(self.kind == (1 if kind == "n" else 2), self.rank == self._rank(constant))
@@ -151,23 +148,23 @@ class _Attribute:
             else self.numbers.index(Fraction(constant))
         )
 
-    def meets(self, c: Constraint) -> Any:
-        """The constraint holds."""
+    def satisfies(self, c: Constraint) -> Any:
+        """Return the formula: the attribute satisfies the constraint."""
         if c.operator == "exists":
-            return self.there == bool(c.value)
+            return self.exists == bool(c.value)
         constants = list(c.constants())
         if c.operator == "in":
-            return z3.And(self.there, z3.Or([self.equals(k, v) for k, v in constants]))
+            return z3.And(self.exists, z3.Or([self.equals(k, v) for k, v in constants]))
         ((k, v),) = constants
         if c.operator in ("=", "!="):
             return z3.And(
-                self.there, self.equals(k, v) if c.operator == "=" else z3.Not(self.equals(k, v))
+                self.exists, self.equals(k, v) if c.operator == "=" else z3.Not(self.equals(k, v))
             )
         rank, kind = self._rank(v), self.kind == (1 if k == "n" else 2)
         if c.operator == "prefix":
-            end = after_prefix(str(v))
+            end = prefix_upper_bound(str(v))
             return z3.And(
-                self.there,
+                self.exists,
                 kind,
                 self.rank >= rank,
                 *([self.rank < self._rank(end)] if end is not None else []),
@@ -178,7 +175,7 @@ class _Attribute:
             ">": self.rank > rank,
             ">=": self.rank >= rank,
         }[c.operator]
-        return z3.And(self.there, kind, holds)
+        return z3.And(self.exists, kind, holds)
 
 
 def _attributes(filters: tuple[Filter, ...], order: Order) -> dict[str, _Attribute]:
@@ -188,13 +185,13 @@ def _attributes(filters: tuple[Filter, ...], order: Order) -> dict[str, _Attribu
     return {name: _attribute(name, cs, order) for name, cs in sorted(constraints.items())}
 
 
-def _attribute(name: str, cs: list[Constraint], order: Order) -> _Attribute:
-    constants = [constant for c in cs for constant in c.constants()]
+def _attribute(name: str, constraints: list[Constraint], order: Order) -> _Attribute:
+    constants = [constant for c in constraints for constant in c.constants()]
     strings = {"", *(str(v) for k, v in constants if k == "s")}
     strings |= {
         end
-        for c in cs
-        if c.operator == "prefix" and (end := after_prefix(str(c.value))) is not None
+        for c in constraints
+        if c.operator == "prefix" and (end := prefix_upper_bound(str(c.value))) is not None
     }
     numbers = {Fraction(cast(float, v)) for k, v in constants if k == "n"}
     return _Attribute(
@@ -212,116 +209,121 @@ def _attribute(name: str, cs: list[Constraint], order: Order) -> _Attribute:
 # ---- whole filters -------------------------------------------------------------------------------
 
 
-def event(
-    matching: tuple[Filter, ...], missing: tuple[Filter, ...] = (), order: Order = "values"
+def find_event(
+    matching: tuple[Filter, ...], excluded: tuple[Filter, ...] = (), order: Order = "values"
 ) -> Attributes | None:
-    """The attributes of an event that matches each of the first and none of the others; None if
-    there is none.
+    """Return an event that matches all of `matching` and none of `excluded`, if there is one.
 
-    Under order = dense some value may be wrong: only whether there is one counts.  Raises
-    Undecided.
+    With `order="dense"` only its existence is meaningful, not its values. Raises Undecided.
     """
-    attributes = _attributes((*matching, *missing), order)
+    attributes = _attributes((*matching, *excluded), order)
 
-    def says(f: Filter) -> Any:
-        return z3.And([attributes[c.attribute].meets(c) for c in f.constraints])
+    def encode(f: Filter) -> Any:
+        return z3.And([attributes[c.attribute].satisfies(c) for c in f.constraints])
 
     solver = new_solver()
     solver.add(
-        *(rule for a in attributes.values() for rule in a.rules()),
-        *map(says, matching),
-        *(z3.Not(says(f)) for f in missing),
+        *(rule for a in attributes.values() for rule in a.domain_constraints()),
+        *map(encode, matching),
+        *(z3.Not(encode(f)) for f in excluded),
     )
-    answer = solver.check()
-    if answer == z3.unknown:
+    result = solver.check()
+    if result == z3.symbol:
         raise Undecided(f"Z3 answers unknown: {solver.reason_unknown()}")
-    if answer == z3.unsat:
+    if result == z3.unsat:
         return None
     values = ((a.name, a.value(solver.model())) for a in attributes.values())
-    found: Attributes = tuple((name, value) for name, value in values if value is not None)
+    witness: Attributes = tuple((name, value) for name, value in values if value is not None)
     if order == "values" and not (
-        all(matches(f, found) for f in matching) and not any(matches(f, found) for f in missing)
+        all(matches(f, witness) for f in matching)
+        and not any(matches(f, witness) for f in excluded)
     ):
-        raise Undecided(f"the filters do not confirm the event {shown(found)} that Z3 gives")
-    return found
+        raise Undecided(
+            f"the filters do not confirm the event {format_event(witness)} that Z3 gives"
+        )
+    return witness
 
 
 def satisfiable(f: Filter, order: Order = "values") -> bool:
-    """Some event matches."""
-    return event((f,), (), order) is not None
+    """Return whether some event matches `f`."""
+    return find_event((f,), (), order) is not None
 
 
 def covers(f: Filter, g: Filter, order: Order = "values") -> bool:
-    """Every event that matches g matches f."""
-    return event((g,), (f,), order) is None
+    """Return whether every event that matches `g` also matches `f`."""
+    return find_event((g,), (f,), order) is None
 
 
 def overlaps(f: Filter, g: Filter, order: Order = "values") -> bool:
-    """Some event matches both."""
-    return event((f, g), (), order) is not None
+    """Return whether some event matches both filters."""
+    return find_event((f, g), (), order) is not None
 
 
 def equivalent(f: Filter, g: Filter, order: Order = "values") -> bool:
-    """The same events match."""
+    """Return whether both filters match the same events."""
     return covers(f, g, order) and covers(g, f, order)
 
 
-# ---- told ----------------------------------------------------------------------------------------
+# ---- reporting -----------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True)
 class Relation:
-    """How one filter lies to another, or to nothing, with an event
-    that shows it where there is one.
-    """
+    """The relation between two filters, or the unsatisfiability of one, with any witness event."""
 
-    one: str
-    says: str  # "equivalent", "covers", "overlaps", "disjoint", "unsatisfiable"
-    other: str
-    shows: Attributes | None
+    left: str
+    kind: str  # "equivalent", "covers", "overlaps", "disjoint", "unsatisfiable"
+    right: str
+    witness: Attributes | None
 
     def as_row(self) -> list[str]:
-        """A line of a table."""
-        return [self.one, self.says, self.other, "" if self.shows is None else shown(self.shows)]
+        """Return the cells of a table row."""
+        return [
+            self.left,
+            self.kind,
+            self.right,
+            "" if self.witness is None else format_event(self.witness),
+        ]
 
     def as_record(self) -> dict[str, Any]:
-        """An object of `--json`."""
+        """Return the `--json` record."""
         return {
-            "filter": self.one,
-            "relation": self.says,
-            "other": self.other or None,
-            "event": None if self.shows is None else dict(self.shows),
+            "filter": self.left,
+            "relation": self.kind,
+            "other": self.right or None,
+            "event": None if self.witness is None else dict(self.witness),
         }
 
 
 def relations(filters: Mapping[str, Filter]) -> Iterator[Relation]:
-    """Which cannot match, and of each pair of the others the closest relation that holds,
-    with an event that both match, or that one alone does.
+    """Yield the unsatisfiable filters, then the strongest relation for each pair of the rest.
+
+    The witness of "overlaps" matches both filters; that of "covers" matches only the wider one.
     """
-    alive = []
+    satisfiable_names = []
     for name, f in filters.items():
         if satisfiable(f):
-            alive.append(name)
+            satisfiable_names.append(name)
         else:
             yield Relation(name, "unsatisfiable", "", None)
-    for one, other in permutations(alive, 2):
-        f, g = filters[one], filters[other]
+    for left, right in permutations(satisfiable_names, 2):
+        f, g = filters[left], filters[right]
         if covers(f, g):
-            both = covers(g, f)
-            if not both or one < other:
+            is_mutual = covers(g, f)
+            if not is_mutual or left < right:
                 yield Relation(
-                    one,
-                    "equivalent" if both else "covers",
-                    other,
-                    None if both else event((f,), (g,)),
+                    left,
+                    "equivalent" if is_mutual else "covers",
+                    right,
+                    None if is_mutual else find_event((f,), (g,)),
                 )
-        elif one < other and not covers(g, f):
-            common = event((f, g))
-            yield Relation(one, "disjoint" if common is None else "overlaps", other, common)
+        elif left < right and not covers(g, f):
+            common = find_event((f, g))
+            yield Relation(left, "disjoint" if common is None else "overlaps", right, common)
 
 
-def shown(attributes: Attributes) -> str:
-    """An event as a table of TOML."""
+def format_event(attributes: Attributes) -> str:
+    """Format an event as a TOML inline table."""
     return (
         "{ " + ", ".join(f"{name} = {show(value)}" for name, value in attributes) + " }"
         if attributes

@@ -1,11 +1,9 @@
-"""Induction: from every local state and message of a universe, does every reaction preserve what is
-assumed of them?
+"""The inductive step: does every transition preserve a strengthened invariant?
 
-What is assumed is a property of the registry (its own predicate, asked here too) with what it
-takes besides, its strengthening.  A path of a reaction after which something fails is a
-counterexample to induction: it is made concrete and fired by definition before it counts.
-
-One file, since what is assumed, asked and confirmed is one argument.
+The induction hypothesis is a property's own predicate plus auxiliary invariants (`STRENGTHENING`).
+Each transition is executed symbolically from every local state of a universe. A path that breaks
+the hypothesis is a counterexample to induction. Before it is reported, it is made concrete and
+confirmed with the reference semantics.
 """
 
 from __future__ import annotations
@@ -38,15 +36,15 @@ from roamcheck.spec.state import Broker, Subscriber
 from roamcheck.spec.violation import Violation
 
 from .symbolic import Infeasible, Oracle, concrete, paths
-from .universe import Frame, Local, Places, Universe
+from .universe import LocalStep, SlotMap, StepInput, Universe
 
-WELL_FORMED, ONE_NEXT_HOP, BOUND, MONOTONE = (
+WELL_FORMED, ONE_NEXT_HOP, TIMESTAMP_BOUND, MONOTONE = (
     "well-formed",
     "one-next-hop",
     "timestamp-bound",
     "timestamps-never-go-back",
 )
-LOCAL = (WELL_FORMED, ONE_NEXT_HOP, BOUND, MONOTONE)
+LOCAL_PROPERTIES = (WELL_FORMED, ONE_NEXT_HOP, TIMESTAMP_BOUND, MONOTONE)
 RAISED = "the step ends"
 
 STRENGTHENING: Mapping[str, tuple[str, ...]] = {
@@ -62,7 +60,7 @@ STRENGTHENING: Mapping[str, tuple[str, ...]] = {
         "a subscriber wants filters that exist and is, or was last, at a broker that exists",
     ),
     ONE_NEXT_HOP: ("well-formed",),
-    BOUND: (
+    TIMESTAMP_BOUND: (
         "well-formed",
         (
             "every SUB, UNS, MIG, BMIG, BQUERY and BSUB under way carries of s a t that is at most"
@@ -73,32 +71,32 @@ STRENGTHENING: Mapping[str, tuple[str, ...]] = {
     ),
     MONOTONE: ("well-formed",),
 }
-ASSUMED = (
+LINK_ASSUMPTION = (
     "what a message comes from is an interface that is up: the channels of a link are emptied when"
     " it falls"
 )
 
-Finding = tuple[str, Violation]  # the property that fails, or whose strengthening does
+PropertyViolation = tuple[str, Violation]  # also for a violation of the property's strengthening
 
 
 @dataclass(frozen=True)
-class Change:
-    """What a reaction did: values by slot before and after, and what it sent."""
+class StepEffect:
+    """The slot values before and after a step, and the messages that it sent."""
 
-    places: Places
+    slot_map: SlotMap
     step: Step
     before: Mapping[Slot, Any]
     after: StepContext
 
 
 @dataclass(frozen=True)
-class Counterexample:
-    """A concrete reaction, from a local state that meets what is assumed to one that does not."""
+class StepCounterexample:
+    """A counterexample to induction: a concrete step that breaks the induction hypothesis."""
 
     property: str
-    own: bool  # the property itself fails, not what strengthens it
+    violates_property: bool  # False if only its strengthening is violated
     reaction: str
-    breach: Violation
+    violation: Violation
     model: Model
     step: Step
     assumptions: Mapping[str, str]
@@ -109,73 +107,73 @@ class Counterexample:
 
 
 @dataclass(frozen=True)
-class Unkept:
-    """A reaction that does not keep a property of links, told: a broker
-    and one of its links before, and after.
-    """
+class LinkCounterexample:
+    """A counterexample to induction for an invariant of two adjacent brokers, as lines of text."""
 
     property: str
-    own: bool
+    violates_property: bool
     reaction: str
-    breach: Violation
+    violation: Violation
     lines: tuple[str, ...]
 
 
 @dataclass
-class Induction:
-    """What came of one universe."""
+class InductionResult:
+    """The path counts and counterexamples of the inductive step over one universe."""
 
     paths: dict[str, int] = field(default_factory=dict)  # by reaction
     # by property, reaction and conjunct
-    counterexamples: dict[tuple[str, str, str], Counterexample | Unkept] = field(
+    counterexamples: dict[tuple[str, str, str], StepCounterexample | LinkCounterexample] = field(
         default_factory=dict
     )
     queries: int = 0
 
 
-# ---- what is assumed and asked -------------------------------------------------------------------
+# ---- the induction hypothesis --------------------------------------------------------------------
 
 
-def judged(change: Change, wanted: Sequence[str]) -> Iterator[Finding]:
-    """Everything wanted that fails after the change, given that it held before.
+def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[PropertyViolation]:
+    """Yield the violations of `properties` after a step, assuming that they held before it.
 
-    The same code judges unknown and plain integers.
+    Works on both symbolic and concrete integers.
     """
-    w, universe, slots, back = (
-        change.places.world,
-        change.places.existing,
-        change.places.ways,
-        change.places.returned,
+    world, universe, channels, return_slots = (
+        effect.slot_map.world,
+        effect.slot_map.existing,
+        effect.slot_map.channels,
+        effect.slot_map.returned,
     )
-    for b, slot in w.broker.items():
-        if slot in change.after:
-            yield from judged_broker(
-                change,
-                change.before[slot],
-                change.after[slot],
+    for b, slot in world.broker.items():
+        if slot in effect.after:
+            yield from broker_violations(
+                effect,
+                effect.before[slot],
+                effect.after[slot],
                 universe,
-                wanted,
-                volatile(change.step, b),
+                properties,
+                is_volatile_crash(effect.step, b),
             )
-    for slot in w.subscriber.values():
-        if slot in change.after:
-            yield from judged_subscriber(change.before[slot], change.after[slot], universe, wanted)
+    for slot in world.subscriber.values():
+        if slot in effect.after:
+            yield from subscriber_violations(
+                effect.before[slot], effect.after[slot], universe, properties
+            )
     clocks = {
-        s: change.after.get(slot, change.before[slot]).sent for s, slot in w.subscriber.items()
+        s: effect.after.get(slot, effect.before[slot]).sent for s, slot in world.subscriber.items()
     }
-    for slot, words in change.after.sent.items():
-        for m in words if slot in slots or slot in back else ():
-            if WELL_FORMED in wanted and (
-                found := p.well_formed_channel((m,), universe, w.rules)
-                or misplaced(m, slots.get(slot), w)
+    for slot, messages in effect.after.sent.items():
+        for m in messages if slot in channels or slot in return_slots else ():
+            if WELL_FORMED in properties and (
+                violation := p.well_formed_channel((m,), universe, world.rules)
+                or misrouted_message(m, channels.get(slot), world)
             ):
-                yield WELL_FORMED, found
-            if BOUND in wanted and (found := beyond(m, clocks)):
-                yield BOUND, found
+                yield WELL_FORMED, violation
+            if TIMESTAMP_BOUND in properties and (violation := message_bound_violation(m, clocks)):
+                yield TIMESTAMP_BOUND, violation
 
 
-def volatile(step: Step, b: str) -> bool:
-    """The step empties broker b."""
+def is_volatile_crash(step: Step, b: str) -> bool:
+    """Return whether the step erases the state of broker `b`."""
     return (
         step.action == "crash"
         and dict(step.arguments)["state"] == "volatile"
@@ -183,53 +181,58 @@ def volatile(step: Step, b: str) -> bool:
     )
 
 
-def judged_broker(
-    change: Change, i: Broker, j: Broker, universe: p.Universe, wanted: Sequence[str], emptied: bool
-) -> Iterator[Finding]:
-    """A broker before and after; a field that is the very one of
-    before keeps what was assumed of it.
-    """
-    same = {
+def broker_violations(
+    effect: StepEffect,
+    before: Broker,
+    after: Broker,
+    universe: p.Universe,
+    properties: Sequence[str],
+    was_erased: bool,
+) -> Iterator[PropertyViolation]:
+    """Yield the violations in a broker's new state, skipping fields that the step left alone."""
+    unchanged = {
         name: ()
         for name in ("routing", "timestamps", "queues")
-        if getattr(j, name) is getattr(i, name)
+        if getattr(after, name) is getattr(before, name)
     }
-    changed = replace(j, **cast(Any, same))
-    w = change.places.world
-    if WELL_FORMED in wanted and (found := p.well_formed_broker(changed, universe, w.rules)):
-        yield WELL_FORMED, found
-    if (
-        ONE_NEXT_HOP in wanted
-        and "routing" not in same
-        and p.one_next_hop(i) is None
-        and (found := p.one_next_hop(j))
+    changed = replace(after, **cast(Any, unchanged))
+    world = effect.slot_map.world
+    if WELL_FORMED in properties and (
+        violation := p.well_formed_broker(changed, universe, world.rules)
     ):
-        yield ONE_NEXT_HOP, found
-    for s, slot in w.subscriber.items() if "timestamps" not in same else ():
-        if BOUND in wanted:
-            clock = change.after.get(slot, change.before[slot])
-            if found := p.timestamp_bound(changed, clock):
-                yield BOUND, found
-        if MONOTONE in wanted and not emptied and j.stamp(s).t < i.stamp(s).t:
-            what = (
-                ("broker", str(i.me)),
+        yield WELL_FORMED, violation
+    if (
+        ONE_NEXT_HOP in properties
+        and "routing" not in unchanged
+        and p.one_next_hop(before) is None
+        and (violation := p.one_next_hop(after))
+    ):
+        yield ONE_NEXT_HOP, violation
+    for s, slot in world.subscriber.items() if "timestamps" not in unchanged else ():
+        if TIMESTAMP_BOUND in properties:
+            clock = effect.after.get(slot, effect.before[slot])
+            if violation := p.timestamp_bound(changed, clock):
+                yield TIMESTAMP_BOUND, violation
+        if MONOTONE in properties and not was_erased and after.stamp(s).t < before.stamp(s).t:
+            details = (
+                ("broker", str(before.me)),
                 ("subscriber", str(s)),
-                ("T_i(s).t", f"{i.stamp(s).t} → {j.stamp(s).t}"),
+                ("T_i(s).t", f"{before.stamp(s).t} → {after.stamp(s).t}"),
             )
-            yield MONOTONE, Violation("T_i(s).t never goes back", what)
+            yield MONOTONE, Violation("T_i(s).t never goes back", details)
 
 
-def judged_subscriber(
-    s: Subscriber, after: Subscriber, universe: p.Universe, wanted: Sequence[str]
-) -> Iterator[Finding]:
-    """A subscriber before and after."""
-    if WELL_FORMED in wanted:
-        if after.wants is not s.wants and not universe.filters.issuperset(after.wants):
+def subscriber_violations(
+    before: Subscriber, after: Subscriber, universe: p.Universe, properties: Sequence[str]
+) -> Iterator[PropertyViolation]:
+    """Yield the violations in a subscriber's new state."""
+    if WELL_FORMED in properties:
+        if after.wants is not before.wants and not universe.filters.issuperset(after.wants):
             yield (
                 WELL_FORMED,
                 Violation(
                     "a subscriber wants filters that exist",
-                    (("subscriber", s.me), ("wants", ", ".join(after.wants))),
+                    (("subscriber", before.me), ("wants", ", ".join(after.wants))),
                 ),
             )
         if after.broker is not None and after.broker not in universe.brokers:
@@ -237,60 +240,63 @@ def judged_subscriber(
                 WELL_FORMED,
                 Violation(
                     "a subscriber is at a broker that exists",
-                    (("subscriber", s.me), ("broker", after.broker)),
+                    (("subscriber", before.me), ("broker", after.broker)),
                 ),
             )
-    if BOUND in wanted and after.sent < s.sent:
+    if TIMESTAMP_BOUND in properties and after.sent < before.sent:
         yield (
-            BOUND,
+            TIMESTAMP_BOUND,
             Violation(
                 "what s has sent never goes back",
-                (("subscriber", s.me), ("sent", f"{s.sent} → {after.sent}")),
+                (("subscriber", before.me), ("sent", f"{before.sent} → {after.sent}")),
             ),
         )
 
 
-def misplaced(m: Message, way: Channel | None, w: World) -> Violation | None:
-    """Strengthening of well-formed: who sends what to whom; `way` is None for what comes back."""
-    if way is None:
-        fits = isinstance(m, Pub | Rep)
-    elif way[0] in w.publisher:
-        fits = isinstance(m, Pub) and not m.sent_for
-    elif way[0] in w.subscriber:
-        fits = isinstance(m, Sub | Uns | Mig) and (
-            m.subscriber == way[0] or not w.rules.names_subscribers
+def misrouted_message(m: Message, channel: Channel | None, world: World) -> Violation | None:
+    """Check that a message is allowed on its channel, which strengthens `well-formed`.
+
+    `channel` is None for a message that is returned to its sender.
+    """
+    if channel is None:
+        is_allowed = isinstance(m, Pub | Rep)
+    elif channel[0] in world.publisher:
+        is_allowed = isinstance(m, Pub) and not m.sent_for
+    elif channel[0] in world.subscriber:
+        is_allowed = isinstance(m, Sub | Uns | Mig) and (
+            m.subscriber == channel[0] or not world.rules.names_subscribers
         )
-    elif way[1] in w.subscriber:
-        fits = isinstance(m, Pub | Rep | Filters)
+    elif channel[1] in world.subscriber:
+        is_allowed = isinstance(m, Pub | Rep | Filters)
     else:
-        fits = type(m) in w.protocol.handlers
-    if fits:
+        is_allowed = type(m) in world.protocol.handlers
+    if is_allowed:
         return None
-    u, v = way if way is not None else ("a link", "the sender")
+    u, v = channel if channel is not None else ("a link", "the sender")
     return Violation(
         "messages go where they belong", (("from", u), ("to", v), ("message", kind(m)))
     )
 
 
-def beyond(m: Message, clocks: Mapping[SubscriberId, Any]) -> Violation | None:
-    """Strengthening of timestamp-bound: what a message carries."""
-    for s, t, h, least in carried(m):
+def message_bound_violation(m: Message, clocks: Mapping[SubscriberId, Any]) -> Violation | None:
+    """Check a message's timestamps and hop counts, which strengthens `timestamp-bound`."""
+    for s, t, h, min_hops in message_timestamps(m):
         if t > clocks[s]:
             return Violation(
                 "a message under way is no newer than what s has sent",
                 (("subscriber", s), ("t", str(t)), ("sent", str(clocks[s]))),
             )
-        if h < least:
+        if h < min_hops:
             return Violation(
-                f"a hop count under way is at least {least}", (("subscriber", s), ("h", str(h)))
+                f"a hop count under way is at least {min_hops}", (("subscriber", s), ("h", str(h)))
             )
     if isinstance(m, Bmig | Bsub) and m.h < 0:
         return Violation("a hop count under way is at least 0", (("h", str(m.h)),))
     return None
 
 
-def carried(m: Message) -> Iterator[tuple[SubscriberId, Any, Any, int]]:
-    """(s, t, h) and the least that h may be, for every timestamp in the message."""
+def message_timestamps(m: Message) -> Iterator[tuple[SubscriberId, Any, Any, int]]:
+    """Yield (subscriber, t, h, minimum h) for every timestamp in the message."""
     match m:
         case Sub(_, s, t, h) | Uns(_, s, t, h) | Mig(s, _, t, h) | Bquery(s, t, h):
             yield s, t, h, 0
@@ -306,66 +312,72 @@ def carried(m: Message) -> Iterator[tuple[SubscriberId, Any, Any, int]]:
 
 def induct(
     universe: Universe,
-    wanted: Sequence[str],
+    properties: Sequence[str],
     oracle: Oracle | None = None,
     observe: Callable[[int], None] = lambda paths: None,
-    found: Induction | None = None,
-) -> Induction:
-    """Every path of every reaction, added to `found` one by one.
+    result: InductionResult | None = None,
+) -> InductionResult:
+    """Check every symbolic path of every transition in the universe. Raises Undecided.
 
-    An oracle that has served before remembers what it was told.  Raises Undecided.
+    `result` is updated in place, so it survives a timeout. A reused oracle keeps its query cache.
     """
-    found, oracle = found if found is not None else Induction(), oracle or Oracle()
-    before = oracle.queries
-    for local in universe.locals:
+    result, oracle = result if result is not None else InductionResult(), oracle or Oracle()
+    queries_before = oracle.queries
+    for local in universe.local_steps:
         overlays = universe.overlays_for(local.step)
 
         def run(
-            oracle: Oracle, local: Local = local, overlays: Sequence[Any] = overlays
-        ) -> tuple[Frame, list[Finding]] | None:
-            return reaction(universe, local, oracle, overlays, wanted)
+            oracle: Oracle, local: LocalStep = local, overlays: Sequence[Any] = overlays
+        ) -> tuple[StepInput, list[PropertyViolation]] | None:
+            return execute_step(universe, local, oracle, overlays, properties)
 
-        for answer in paths(run, oracle) if overlays else ():
-            if answer is None:
+        for outcome in paths(run, oracle) if overlays else ():
+            if outcome is None:
                 continue
-            frame, findings = answer
-            name = label(local.step, frame.head, universe.world)
-            found.paths[name] = found.paths.get(name, 0) + 1
-            for failed, breach in findings:
-                if (failed, name, breach.conjunct) not in found.counterexamples:
-                    found.counterexamples[failed, name, breach.conjunct] = confirmed(
-                        universe, frame, oracle, failed, breach, name, wanted
+            frame, violations = outcome
+            name = transition_label(local.step, frame.head, universe.world)
+            result.paths[name] = result.paths.get(name, 0) + 1
+            for failed, violation in violations:
+                if (failed, name, violation.conjunct) not in result.counterexamples:
+                    result.counterexamples[failed, name, violation.conjunct] = (
+                        confirm_counterexample(
+                            universe, frame, oracle, failed, violation, name, properties
+                        )
                     )
-            if sum(found.paths.values()) % 500 == 0:
-                observe(sum(found.paths.values()))
-    found.queries = oracle.queries - before
-    return found
+            if sum(result.paths.values()) % 500 == 0:
+                observe(sum(result.paths.values()))
+    result.queries = oracle.queries - queries_before
+    return result
 
 
-def reaction(
-    universe: Universe, local: Local, oracle: Oracle, overlays: Sequence[Any], wanted: Sequence[str]
-) -> tuple[Frame, list[Finding]] | None:
-    """One run of a step, and what fails after it; None where the step cannot fire."""
-    frame = universe.frame(local, oracle, overlays)
+def execute_step(
+    universe: Universe,
+    local: LocalStep,
+    oracle: Oracle,
+    overlays: Sequence[Any],
+    properties: Sequence[str],
+) -> tuple[StepInput, list[PropertyViolation]] | None:
+    """Execute one symbolic path of a step; return its input and violations, or None if disabled."""
+    frame = universe.step_input(local, oracle, overlays)
     if frame is None:
         return None
     try:
-        at = StepContext(((slot, frame.values[slot]) for slot in frame.reads), frame.head)
-        refused = local.step.act(at)
+        context = StepContext(((slot, frame.values[slot]) for slot in frame.reads), frame.head)
+        disabled = local.step.act(context)
     except (Infeasible, Undecided):
         raise
-    except Exception as error:  # of the transition function
+    except Exception as error:  # raised by the handler under proof
         return frame, [
-            (name, Violation(RAISED, (("raised", type(error).__name__),))) for name in wanted
+            (name, Violation(RAISED, (("raised", type(error).__name__),))) for name in properties
         ]
-    if refused is not None:
+    if disabled is not None:
         return None
-    change = Change(universe.places, local.step, frame.values, at)
-    return frame, list(judged(change, wanted))
+    effect = StepEffect(universe.slot_map, local.step, frame.values, context)
+    return frame, list(step_violations(effect, properties))
 
 
-def label(step: Step, head: Any, w: World) -> str:
-    """What kind of reaction it is: "SUB from a broker", "detach", "crash volatile"."""
+def transition_label(step: Step, head: Any, world: World) -> str:
+    """Name the kind of transition, such as "SUB from a broker" or "crash volatile"."""
     arguments = dict(step.arguments)
     if head is None:
         client = (
@@ -374,30 +386,30 @@ def label(step: Step, head: Any, w: World) -> str:
         return " ".join(filter(None, (step.action, arguments.get("state", client))))
     if step.action != "deliver":
         return f"{step.action} {kind(head)}"
-    if arguments["to"] in w.subscriber:
+    if arguments["to"] in world.subscriber:
         return f"{kind(head)} to a subscriber"
     sender = (
         "its subscriber"
-        if arguments["from"] in w.subscriber
+        if arguments["from"] in world.subscriber
         else "its publisher"
-        if arguments["from"] in w.publisher
+        if arguments["from"] in world.publisher
         else "a broker"
     )
     return f"{kind(head)} from {sender}"
 
 
-def confirmed(
+def confirm_counterexample(
     universe: Universe,
-    frame: Frame,
+    frame: StepInput,
     oracle: Oracle,
     failed: str,
-    breach: Violation,
+    violation: Violation,
     name: str,
-    wanted: Sequence[str],
-) -> Counterexample:
-    """The path with plain integers, fired by definition, and judged again.
+    properties: Sequence[str],
+) -> StepCounterexample:
+    """Replay the current symbolic path on concrete integers with the reference semantics.
 
-    Raises Undecided if it does not come out the same.
+    Raises Undecided if the violation is not reproduced.
     """
     solution = oracle.solution()
     values = {slot: concrete(value, solution) for slot, value in frame.values.items()}
@@ -405,56 +417,56 @@ def confirmed(
     if frame.takes is not None:
         values[frame.takes] = (head,)
     before = universe.state(values)
-    if breach.conjunct == RAISED:
-        return Counterexample(
+    if violation.conjunct == RAISED:
+        return StepCounterexample(
             failed,
             True,
             name,
-            breach,
+            violation,
             model,
             step,
             universe.assumptions,
-            touched(frame),
+            touched_slots(frame),
             head,
             before,
             before,
         )
     after = fire(model, step, before)
-    at = StepContext(((slot, before[slot]) for slot in frame.reads), head)
-    if isinstance(after, Disabled) or step.act(at) is not None:
+    context = StepContext(((slot, before[slot]) for slot in frame.reads), head)
+    if isinstance(after, Disabled) or step.act(context) is not None:
         raise Undecided(f"{step}: a counterexample to induction cannot be fired")
-    change = Change(universe.places, step, dict(enumerate(before)), at)
-    again = next(
+    effect = StepEffect(universe.slot_map, step, dict(enumerate(before)), context)
+    reproduced = next(
         (
-            found
-            for prop, found in judged(change, wanted)
-            if (prop, found.conjunct) == (failed, breach.conjunct)
+            candidate
+            for prop, candidate in step_violations(effect, properties)
+            if (prop, candidate.conjunct) == (failed, violation.conjunct)
         ),
         None,
     )
-    if again is None:
+    if reproduced is None:
         raise Undecided(
-            f"{step}: a counterexample to induction does not fail when it is fired: {breach}"
+            f"{step}: a counterexample to induction does not fail when it is fired: {violation}"
         )
-    own = failed == MONOTONE or any(
-        ask.check(tuple(after[slot] for slot in ask.reads)) == again
-        for ask in predicates(universe.world, failed)
+    violates_property = failed == MONOTONE or any(
+        predicate.check(tuple(after[slot] for slot in predicate.reads)) == reproduced
+        for predicate in predicates(universe.world, failed)
     )
-    return Counterexample(
+    return StepCounterexample(
         failed,
-        own,
+        violates_property,
         name,
-        again,
+        reproduced,
         model,
         step,
         universe.assumptions,
-        touched(frame),
+        touched_slots(frame),
         head,
         before,
         after,
     )
 
 
-def touched(frame: Frame) -> tuple[Slot, ...]:
-    """The slots that a step takes or reads."""
+def touched_slots(frame: StepInput) -> tuple[Slot, ...]:
+    """Return the slots that a step reads or consumes from."""
     return tuple(dict.fromkeys((*([frame.takes] if frame.takes is not None else []), *frame.reads)))

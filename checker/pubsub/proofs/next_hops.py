@@ -1,8 +1,9 @@
-"""Property no-hop-cycle for any number of brokers, changes of who hears whom, and losses.
+"""Inductive proof of `no-hop-cycle` for any number of brokers, topology changes and losses.
 
-Between a broker and its next hop something is kept that is an order, so that next hops cannot lead
-round.  The real functions of `spec/heartbeats.py` run on one broker, beside one that follows it or
-that it follows; rounds are unknown integers, and of the leaders only their order counts.
+The proof is a ranking argument: a strict order holds between each broker and its next hop, so next
+hops cannot form a cycle. The handlers of `spec/heartbeats.py` run symbolically on one broker
+together with its parent or a child. Rounds are symbolic integers, and only the relative priority of
+leaders matters.
 """
 
 from __future__ import annotations
@@ -17,159 +18,187 @@ from roamcheck.spec.messages import BrokerId
 from roamcheck.spec.readings import Readings
 from roamcheck.spec.violation import Violation
 
-from .induction import Induction, Unkept
+from .induction import InductionResult, LinkCounterexample
 from .symbolic import Oracle, concrete, paths
 
 NO_HOP_CYCLE = "no-hop-cycle"
-ORDER = (
+RANK_ORDER = (
     "a next hop that follows knows a newer round; or as new a one, of a better leader; or the same,"
     " and knew it first"
 )
-LEADS = "of this period's rounds a next hop that leads has sent one, as good as its follower's"
-SENT = "who has sent a heartbeat in this period knows it, or a better one"
-HEARD = "who follows has heard of its leader once in all periods but those that it has missed"
-STRENGTHENING = (ORDER, LEADS, SENT, HEARD)
-SAYS = (
+LEADER_IS_CURRENT = (
+    "of this period's rounds a next hop that leads has sent one, as good as its follower's"
+)
+SENDER_IS_CURRENT = "who has sent a heartbeat in this period knows it, or a better one"
+ROUNDS_ADD_UP = (
+    "who follows has heard of its leader once in all periods but those that it has missed"
+)
+STRENGTHENING = (RANK_ORDER, LEADER_IS_CURRENT, SENDER_IS_CURRENT, ROUNDS_ADD_UP)
+SCOPE = (
     "any number of brokers that hear each other or do not, and any number of rounds to be missed",
     "heartbeats are lost, or heard in the period in which they were sent",
 )
-EXCEPTED = (
+EXCLUSIONS = (
     "heartbeats that come late, and of brokers that crash and forget: both lead to rings"
     " (late-heartbeat, forgetful-broker)"
 )
-NAMES = tuple(map(BrokerId, ("b1", "b2", "b3")))  # no more than three leaders are ever compared
+LEADER_NAMES = tuple(
+    map(BrokerId, ("b1", "b2", "b3"))
+)  # no more than three leaders are ever compared
 ME, OTHER = BrokerId("b8"), BrokerId("b9")
 
 
-class Known(NamedTuple):
-    """A broker, and when it took its last heartbeat: a ghost that only grows."""
+class TimedMember(NamedTuple):
+    """A broker with a monotonic ghost variable: the time when it last accepted a heartbeat."""
 
     member: Member
-    when: Any
+    accepted_at: Any
 
 
-def no_worse(one: BrokerId, other: BrokerId) -> bool:
-    """The one leads rather than the other, or is the same."""
-    return priority(one) <= priority(other)
+def outranks_or_equals(leader: BrokerId, other: BrokerId) -> bool:
+    """Return whether `leader` is `other` or wins an election against it."""
+    return priority(leader) <= priority(other)
 
 
-def wrong(i: Known, now: Any) -> str | None:
-    """What is not so of a broker by itself."""
-    of = i.member
-    fits = of.newest <= now if of.hop is None else of.newest + of.missed == now
-    return None if fits else HEARD
+def round_violation(timed: TimedMember, now: Any) -> str | None:
+    """Return the violated conjunct if a broker's round counters disagree with `now`."""
+    member = timed.member
+    is_consistent = (
+        member.newest <= now if member.hop is None else member.newest + member.missed == now
+    )
+    return None if is_consistent else ROUNDS_ADD_UP
 
 
-def out_of_order(i: Known, hop: Known, now: Any) -> str | None:
-    """What is not so of a broker and its next hop."""
-    mine, its = i.member, hop.member
-    if its.hop is None:
-        fresh = its.newest == now and no_worse(its.leader, mine.leader)
-        return None if mine.newest < now or fresh else LEADS
-    if its.newest > mine.newest:
+def rank_violation(follower: TimedMember, hop: TimedMember, now: Any) -> str | None:
+    """Return the violated conjunct if a broker's next hop does not rank above it."""
+    child, parent = follower.member, hop.member
+    if parent.hop is None:
+        fresh = parent.newest == now and outranks_or_equals(parent.leader, child.leader)
+        return None if child.newest < now or fresh else LEADER_IS_CURRENT
+    if parent.newest > child.newest:
         return None
-    if its.newest < mine.newest or not no_worse(its.leader, mine.leader):
-        return ORDER
-    return None if its.leader != mine.leader or hop.when < i.when else ORDER
+    if parent.newest < child.newest or not outranks_or_equals(parent.leader, child.leader):
+        return RANK_ORDER
+    return (
+        None
+        if parent.leader != child.leader or hop.accepted_at < follower.accepted_at
+        else RANK_ORDER
+    )
 
 
-def has_sent(i: Known, beat: Heartbeat, now: Any) -> str | None:
-    """What is not so of a broker whose heartbeat is in the air."""
-    knows = i.member.newest == now and no_worse(i.member.leader, beat.leader)
-    return None if knows and beat.round == now else SENT
+def sender_violation(sender: TimedMember, beat: Heartbeat, now: Any) -> str | None:
+    """Return the violated conjunct if an in-flight heartbeat is ahead of its sender or stale."""
+    knows = sender.member.newest == now and outranks_or_equals(sender.member.leader, beat.leader)
+    return None if knows and beat.round == now else SENDER_IS_CURRENT
 
 
-# ---- the reactions -------------------------------------------------------------------------------
+# ---- transitions ---------------------------------------------------------------------------------
 
-HEARS = "a broker hears a heartbeat"
-BEGINS = "a leader begins a round"
-STANDS = "a broker that has missed too many rounds leads"
-PERIOD = "the next period begins"
-# beside the broker that reacts: whom it hears, one that follows it, or one that has yet to hear it
-SENDER, FOLLOWER, HEARER = "its sender", "a follower", "a hearer"
+RECEIVE_HEARTBEAT = "a broker hears a heartbeat"
+START_ROUND = "a leader begins a round"
+BECOME_LEADER = "a broker that has missed too many rounds leads"
+NEXT_PERIOD = "the next period begins"
+# The role of the second broker: it sent the heartbeat, follows the acting broker, or has yet to
+# receive that broker's heartbeat.
+SENDER, FOLLOWER, RECEIVER = "its sender", "a follower", "a hearer"
 CASES = (
-    (HEARS, SENDER),
-    *((reaction, FOLLOWER) for reaction in (HEARS, BEGINS, STANDS, PERIOD)),
-    *((reaction, HEARER) for reaction in (HEARS, BEGINS, STANDS)),
+    (RECEIVE_HEARTBEAT, SENDER),
+    *(
+        (reaction, FOLLOWER)
+        for reaction in (RECEIVE_HEARTBEAT, START_ROUND, BECOME_LEADER, NEXT_PERIOD)
+    ),
+    *((reaction, RECEIVER) for reaction in (RECEIVE_HEARTBEAT, START_ROUND, BECOME_LEADER)),
 )
 
 
 def induct(
-    readings: Readings, oracle: Oracle, observe: Callable[[int], None], found: Induction
+    readings: Readings, oracle: Oracle, observe: Callable[[int], None], result: InductionResult
 ) -> None:
-    """Add to `found` the paths of each reaction, and the first that keeps something not.  Raises
-    Undecided.
-    """
-    for reaction, beside in CASES:
-        for told, breach in paths(partial(run, reaction, beside, readings), oracle):
-            found.paths[reaction] = found.paths.get(reaction, 0) + 1
-            if breach is not None and (NO_HOP_CYCLE, reaction, breach) not in found.counterexamples:
+    """Add each transition's path count and first counterexamples to `result`. Raises Undecided."""
+    for reaction, other_role in CASES:
+        for details, conjunct in paths(
+            partial(check_transition, reaction, other_role, readings), oracle
+        ):
+            result.paths[reaction] = result.paths.get(reaction, 0) + 1
+            if (
+                conjunct is not None
+                and (NO_HOP_CYCLE, reaction, conjunct) not in result.counterexamples
+            ):
                 solution = oracle.solution()
-                lines = tuple(f"{what:<8}{concrete(value, solution)}" for what, value in told)
-                found.counterexamples[NO_HOP_CYCLE, reaction, breach] = Unkept(
+                lines = tuple(f"{label:<8}{concrete(value, solution)}" for label, value in details)
+                result.counterexamples[NO_HOP_CYCLE, reaction, conjunct] = LinkCounterexample(
                     NO_HOP_CYCLE,
-                    breach == ORDER,
+                    conjunct == RANK_ORDER,
                     reaction,
-                    Violation(breach, (("beside", beside),)),
-                    (*lines, f"fails   {breach}"),
+                    Violation(conjunct, (("beside", other_role),)),
+                    (*lines, f"fails   {conjunct}"),
                 )
-        observe(sum(found.paths.values()))
+        observe(sum(result.paths.values()))
 
 
-def run(
-    reaction: str, beside: str, readings: Readings, oracle: Oracle
+def check_transition(
+    reaction: str, other_role: str, readings: Readings, oracle: Oracle
 ) -> tuple[list[tuple[str, Any]], str | None]:
-    """What there is and what comes of it, and what is not so then; only where all was so before."""
-    now, misses = cast(int, oracle.unknown("now")), cast(int, oracle.unknown("misses"))
-    oracle.at_most(1, misses)
-    me, other = broker(oracle, ME, OTHER), broker(oracle, OTHER, ME)
-    told: list[tuple[str, Any]] = [("now", now), ("misses", misses), ("before", me.member)]
-    sent = Heartbeat(oracle.pick(NAMES), now) if beside == HEARER else None  # and not heard yet
-    if beside != HEARER:
-        told.append((beside, other.member))
-        oracle.assume(wrong(other, now) is None)
-    if beside == FOLLOWER:
-        oracle.assume(other.member.hop == ME and out_of_order(other, me, now) is None)
-    oracle.assume(wrong(me, now) is None and (sent is None or has_sent(me, sent, now) is None))
-    i, then, sends = me.member, me, sent
-    if reaction == HEARS:
-        beat = Heartbeat(oracle.pick(NAMES), now)
-        told.append(("hears", beat))
-        oracle.assume(beside != SENDER or has_sent(other, beat, now) is None)
-        oracle.assume(i.takes(beat, now, misses, readings))
-        then, sends = Known(i.follows(beat, OTHER), oracle.unknown("later")), sent or beat
-        oracle.at_most(me.when + 1, then.when)
-        oracle.at_most(other.when + 1, then.when)
-    elif reaction == BEGINS:
-        oracle.assume(i.hop is None and i.newest < now)
-        then, sends = me._replace(member=i.begins(now)), sent or Heartbeat(i.leader, now)
-    elif reaction == STANDS:
-        oracle.assume(i.hop is not None and i.missed > misses)
-        then = me._replace(member=i.stands(now))
-    else:
-        me, other = (misses_one(known, now, misses, oracle) for known in (me, other))
-        then, now = me, now + 1
-    told.append(("after", then.member))
-    faults = [wrong(then, now)]
-    faults += [has_sent(then, sends, now)] if sends is not None else []
-    faults += [out_of_order(then, other, now)] if beside == SENDER else []
-    faults += [out_of_order(other, then, now)] if beside == FOLLOWER else []
-    return told, next(filter(None, faults), None)
+    """Execute one symbolic path of a transition, assuming that the invariant holds before it.
 
-
-def broker(oracle: Oracle, name: BrokerId, hop: BrokerId) -> Known:
-    """Any that leads, or follows `hop` or somebody else."""
-    leader, hops = oracle.pick(NAMES), (None, hop, BrokerId("b7"))
-    newest, missed = (
-        cast(int, oracle.unknown(f"{what} {name}")) for what in ("the newest round of", "missed by")
+    Return the labelled values to display, and the first violated conjunct, if any.
+    """
+    now, misses = cast(int, oracle.symbol("now")), cast(int, oracle.symbol("misses"))
+    oracle.assume_at_most(1, misses)
+    me, other = symbolic_broker(oracle, ME, OTHER), symbolic_broker(oracle, OTHER, ME)
+    details: list[tuple[str, Any]] = [("now", now), ("misses", misses), ("before", me.member)]
+    sent = (
+        Heartbeat(oracle.pick(LEADER_NAMES), now) if other_role == RECEIVER else None
+    )  # still in flight
+    if other_role != RECEIVER:
+        details.append((other_role, other.member))
+        oracle.assume(round_violation(other, now) is None)
+    if other_role == FOLLOWER:
+        oracle.assume(other.member.hop == ME and rank_violation(other, me, now) is None)
+    oracle.assume(
+        round_violation(me, now) is None
+        and (sent is None or sender_violation(me, sent, now) is None)
     )
-    oracle.at_most(0, missed)
+    i, after, sends = me.member, me, sent
+    if reaction == RECEIVE_HEARTBEAT:
+        beat = Heartbeat(oracle.pick(LEADER_NAMES), now)
+        details.append(("hears", beat))
+        oracle.assume(other_role != SENDER or sender_violation(other, beat, now) is None)
+        oracle.assume(i.takes(beat, now, misses, readings))
+        after, sends = TimedMember(i.follows(beat, OTHER), oracle.symbol("later")), sent or beat
+        oracle.assume_at_most(me.accepted_at + 1, after.accepted_at)
+        oracle.assume_at_most(other.accepted_at + 1, after.accepted_at)
+    elif reaction == START_ROUND:
+        oracle.assume(i.hop is None and i.newest < now)
+        after, sends = me._replace(member=i.begins(now)), sent or Heartbeat(i.leader, now)
+    elif reaction == BECOME_LEADER:
+        oracle.assume(i.hop is not None and i.missed > misses)
+        after = me._replace(member=i.stands(now))
+    else:
+        me, other = (end_period(known, now, misses, oracle) for known in (me, other))
+        after, now = me, now + 1
+    details.append(("after", after.member))
+    violations = [round_violation(after, now)]
+    violations += [sender_violation(after, sends, now)] if sends is not None else []
+    violations += [rank_violation(after, other, now)] if other_role == SENDER else []
+    violations += [rank_violation(other, after, now)] if other_role == FOLLOWER else []
+    return details, next(filter(None, violations), None)
+
+
+def symbolic_broker(oracle: Oracle, name: BrokerId, hop: BrokerId) -> TimedMember:
+    """Return an arbitrary broker that leads, follows `hop` or follows a third broker."""
+    leader, hops = oracle.pick(LEADER_NAMES), (None, hop, BrokerId("b7"))
+    newest, missed = (
+        cast(int, oracle.symbol(f"{label} {name}"))
+        for label in ("the newest round of", "missed by")
+    )
+    oracle.assume_at_most(0, missed)
     member = Member(name, leader, oracle.pick(hops), newest, missed)
-    return Known(member, oracle.unknown(f"when {name} took it"))
+    return TimedMember(member, oracle.symbol(f"when {name} took it"))
 
 
-def misses_one(known: Known, now: Any, misses: Any, oracle: Oracle) -> Known:
-    """The period is over: all who lead have begun a round, and nobody is to stand."""
-    i = known.member
-    oracle.assume(i.newest == now if i.hop is None else i.missed <= misses)
-    return known._replace(member=replace(i, missed=i.missed + (i.hop is not None)))
+def end_period(timed: TimedMember, now: Any, misses: Any, oracle: Oracle) -> TimedMember:
+    """Advance a broker to the next period, assuming that it has no round or election to start."""
+    member = timed.member
+    oracle.assume(member.newest == now if member.hop is None else member.missed <= misses)
+    return timed._replace(member=replace(member, missed=member.missed + (member.hop is not None)))

@@ -1,6 +1,4 @@
-"""Proves the local properties of a protocol for runs of any length, or shows why
-not: induction, then the explorer where induction fails.
-"""
+"""Prove a protocol's invariants by induction; if that fails, search for a reachable violation."""
 
 from __future__ import annotations
 
@@ -25,207 +23,242 @@ from roamcheck.spec.state import Broker
 
 from . import arrow_links, next_hops
 from .induction import (
-    BOUND,
-    LOCAL,
+    LOCAL_PROPERTIES,
     MONOTONE,
     ONE_NEXT_HOP,
     STRENGTHENING,
+    TIMESTAMP_BOUND,
     WELL_FORMED,
-    Counterexample,
-    Induction,
-    Unkept,
+    InductionResult,
+    LinkCounterexample,
+    StepCounterexample,
     induct,
 )
 from .next_hops import NO_HOP_CYCLE
 from .symbolic import Oracle
 from .universe import Universe, universes
-from .witness import NotReached, Reached, reach
+from .witness import NoWitness, Witness, find_witness
 
-PROVED, REACHED, UNREACHED = "proved", "violated", "not-inductive"
+PROVED, VIOLATED, NOT_INDUCTIVE = "proved", "violated", "not-inductive"
 UNKNOWN, NOT_APPLICABLE = "unknown", "not-applicable"
 ARROW = "arrow"
-PROVABLE = (*LOCAL, ARROW, NO_HOP_CYCLE)
-STRENGTHENED = {
+PROVABLE = (*LOCAL_PROPERTIES, ARROW, NO_HOP_CYCLE)
+ALL_STRENGTHENINGS = {
     **STRENGTHENING,
     ARROW: arrow_links.STRENGTHENING,
     NO_HOP_CYCLE: next_hops.STRENGTHENING,
 }
-EXCEPTED = {MONOTONE: "a volatile crash, which is to empty T_i", NO_HOP_CYCLE: next_hops.EXCEPTED}
-# asked together, of any numbers; BOUND has assumptions of its own
-STRUCTURE = (WELL_FORMED, ONE_NEXT_HOP, MONOTONE)
+EXCEPTED = {MONOTONE: "a volatile crash, which is to empty T_i", NO_HOP_CYCLE: next_hops.EXCLUSIONS}
+# Proved in one pass, over unconstrained integers. timestamp-bound needs its own hypothesis.
+STRUCTURAL_PROPERTIES = (WELL_FORMED, ONE_NEXT_HOP, MONOTONE)
 
 
 @dataclass
 class Proof:
-    """What came of one property of one protocol."""
+    """The result of trying to prove one property of one protocol."""
 
     protocol: str
     readings: Mapping[str, str]
     label: str  # of the readings
     property: str
     verdict: str
-    why: str = ""  # not applicable, or unknown
-    rests_on: tuple[str, ...] = ()  # what was assumed and is not proved here
+    reason: str = ""  # why the property is not applicable, or the proof is incomplete
+    unproved_assumptions: tuple[str, ...] = ()
     paths: int = 0
     reactions: Mapping[str, int] = field(default_factory=dict)
-    counterexamples: Sequence[Counterexample | Unkept] = ()
-    reached: Reached | NotReached | None = None
-    # the protocol whose paths these are: the same functions under the same readings
-    shared: str = ""
+    counterexamples: Sequence[StepCounterexample | LinkCounterexample] = ()
+    reached: Witness | NoWitness | None = None
+    # Another protocol with the same handlers and relevant readings, whose proof was reused.
+    reused_from: str = ""
     seconds: float = 0.0
     mutant: str | None = None
 
 
 @dataclass
-class _Kept:
-    """An induction with the readings that it asked for."""
+class _CachedInduction:
+    """Induction results, with the readings that they depend on."""
 
     protocol: Protocol
     readings: Mapping[str, object]
-    found: list[Induction]
+    results: list[InductionResult]
 
 
 @dataclass
 class Prover:
-    """Proves one protocol after another, and takes over what does not depend on what differs."""
+    """Proves properties, reusing results between protocols that share handlers and readings."""
 
     mutant: str | None = None
-    deadline: float | None = None  # of time.monotonic()
+    deadline: float | None = None  # a time.monotonic() value
     observe: Callable[[str], None] = lambda text: None
-    _kept: dict[tuple[Any, ...], list[_Kept]] = field(default_factory=dict)
+    _cache: dict[tuple[Any, ...], list[_CachedInduction]] = field(default_factory=dict)
 
     def prove(
         self, protocol: str, readings: Readings, label: str, names: Sequence[str] = PROVABLE
     ) -> Iterator[Proof]:
-        """A proof for each of the named properties, in order."""
-        known = KNOWN_PROTOCOLS[protocol]
-        asked = [name for name in PROVABLE if name in names]
-        refused = {
-            name: why
-            for name in asked
-            if (why := inapplicable(name, known) or beyond(name, readings)) is not None
+        """Yield a result for each property in `names`, in the order of `PROVABLE`."""
+        definition = KNOWN_PROTOCOLS[protocol]
+        selected = [name for name in PROVABLE if name in names]
+        skipped = {
+            name: reason
+            for name in selected
+            if (
+                reason := why_not_applicable(name, definition)
+                or why_readings_unsupported(name, readings)
+            )
+            is not None
         }
         groups = {
             name: (
                 (name,)
-                if name in (BOUND, ARROW, NO_HOP_CYCLE)
-                else tuple(n for n in STRUCTURE if inapplicable(n, known) is None)
+                if name in (TIMESTAMP_BOUND, ARROW, NO_HOP_CYCLE)
+                else tuple(
+                    n for n in STRUCTURAL_PROPERTIES if why_not_applicable(n, definition) is None
+                )
             )
-            for name in asked
+            for name in selected
         }
-        for name in asked:
-            about = Proof(
+        for name in selected:
+            proof = Proof(
                 protocol,
                 readings.as_dict(protocol),
                 label,
                 name,
                 NOT_APPLICABLE,
-                refused.get(name, ""),
+                skipped.get(name, ""),
                 mutant=self.mutant,
             )
-            yield about if name in refused else self._one(about, known, readings, groups[name])
+            yield (
+                proof
+                if name in skipped
+                else self._prove_property(proof, definition, readings, groups[name])
+            )
 
-    def _one(
-        self, about: Proof, known: Protocol, readings: Readings, group: tuple[str, ...]
+    def _prove_property(
+        self, proof: Proof, definition: Protocol, readings: Readings, group: tuple[str, ...]
     ) -> Proof:
-        started, found = time.monotonic(), list[Induction]()
+        started, results = time.monotonic(), list[InductionResult]()
         try:
-            about.shared = self._induction(known, readings, group, found)
-            take(about, found)
-            about.verdict = PROVED
-            if about.property not in (WELL_FORMED, ARROW, NO_HOP_CYCLE):
-                structure = list[Induction]()
+            proof.reused_from = self._induction(definition, readings, group, results)
+            record_results(proof, results)
+            proof.verdict = PROVED
+            if proof.property not in (WELL_FORMED, ARROW, NO_HOP_CYCLE):
+                structure = list[InductionResult]()
                 self._induction(
-                    known,
+                    definition,
                     readings,
-                    tuple(n for n in STRUCTURE if inapplicable(n, known) is None),
+                    tuple(
+                        n
+                        for n in STRUCTURAL_PROPERTIES
+                        if why_not_applicable(n, definition) is None
+                    ),
                     structure,
                 )
-                about.rests_on = (WELL_FORMED,) if failures(structure, WELL_FORMED) else ()
-            if about.counterexamples:
-                about.verdict = UNREACHED
-                about.reached = reach(
-                    about.property,
-                    known.name,
+                proof.unproved_assumptions = (
+                    (WELL_FORMED,) if distinct_counterexamples(structure, WELL_FORMED) else ()
+                )
+            if proof.counterexamples:
+                proof.verdict = NOT_INDUCTIVE
+                proof.reached = find_witness(
+                    proof.property,
+                    definition.name,
                     readings,
                     self.mutant,
                     self.deadline,
                     lambda text: self.observe(f"exploring {text}"),
                 )
-                about.verdict = REACHED if isinstance(about.reached, Reached) else UNREACHED
+                proof.verdict = VIOLATED if isinstance(proof.reached, Witness) else NOT_INDUCTIVE
         except Undecided as error:
-            if not about.paths:
-                take(about, found)  # what was seen before
-            about.verdict, about.why = UNREACHED if about.counterexamples else UNKNOWN, str(error)
-        about.seconds = time.monotonic() - started
-        return about
+            if not proof.paths:
+                record_results(proof, results)  # keep the partial results
+            proof.verdict, proof.reason = (
+                NOT_INDUCTIVE if proof.counterexamples else UNKNOWN,
+                str(error),
+            )
+        proof.seconds = time.monotonic() - started
+        return proof
 
     def _induction(
-        self, known: Protocol, readings: Readings, wanted: tuple[str, ...], found: list[Induction]
+        self,
+        definition: Protocol,
+        readings: Readings,
+        properties: tuple[str, ...],
+        results: list[InductionResult],
     ) -> str:
-        """Add the induction over each variant of the universe, which is there as far as it came if
-        Undecided is raised.
+        """Append an induction result per universe variant; partial results survive Undecided.
 
-        What was found under readings that ask for nothing else is taken over; answers whose it is.
+        Return the name of the other protocol whose cached results were reused, or "".
         """
-        runs = (
-            tuple(known.handlers.items()),
-            known.migrate,
-            known.moves,
-            known.timestamps,
-            known.queues,
-            known.names_subscribers,
-            wanted,
+        key = (
+            tuple(definition.handlers.items()),
+            definition.migrate,
+            definition.moves,
+            definition.timestamps,
+            definition.queues,
+            definition.names_subscribers,
+            properties,
         )
-        for kept in self._kept.get(runs, ()):
-            if all(getattr(readings, name) == value for name, value in kept.readings.items()):
-                found += kept.found
-                return kept.protocol.name if kept.protocol != known else ""
-        names = set[str]()
+        for cached in self._cache.get(key, ()):
+            if all(getattr(readings, name) == value for name, value in cached.readings.items()):
+                results += cached.results
+                return cached.protocol.name if cached.protocol != definition else ""
+        used_readings = set[str]()
         algorithms, oracle = (
             apply(self.mutant) if self.mutant is not None else None,
             Oracle(self.deadline),
         )
-        if wanted == (ARROW,):
-            found.append(Induction())
+        if properties == (ARROW,):
+            results.append(InductionResult())
             arrow_links.induct(
                 readings,
                 algorithms,
                 oracle,
-                lambda seen: self.observe(f"{known.name}: {ARROW}: {seen:,} conditions"),
-                found[-1],
+                lambda seen: self.observe(f"{definition.name}: {ARROW}: {seen:,} conditions"),
+                results[-1],
             )
-            names.update(one.name for one in fields(readings))
-        if wanted == (NO_HOP_CYCLE,):
-            found.append(Induction())
+            used_readings.update(reading.name for reading in fields(readings))
+        if properties == (NO_HOP_CYCLE,):
+            results.append(InductionResult())
             next_hops.induct(
                 readings,
                 oracle,
                 lambda seen: self.observe(f"{NO_HOP_CYCLE}: {seen:,} paths"),
-                found[-1],
+                results[-1],
             )
-            names.update(one.name for one in fields(readings))
+            used_readings.update(reading.name for reading in fields(readings))
         for universe in (
             ()
-            if wanted in ((ARROW,), (NO_HOP_CYCLE,))
-            else universes(known.name, readings, algorithms, bounded=wanted == (BOUND,))
+            if properties in ((ARROW,), (NO_HOP_CYCLE,))
+            else universes(
+                definition.name, readings, algorithms, bounded=properties == (TIMESTAMP_BOUND,)
+            )
         ):
-            found.append(Induction())
-            induct(universe, wanted, oracle, partial(self._tell, universe, wanted), found[-1])
-            names |= universe.asked.names
-        self._kept.setdefault(runs, []).append(
-            _Kept(known, {name: getattr(readings, name) for name in sorted(names)}, found)
+            results.append(InductionResult())
+            induct(
+                universe,
+                properties,
+                oracle,
+                partial(self._report_progress, universe, properties),
+                results[-1],
+            )
+            used_readings |= universe.used_readings.names
+        self._cache.setdefault(key, []).append(
+            _CachedInduction(
+                definition,
+                {name: getattr(readings, name) for name in sorted(used_readings)},
+                results,
+            )
         )
         return ""
 
-    def _tell(self, universe: Universe, wanted: Sequence[str], paths: int) -> None:
-        """How far an induction has come."""
+    def _report_progress(self, universe: Universe, properties: Sequence[str], paths: int) -> None:
         assumptions = "".join(f", {name} = {value}" for name, value in universe.assumptions.items())
-        self.observe(f"{universe.protocol.name}: {', '.join(wanted)}{assumptions}: {paths:,} paths")
+        self.observe(
+            f"{universe.protocol.name}: {', '.join(properties)}{assumptions}: {paths:,} paths"
+        )
 
 
-def inapplicable(name: str, protocol: Protocol) -> str | None:
-    """Why the property is not asked of the protocol."""
+def why_not_applicable(name: str, protocol: Protocol) -> str | None:
+    """Return why the property cannot be proved for this protocol, or None if it can."""
     if protocol.broker is not Broker and name != ARROW:
         return f"brokers of {protocol.name} keep more than the universe of `prove` holds"
     if name in PROPERTIES:
@@ -233,11 +266,13 @@ def inapplicable(name: str, protocol: Protocol) -> str | None:
     return None if protocol.timestamps else f"{protocol.name} keeps no timestamps"
 
 
-def beyond(name: str, readings: Readings) -> str | None:
-    """Why the property is not asked under these readings."""
+def why_readings_unsupported(name: str, readings: Readings) -> str | None:
+    """Return why the proof does not cover these readings, or None if it does."""
     if (readings.matching, readings.replay) != ("every-broker", "wanted"):
         return "no messages are looked at that name all subscribers, or want no replay"
-    layers = [one for one in ("acknowledged_links", "custody") if getattr(readings, one) == "on"]
+    layers = [
+        layer for layer in ("acknowledged_links", "custody") if getattr(readings, layer) == "on"
+    ]
     return (
         f"the links that are looked at have no {', '.join(layers).replace('_', '-')}"
         if name == ARROW and layers
@@ -245,36 +280,39 @@ def beyond(name: str, readings: Readings) -> str | None:
     )
 
 
-def take(about: Proof, found: Sequence[Induction]) -> None:
-    """What inductions say of the property."""
-    about.reactions = totals(found)
-    about.paths = sum(about.reactions.values())
-    about.counterexamples = failures(found, about.property)
+def record_results(proof: Proof, results: Sequence[InductionResult]) -> None:
+    """Copy the path counts and the relevant counterexamples into `proof`."""
+    proof.reactions = total_paths(results)
+    proof.paths = sum(proof.reactions.values())
+    proof.counterexamples = distinct_counterexamples(results, proof.property)
 
 
-def totals(found: Sequence[Induction]) -> dict[str, int]:
-    """Paths by reaction, over all variants."""
+def total_paths(results: Sequence[InductionResult]) -> dict[str, int]:
+    """Return the path count per kind of transition, summed over all universe variants."""
     sums: dict[str, int] = {}
-    for one in found:
-        for reaction, paths in one.paths.items():
+    for result in results:
+        for reaction, paths in result.paths.items():
             sums[reaction] = sums.get(reaction, 0) + paths
     return sums
 
 
-def failures(found: Sequence[Induction], name: str) -> tuple[Counterexample | Unkept, ...]:
-    """One counterexample for each reaction that breaks the
-    property, or else what strengthens it.
-    """
-    first: dict[tuple[str, bool], Counterexample | Unkept] = {}
-    for one in found:
-        for example in one.counterexamples.values():
+def distinct_counterexamples(
+    results: Sequence[InductionResult], name: str
+) -> tuple[StepCounterexample | LinkCounterexample, ...]:
+    """Return one counterexample per kind of transition: to the property, then its strengthening."""
+    first: dict[tuple[str, bool], StepCounterexample | LinkCounterexample] = {}
+    for result in results:
+        for example in result.counterexamples.values():
             if example.property == name:
-                first.setdefault((example.reaction, example.own), example)
-    return tuple(sorted(first.values(), key=lambda example: not example.own))
+                first.setdefault((example.reaction, example.violates_property), example)
+    return tuple(sorted(first.values(), key=lambda example: not example.violates_property))
 
 
-def asked_protocols(names: Sequence[str], mutant: str | None) -> list[str]:
-    """The protocols named, or all that run the mutant's function, or all.  Raises UsageError."""
+def select_protocols(names: Sequence[str], mutant: str | None) -> list[str]:
+    """Return the named protocols; by default all, or all that the mutant affects.
+
+    Raises UsageError.
+    """
     for name in names:
         if name not in KNOWN_PROTOCOLS:
             raise UsageError(
@@ -282,19 +320,18 @@ def asked_protocols(names: Sequence[str], mutant: str | None) -> list[str]:
             )
     if mutant is not None and mutant not in MUTANTS:
         raise UsageError(f"no mutant is called {mutant!r}; `roamcheck list mutants` names them")
-    runs = protocols_of(MUTANTS[mutant]) if mutant is not None else list(KNOWN_PROTOCOLS)
-    if names and mutant is not None and not set(names) & set(runs):
+    affected = protocols_of(MUTANTS[mutant]) if mutant is not None else list(KNOWN_PROTOCOLS)
+    if names and mutant is not None and not set(names) & set(affected):
         raise UsageError(
             f"mutant {mutant} changes nothing that {', '.join(names)} runs; it is a fault of"
-            f" {', '.join(runs)}"
+            f" {', '.join(affected)}"
         )
-    return [name for name in names or KNOWN_PROTOCOLS if name in runs or names]
+    return [name for name in names or KNOWN_PROTOCOLS if name in affected or names]
 
 
-def asked_readings(label: str, values: Mapping[str, str], protocol: str) -> tuple[Readings, str]:
-    """A named set under what the protocol's own text prints, with single values replaced.
-
-    Raises UsageError.
+def select_readings(label: str, values: Mapping[str, str], protocol: str) -> tuple[Readings, str]:
+    """Return the readings and their label: a named set, overridden by the protocol's published
+    readings and then by `values`. Raises UsageError.
     """
     if label not in NAMED_SETS:
         raise UsageError(
@@ -307,12 +344,12 @@ def asked_readings(label: str, values: Mapping[str, str], protocol: str) -> tupl
     return readings, label + "".join(f" {name}={value}" for name, value in values.items())
 
 
-# ---- told ----------------------------------------------------------------------------------------
+# ---- reporting -----------------------------------------------------------------------------------
 
 
-def told(example: Counterexample | Unkept) -> Iterator[str]:
-    """A counterexample to induction as a concrete reaction, line by line."""
-    if isinstance(example, Unkept):
+def format_counterexample(example: StepCounterexample | LinkCounterexample) -> Iterator[str]:
+    """Yield the lines that describe a counterexample to induction."""
+    if isinstance(example, LinkCounterexample):
         yield example.reaction
         yield from (f"  {line}" for line in example.lines)
         return
@@ -331,11 +368,11 @@ def told(example: Counterexample | Unkept) -> Iterator[str]:
             yield f"  before  {spec.name}: {line}"
     for change in diff_states(example.model, example.before, example.after):
         yield f"  change  {change}"
-    yield f"  fails   {example.breach}"
+    yield f"  fails   {example.violation}"
 
 
 def as_record(proof: Proof) -> dict[str, Any]:
-    """A proof as an object of `--json`; all but `seconds` is the same in every run."""
+    """Return the `--json` record of a proof. Everything except `seconds` is deterministic."""
     reached = proof.reached
     return {
         "protocol": proof.protocol,
@@ -344,34 +381,40 @@ def as_record(proof: Proof) -> dict[str, Any]:
         **({"mutant": proof.mutant} if proof.mutant is not None else {}),
         "property": proof.property,
         "verdict": proof.verdict,
-        "why": proof.why,
-        "strengthening": list(STRENGTHENED[proof.property]),
+        "why": proof.reason,
+        "strengthening": list(ALL_STRENGTHENINGS[proof.property]),
         "except": EXCEPTED.get(proof.property),
-        "rests_on": list(proof.rests_on),
+        "rests_on": list(proof.unproved_assumptions),
         "paths": proof.paths,
         "reactions": dict(proof.reactions),
-        "paths_of": proof.shared or None,
+        "paths_of": proof.reused_from or None,
         "seconds": round(proof.seconds, 2),
-        "counterexamples": [_example(example) for example in proof.counterexamples],
-        "explorer": None if reached is None else _explored(reached),
+        "counterexamples": [_counterexample_record(example) for example in proof.counterexamples],
+        "explorer": None if reached is None else _witness_record(reached),
     }
 
 
-def _example(example: Counterexample | Unkept) -> dict[str, Any]:
-    if isinstance(example, Unkept):
-        breach = {"conjunct": example.breach.conjunct, "values": dict(example.breach.values)}
+def _counterexample_record(example: StepCounterexample | LinkCounterexample) -> dict[str, Any]:
+    if isinstance(example, LinkCounterexample):
+        violation = {
+            "conjunct": example.violation.conjunct,
+            "values": dict(example.violation.values),
+        }
         return {
             "reaction": example.reaction,
-            "of_the_property_itself": example.own,
-            "breach": breach,
+            "of_the_property_itself": example.violates_property,
+            "breach": violation,
             "told": list(example.lines),
         }
     return {
         "reaction": example.reaction,
         "step": str(example.step),
         "assumptions": dict(example.assumptions),
-        "of_the_property_itself": example.own,
-        "breach": {"conjunct": example.breach.conjunct, "values": dict(example.breach.values)},
+        "of_the_property_itself": example.violates_property,
+        "breach": {
+            "conjunct": example.violation.conjunct,
+            "values": dict(example.violation.values),
+        },
         "message": to_data(example.message) if example.message is not None else None,
         "before": {
             example.model.layout.slots[slot].name: to_data(example.before[slot])
@@ -384,18 +427,18 @@ def _example(example: Counterexample | Unkept) -> dict[str, Any]:
     }
 
 
-def _explored(reached: Reached | NotReached) -> dict[str, Any]:
-    if isinstance(reached, Reached):
+def _witness_record(reached: Witness | NoWitness) -> dict[str, Any]:
+    if isinstance(reached, Witness):
         return {
             "reached": True,
             "scenario": reached.scenario,
             "radio": reached.radio,
             "length": reached.length,
-            "breach": str(reached.breach),
+            "breach": str(reached.violation),
         }
     return {
         "reached": False,
         "scenarios": reached.scenarios,
         "states": reached.states,
-        "states_of_each": reached.most,
+        "states_of_each": reached.max_states,
     }

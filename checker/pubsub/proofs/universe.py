@@ -1,11 +1,9 @@
-"""Every local state and message within a declared finite universe; numbers are unknown integers
-without bound.
+"""The symbolic local states and messages over which the inductive step ranges.
 
-Three brokers, of which one is looked at (the other two are its possible neighbours), two
-subscribers, a publisher, two filters, two events.  What is finite is chosen when a transition
-function looks at it; steps are taken up to renaming brokers and subscribers.
-
-One file, since it is one list of all that there is.
+The universe has three brokers (the one under proof and two possible neighbours), two subscribers,
+one publisher, two filters and two events. Timestamps and hop counts are unbounded symbolic
+integers. Finite values are chosen lazily, when a handler reads them. Steps are considered up to
+symmetry of brokers and subscribers.
 """
 
 from __future__ import annotations
@@ -63,12 +61,12 @@ S1, S2 = SUBSCRIBERS = (SubscriberId("s1"), SubscriberId("s2"))
 F1, F2 = FILTERS = (FilterId("f1"), FilterId("f2"))
 E1, E2 = EVENTS = (EventId("e1"), EventId("e2"))  # f1 matches both, f2 the second
 
-# assumptions, beside in-flight and radio
+# Variants of the assumptions; in-flight and radio are fixed.
 VARIANTS: tuple[Mapping[str, str], ...] = ({}, {"bounce": "later"}, {"client-links": "instant"})
 
 
-def one_of(oracle: Oracle, choices: Sequence[Any]) -> Any:
-    """Stands for one of these values, chosen when a transition function looks at it."""
+def lazy_choice(oracle: Oracle, choices: Sequence[Any]) -> Any:
+    """Return a `Lazy` over `choices`, typed so that it can stand in for a tuple."""
     return Lazy(oracle, choices)
 
 
@@ -100,8 +98,8 @@ SAYS = (
         " in-flight returned where there are queues"
     ),
 )
-# where BMIG names s1 and s2
-_LISTED = (
+# The lists of a BMIG (C: children, O: others) that contain s1 and s2.
+_BMIG_LISTS = (
     ("C", ""),
     ("O", ""),
     ("CO", ""),
@@ -111,19 +109,19 @@ _LISTED = (
     ("O", "C"),
     ("O", "O"),
 )
-_OVERLAY = ("link-down", "migrate", "merge", "crash", "turn")
+_OVERLAY_ACTIONS = ("link-down", "migrate", "merge", "crash", "turn")
 
 
 @cache
 def subsets(items: tuple[Any, ...]) -> tuple[tuple[Any, ...], ...]:
-    """Every subset, in order, the small ones first."""
+    """Return all subsets of `items`, smallest first."""
     return tuple(chosen for size in range(len(items) + 1) for chosen in combinations(items, size))
 
 
-def universe_question(
+def universe_config(
     protocol: Protocol, readings: Readings, assumptions: Mapping[str, str]
 ) -> ScenarioConfig:
-    """The universe as a scenario in which everything that the protocol knows may happen."""
+    """Return a configuration of the universe that enables every move the protocol supports."""
     moves = [
         {"id": "take", "do": "subscribe", "subscriber": S1, "filter": F2},
         {"id": "give-up", "do": "unsubscribe", "subscriber": S1, "filter": F1},
@@ -160,8 +158,8 @@ def universe_question(
     )
 
 
-class Asked:
-    """Readings that remember which of them were asked for: a proof depends on no others."""
+class TrackedReadings:
+    """A proxy that records which readings are accessed; a proof depends on no others."""
 
     def __init__(self, readings: Readings) -> None:
         self._readings = readings
@@ -173,32 +171,28 @@ class Asked:
 
 
 @dataclass(frozen=True)
-class Local:
-    """One transition of the model, seen from one broker: `focus` is in
-    every state, other brokers are bare.
-    """
+class LocalStep:
+    """A step seen from one broker: `focus` has an arbitrary state and the others are empty."""
 
     step: Step
     focus: BrokerId | None
 
 
 @dataclass(frozen=True)
-class Places:
-    """A world, all that exists in it, the way of each channel's slot,
-    and the slots of what may come back.
-    """
+class SlotMap:
+    """A world with its valid identifiers, channel slots and slots for returned messages."""
 
     world: World
     existing: Existing
-    ways: Mapping[Slot, Channel]
+    channels: Mapping[Slot, Channel]
     returned: frozenset[Slot]
 
 
 @dataclass
-class Frame:
-    """What a step meets: symbolic values by slot, and the head of the channel that it takes."""
+class StepInput:
+    """The symbolic slot values that a step reads, and the message that it consumes."""
 
-    local: Local
+    local: LocalStep
     values: dict[Slot, Any]
     head: Any = None
     takes: Slot | None = None
@@ -207,8 +201,9 @@ class Frame:
 
 @dataclass
 class Universe:
-    """The universe of one protocol under readings and assumptions; `bounded`
-    assumes of every number what timestamp-bound needs.
+    """The symbolic states of one protocol under given readings and assumptions.
+
+    With `bounded`, all integers satisfy the induction hypothesis of `timestamp-bound`.
     """
 
     protocol: Protocol
@@ -218,24 +213,26 @@ class Universe:
     bounded: bool = False
     model: Model = field(init=False)
     world: World = field(init=False)
-    asked: Asked = field(init=False)
+    used_readings: TrackedReadings = field(init=False)
     _tables: dict[tuple[BrokerId, ...], tuple[tuple[Entry, ...], ...]] = field(
         init=False, default_factory=dict
     )
 
     def __post_init__(self) -> None:
-        asked = universe_question(self.protocol, self.readings, self.assumptions)
-        self.asked = Asked(asked.readings)
-        asked = replace(asked, readings=cast(Readings, self.asked))
-        self.world = asked.world(self.algorithms)
+        config = universe_config(self.protocol, self.readings, self.assumptions)
+        self.used_readings = TrackedReadings(config.readings)
+        config = replace(config, readings=cast(Readings, self.used_readings))
+        self.world = config.world(self.algorithms)
         self.model = build(self.world, ())
 
-    # ---- which transitions -----------------------------------------------------------------------
+    # ---- transitions -----------------------------------------------------------------------------
 
     @cached_property
-    def locals(self) -> tuple[Local, ...]:
-        """The steps up to renaming, each from every broker that it touches."""
-        return tuple(Local(step, focus) for step in self.model.steps for focus in self._foci(step))
+    def local_steps(self) -> tuple[LocalStep, ...]:
+        """The steps up to symmetry, once for each broker that they touch."""
+        return tuple(
+            LocalStep(step, focus) for step in self.model.steps for focus in self._foci(step)
+        )
 
     def _foci(self, step: Step) -> Sequence[BrokerId | None]:
         names = [
@@ -266,104 +263,111 @@ class Universe:
 
     @cached_property
     def overlays(self) -> tuple[Overlay, ...]:
-        """Every value of the overlay that moves lead to from the initial one."""
-        w, start = self.world, self.model.initial_states[0]
-        steps = [step for step in self.model.steps if step.action in _OVERLAY]
-        found: dict[Any, None] = {start[w.overlay]: None}
-        pending = list(found)
+        """All overlays reachable from the initial one."""
+        world, start = self.world, self.model.initial_states[0]
+        steps = [step for step in self.model.steps if step.action in _OVERLAY_ACTIONS]
+        seen: dict[Any, None] = {start[world.overlay]: None}
+        pending = list(seen)
         while pending:
             overlay = pending.pop()
-            bare: list[Any] = list(start)
-            bare[w.overlay] = overlay
-            for b, slot in w.broker.items():
-                bare[slot] = initial_broker(w, overlay, b)
+            state: list[Any] = list(start)
+            state[world.overlay] = overlay
+            for b, slot in world.broker.items():
+                state[slot] = initial_broker(world, overlay, b)
             for step in steps:
-                after = fire(self.model, step, tuple(bare))
-                if not isinstance(after, Disabled) and after[w.overlay] not in found:
-                    found[after[w.overlay]] = None
-                    pending.append(after[w.overlay])
-        return tuple(found)
+                after = fire(self.model, step, tuple(state))
+                if not isinstance(after, Disabled) and after[world.overlay] not in seen:
+                    seen[after[world.overlay]] = None
+                    pending.append(after[world.overlay])
+        return tuple(seen)
 
     def overlays_for(self, step: Step) -> tuple[Overlay, ...]:
-        """One of each kind that the step tells apart: by its footprint, and by the parent, the turn
-        and the links of the broker that migrates in it.
+        """Return one overlay from each class that the step can distinguish.
 
-        All else that a step reads of the overlay goes into the overlay alone.
+        A class is determined by the step's footprint and by the parent, pending turn and links of
+        the migrating broker. The rest of the overlay affects only the new overlay.
         """
         migrates = step.action in ("migrate", "merge", "turn")
         if self.world.overlay not in step.footprint.reads:
             return (self.overlays[0],)
-        _, narrower = self._narrower(step)
-        kinds: dict[Any, Overlay] = {}
+        _, select = self._footprint_selector(step)
+        representatives: dict[Any, Overlay] = {}
         for overlay in self.overlays:
-            footprint = narrower(overlay)
+            footprint = select(overlay)
             if not isinstance(footprint, Disabled):
-                told: tuple[Any, ...] = (overlay.parent(B1),) if migrates else ()
+                observed: tuple[Any, ...] = (overlay.parent(B1),) if migrates else ()
                 if step.action == "turn":
-                    told = (*told, overlay.next_turns()[B1], overlay.neighbours(B1))
-                kinds.setdefault((footprint, told), overlay)
-        return tuple(kinds.values())
+                    observed = (*observed, overlay.next_turns()[B1], overlay.neighbours(B1))
+                representatives.setdefault((footprint, observed), overlay)
+        return tuple(representatives.values())
 
-    # ---- what they meet --------------------------------------------------------------------------
+    # ---- symbolic states -------------------------------------------------------------------------
 
-    def frame(self, local: Local, oracle: Oracle, overlays: Sequence[Overlay]) -> Frame | None:
-        """A state that the step may meet, some of it yet to be chosen;
-        None where the step cannot fire.
-        """
-        w, step = self.world, local.step
-        values: dict[Slot, Any] = {w.overlay: oracle.pick(overlays), w.budget: self._budget()}
+    def step_input(
+        self, local: LocalStep, oracle: Oracle, overlays: Sequence[Overlay]
+    ) -> StepInput | None:
+        """Return a symbolic input for the step, or None if it is disabled."""
+        world, step = self.world, local.step
+        values: dict[Slot, Any] = {
+            world.overlay: oracle.pick(overlays),
+            world.budget: self._budget(),
+        }
         for s in SUBSCRIBERS:
             anywhere = (
-                s == S1 and step.action != "crash" and w.subscriber[s] in step.footprint.reads
+                s == S1 and step.action != "crash" and world.subscriber[s] in step.footprint.reads
             )
-            values[w.subscriber[s]] = self.subscriber(s, oracle, anywhere)
-        for p, slot in w.publisher.items():
+            values[world.subscriber[s]] = self.subscriber(s, oracle, anywhere)
+        for p, slot in world.publisher.items():
             values[slot] = self.model.initial_states[0][slot]
             if step.action == "attach" and dict(step.arguments).get("publisher") == p:
-                values[slot] = w.acts.clients.detach_publisher(values[slot])
-        slot, narrower = self._narrower(step)
-        footprint = narrower(values.get(slot))
+                values[slot] = world.acts.clients.detach_publisher(values[slot])
+        slot, select = self._footprint_selector(step)
+        footprint = select(values.get(slot))
         if isinstance(footprint, Disabled):
             return None
         if (
-            step.action in _OVERLAY
+            step.action in _OVERLAY_ACTIONS
             and local.focus is not None
-            and w.broker[local.focus] not in footprint.reads
+            and world.broker[local.focus] not in footprint.reads
         ):
             return None
-        frame = Frame(local, values, None, footprint.takes, footprint.reads)
-        way = next(
+        frame = StepInput(local, values, None, footprint.takes, footprint.reads)
+        channel = next(
             (
-                way
-                for way, slot in (*w.channel.items(), *w.returned.items())
+                channel
+                for channel, slot in (*world.channel.items(), *world.returned.items())
                 if slot == footprint.takes
             ),
             None,
         )
-        for b, slot in w.broker.items():
+        for b, slot in world.broker.items():
             sender = (
-                way[0] if way is not None and step.action == "deliver" and way[1] == b else None
+                channel[0]
+                if channel is not None and step.action == "deliver" and channel[1] == b
+                else None
             )
-            values[slot] = self.broker(b, oracle, sender) if b == local.focus else self._bare(b)
-        # they go by the links that are up
+            values[slot] = (
+                self.broker(b, oracle, sender) if b == local.focus else self._empty_broker(b)
+            )
+        # These steps need the broker's neighbours to agree with the overlay.
         if step.action in ("crash", "turn") and local.focus == B1:
-            values[w.broker[B1]] = replace(
-                values[w.broker[B1]], neighbours=values[w.overlay].neighbours(B1)
+            values[world.broker[B1]] = replace(
+                values[world.broker[B1]], neighbours=values[world.overlay].neighbours(B1)
             )
-        falling = [
+        failing_channels = [
             slot
-            for (u, v), slot in w.channel.items()
+            for (u, v), slot in world.channel.items()
             if slot in footprint.reads and u == local.focus and v not in (S2, B3)
         ]
-        queues = [w.slot[name] for name in (*w.channels, *w.return_slots)]
+        queues = [world.slot[name] for name in (*world.channels, *world.return_slots)]
         values.update((slot, ()) for slot in queues if slot in footprint.reads)
-        if falling:
-            values[oracle.pick(falling)] = one_of(oracle, self._under_way)
-        if way is not None:
+        if failing_channels:
+            values[oracle.pick(failing_channels)] = lazy_choice(oracle, self._in_flight)
+        if channel is not None:
             frame.head = (
                 oracle.pick(self._returnable)
                 if step.action == "return"
-                else self.message(way, oracle)
+                else self.message(channel, oracle)
             )
         return frame
 
@@ -372,43 +376,43 @@ class Universe:
         assert isinstance(start, Budget)
         return Budget((), start.left, SUBSCRIBERS if "client-moves" in dict(start.left) else ())
 
-    def _bare(self, b: BrokerId) -> Broker:
+    def _empty_broker(self, b: BrokerId) -> Broker:
         return Broker(b, tuple(other for other in BROKERS if other != b), (), ())
 
     def clock(self, s: SubscriberId, oracle: Oracle) -> Any:
-        """What s has sent."""
-        return oracle.unknown(f"sent({s})") if self.protocol.timestamps else 0
+        """Return the symbolic number of messages that `s` has sent."""
+        return oracle.symbol(f"sent({s})") if self.protocol.timestamps else 0
 
-    def _narrower(self, step: Step) -> tuple[Slot, Callable[[Any], Footprint | Disabled]]:
-        """What selects the step's footprint, and how."""
-        known = self.model.hints.dynamic_footprints
-        return known.get((step.action, step.arguments), (-1, lambda _: step.footprint))
+    def _footprint_selector(self, step: Step) -> tuple[Slot, Callable[[Any], Footprint | Disabled]]:
+        """Return the slot that determines the step's footprint, and the function that does so."""
+        selectors = self.model.hints.dynamic_footprints
+        return selectors.get((step.action, step.arguments), (-1, lambda _: step.footprint))
 
     def subscriber(self, s: SubscriberId, oracle: Oracle, anywhere: bool) -> Subscriber:
-        """s wanting anything, at b1 or anywhere."""
-        places: tuple[tuple[BrokerId | None, bool], ...] = (
+        """Return a subscriber with arbitrary filters, attached to b1 unless `anywhere` is set."""
+        positions: tuple[tuple[BrokerId | None, bool], ...] = (
             (B1, True),
             (B1, False),
             (B2, False),
             (None, False),
         )
-        broker, attached = oracle.pick(places) if anywhere else places[0]
+        broker, attached = oracle.pick(positions) if anywhere else positions[0]
         sent = self.clock(s, oracle)
         if self.bounded:
-            oracle.at_most(0, sent)
+            oracle.assume_at_most(0, sent)
         return Subscriber(
             s,
             broker,
             attached,
-            one_of(oracle, subsets(FILTERS)),
+            lazy_choice(oracle, subsets(FILTERS)),
             sent,
             FILTERS,
-            one_of(oracle, ((), (E1,))),
+            lazy_choice(oracle, ((), (E1,))),
             (),
         )
 
     def broker(self, b: BrokerId, oracle: Oracle, sender: str | None) -> Broker:
-        """b in any state; whoever a message comes from is an interface of it."""
+        """Return broker `b` in an arbitrary state in which `sender` is connected to it."""
         others = tuple(other for other in BROKERS if other != b)
         neighbours = [
             chosen for chosen in subsets(others) if sender not in others or sender in chosen
@@ -416,26 +420,28 @@ class Universe:
         attached = [chosen for chosen in ((S1, S2), (S2,)) if sender != S1 or S1 in chosen]
         queues = ((), ((S1, (E1, E2)), (S2, (E1,)))) if self.protocol.queues else ((),)
         stamps = {
-            s: Timestamp(*(cast(int, oracle.unknown(f"T({s}).{part}")) for part in "th"))
+            s: Timestamp(*(cast(int, oracle.symbol(f"T({s}).{part}")) for part in "th"))
             for s in SUBSCRIBERS
         }
         if self.bounded:
             for s, (t, h) in stamps.items():
-                oracle.at_most(t, self.clock(s, oracle))
-                oracle.at_most(1, h)
-        known = (tuple(stamps.items()), ((S2, stamps[S2]),)) if self.protocol.timestamps else ((),)
+                oracle.assume_at_most(t, self.clock(s, oracle))
+                oracle.assume_at_most(1, h)
+        timestamp_tables = (
+            (tuple(stamps.items()), ((S2, stamps[S2]),)) if self.protocol.timestamps else ((),)
+        )
         return Broker(
             b,
-            one_of(oracle, neighbours),
-            one_of(oracle, attached),
+            lazy_choice(oracle, neighbours),
+            lazy_choice(oracle, attached),
             tuple(self.world.publisher),
-            one_of(oracle, self.tables(others)),
-            one_of(oracle, known),
-            one_of(oracle, queues),
+            lazy_choice(oracle, self.tables(others)),
+            lazy_choice(oracle, timestamp_tables),
+            lazy_choice(oracle, queues),
         )
 
     def tables(self, others: tuple[BrokerId, ...]) -> tuple[tuple[Entry, ...], ...]:
-        """Every well-formed routing table of the universe."""
+        """Return every well-formed routing table of a broker with these possible neighbours."""
         if others not in self._tables:
             self._tables[others] = self._all_tables(others)
         return self._tables[others]
@@ -454,59 +460,59 @@ class Universe:
 
     # ---- messages --------------------------------------------------------------------------------
 
-    def _named(self) -> tuple[tuple[SubscriberId, ...], ...]:
-        """For whom a PUB may say that it is sent."""
+    def _recipient_lists(self) -> tuple[tuple[SubscriberId, ...], ...]:
+        """Return the possible `sent_for` lists of a PUB."""
         return ((S1,), (S1, S2), ()) if self.world.rules.readings.return_to == "original" else ((),)
 
     @cached_property
     def _returnable(self) -> tuple[Message, ...]:
-        pubs = (Pub(e, sent_for) for e in EVENTS for sent_for in self._named())
+        pubs = (Pub(e, sent_for) for e in EVENTS for sent_for in self._recipient_lists())
         return (*pubs, Rep(E1, S1), Rep(E2, S1))
 
     @cached_property
-    def _under_way(self) -> tuple[tuple[Message, ...], ...]:
-        some, *_, last = (*self._named(), *self._named()[:2])
-        return ((), (Pub(E1, some),), (Pub(E2, last), Rep(E1, S1)))
+    def _in_flight(self) -> tuple[tuple[Message, ...], ...]:
+        first, *_, last = (*self._recipient_lists(), *self._recipient_lists()[:2])
+        return ((), (Pub(E1, first),), (Pub(E2, last), Rep(E1, S1)))
 
-    def message(self, way: Channel, oracle: Oracle) -> Message:
-        """Any message that the protocol sends this way."""
-        u, v = way
+    def message(self, channel: Channel, oracle: Oracle) -> Message:
+        """Return an arbitrary message that the protocol can send on `channel`."""
+        u, v = channel
         if u in self.world.publisher:
             return Pub(oracle.pick(EVENTS))
         if v in SUBSCRIBERS:
             arriving: tuple[Message, ...] = (Pub(E1), Rep(E1, S1), *map(Filters, subsets(FILTERS)))
             return oracle.pick(arriving)
         kinds = [kind for kind in self.protocol.handlers if u in BROKERS or kind in (Sub, Uns, Mig)]
-        return self._of(oracle.pick(kinds), oracle)
+        return self._message_of_kind(oracle.pick(kinds), oracle)
 
-    def _of(self, kind: type, oracle: Oracle) -> Message:
+    def _message_of_kind(self, kind: type, oracle: Oracle) -> Message:
         s = S1 if self.protocol.names_subscribers else NOBODY
         match kind.__name__:
             case "Sub" | "Uns":
-                message: Message = kind(oracle.pick(FILTERS), s, *self._numbers(S1, "", oracle))
+                message: Message = kind(oracle.pick(FILTERS), s, *self._timestamp(S1, "", oracle))
             case "Pub":
-                message = Pub(oracle.pick(EVENTS), oracle.pick(self._named()))
+                message = Pub(oracle.pick(EVENTS), oracle.pick(self._recipient_lists()))
             case "Rep":
                 message = Rep(E1, S1)
             case "Mig":
-                message = Mig(S1, oracle.pick(BROKERS), *self._numbers(S1, "", oracle))
+                message = Mig(S1, oracle.pick(BROKERS), *self._timestamp(S1, "", oracle))
             case "BmigModular":
                 message = BmigModular(
-                    one_of(oracle, ((S1,), (S1, S2), (S2,), ())), oracle.pick(BROKERS)
+                    lazy_choice(oracle, ((S1,), (S1, S2), (S2,), ())), oracle.pick(BROKERS)
                 )
             case "Btab":
-                message = Btab(one_of(oracle, self._foreign_tables))
+                message = Btab(lazy_choice(oracle, self._foreign_tables))
             case "Fmig":
                 message = Fmig()
             case "Bmig":
                 message = self._bmig(oracle)
             case "Bquery":
-                message = Bquery(S1, *self._numbers(S1, "", oracle))
+                message = Bquery(S1, *self._timestamp(S1, "", oracle))
             case _:
-                t, h = self._numbers(S1, "T_j", oracle, least=1)
+                t, h = self._timestamp(S1, "T_j", oracle, minimum=1)
                 message = Bsub(
                     S1,
-                    one_of(oracle, subsets(FILTERS)),
+                    lazy_choice(oracle, subsets(FILTERS)),
                     Timestamp(t, h),
                     self._hops("h", oracle, 0),
                 )
@@ -522,44 +528,46 @@ class Universe:
         )
 
     def _bmig(self, oracle: Oracle) -> Bmig:
-        def stamped(s: SubscriberId, of: str) -> Stamped:
-            return Stamped(s, *self._numbers(s, f"{of}({s})", oracle, least=1))
+        def stamped(s: SubscriberId, prefix: str) -> Stamped:
+            return Stamped(s, *self._timestamp(s, f"{prefix}({s})", oracle, minimum=1))
 
-        first, second = oracle.pick(_LISTED if not self.assumptions else _LISTED[:4])
+        first, second = oracle.pick(_BMIG_LISTS if not self.assumptions else _BMIG_LISTS[:4])
         children = [stamped(s, "C") for s, where in ((S1, first), (S2, second)) if "C" in where]
         others = [stamped(s, "O") for s, where in ((S1, first), (S2, second)) if "O" in where]
         return Bmig(tuple(children), tuple(others), self._hops("h", oracle, 0))
 
-    def _numbers(self, s: SubscriberId, of: str, oracle: Oracle, least: int = 0) -> tuple[Any, Any]:
-        """A message number and a hop count."""
+    def _timestamp(
+        self, s: SubscriberId, prefix: str, oracle: Oracle, minimum: int = 0
+    ) -> tuple[Any, Any]:
+        """Return a symbolic sequence number and hop count."""
         if not self.protocol.timestamps:
             return 0, 0
-        t = oracle.unknown(f"{of}.t" if of else "t")
+        t = oracle.symbol(f"{prefix}.t" if prefix else "t")
         if self.bounded:
-            oracle.at_most(t, self.clock(s, oracle))
-        return t, self._hops(f"{of}.h" if of else "h", oracle, least)
+            oracle.assume_at_most(t, self.clock(s, oracle))
+        return t, self._hops(f"{prefix}.h" if prefix else "h", oracle, minimum)
 
-    def _hops(self, name: str, oracle: Oracle, least: int) -> Any:
-        h = oracle.unknown(name)
+    def _hops(self, name: str, oracle: Oracle, minimum: int) -> Any:
+        h = oracle.symbol(name)
         if self.bounded:
-            oracle.at_most(least, h)
+            oracle.assume_at_most(minimum, h)
         return h
 
     @cached_property
-    def places(self) -> Places:
-        """Where everything of this universe lives."""
-        w = self.world
-        return Places(
-            w,
-            universe_of(w),
-            {slot: way for way, slot in w.channel.items()},
-            frozenset(w.returned.values()),
+    def slot_map(self) -> SlotMap:
+        """The slot layout of this universe."""
+        world = self.world
+        return SlotMap(
+            world,
+            universe_of(world),
+            {slot: channel for channel, slot in world.channel.items()},
+            frozenset(world.returned.values()),
         )
 
-    # ---- concrete again --------------------------------------------------------------------------
+    # ---- concrete states -------------------------------------------------------------------------
 
     def state(self, values: Mapping[Slot, Any]) -> State:
-        """A whole state with these values in it."""
+        """Return the initial state with the given slots replaced."""
         return tuple(
             values.get(slot, value) for slot, value in enumerate(self.model.initial_states[0])
         )
@@ -568,10 +576,8 @@ class Universe:
 def universes(
     protocol: str, readings: Readings, algorithms: Mapping[str, ModuleType] | None, bounded: bool
 ) -> Iterator[Universe]:
-    """The universe under each variant of the assumptions that
-    makes a difference to the protocol.
-    """
-    known = PROTOCOLS[protocol]
+    """Yield a universe for each variant of the assumptions that affects the protocol."""
+    definition = PROTOCOLS[protocol]
     for assumptions in VARIANTS:
-        if known.queues or "bounce" not in assumptions:
-            yield Universe(known, readings, assumptions, algorithms, bounded)
+        if definition.queues or "bounce" not in assumptions:
+            yield Universe(definition, readings, assumptions, algorithms, bounded)

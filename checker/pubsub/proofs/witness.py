@@ -1,6 +1,4 @@
-"""Does a run reach what induction could not exclude?  The explorer is asked
-of the bundled scenarios, the small ones first.
-"""
+"""Search the bundled scenarios for a reachable violation of a property that is not inductive."""
 
 from __future__ import annotations
 
@@ -24,52 +22,49 @@ from roamcheck.spec.readings import Readings
 from roamcheck.spec.state import Broker
 from roamcheck.spec.violation import Violation
 
-from .induction import MONOTONE, volatile
+from .induction import MONOTONE, is_volatile_crash
 
-STATES = 2_000  # of each scenario
+MAX_STATES = 2_000  # per scenario
 
 
 @dataclass(frozen=True)
-class Reached:
-    """A run of a bundled scenario that breaches the property."""
+class Witness:
+    """An execution of a bundled scenario that violates the property."""
 
     scenario: str
     radio: str
     length: int
-    breach: Violation
+    violation: Violation
 
 
 @dataclass(frozen=True)
-class NotReached:
-    """No run was found within these bounds."""
+class NoWitness:
+    """The bounds of a search that found no violation."""
 
     scenarios: int
-    states: int  # explored in all
-    most: int  # of each scenario
+    states: int  # total
+    max_states: int  # per scenario
 
     def __str__(self) -> str:
         return (
-            f"none found: {self.scenarios} bundled scenarios, the first {self.most:,} states of"
+            f"none found: {self.scenarios} bundled scenarios, the first {self.max_states:,} states of"
             f" each, {self.states:,} in all"
         )
 
 
-def reach(
+def find_witness(
     name: str,
     protocol: str,
     readings: Readings,
     mutant: str | None,
     deadline: float | None,
     observe: Callable[[str], None],
-) -> Reached | NotReached:
-    """The first bundled scenario with a breach, those without losses before those with.
-
-    Raises Undecided when the time is up.
-    """
+) -> Witness | NoWitness:
+    """Return the first violation found in the bundled scenarios. Raises Undecided on timeout."""
     scenarios = states = 0
-    for scenario in in_order():
+    for scenario in scenarios_by_size():
         properties = (name,) if name in PROPERTIES else ()
-        asked = make_config(
+        config = make_config(
             scenario,
             protocol=protocol,
             readings="printed",
@@ -77,93 +72,100 @@ def reach(
             properties=properties,
             world="ideal",
         )
-        if asked.why_not_applicable():
+        if config.why_not_applicable():
             continue
         if deadline is not None and time.monotonic() > deadline:
             raise Undecided("out of time")
         observe(scenario.name)
-        found, explored = (watched if name == MONOTONE else explored_for)(name, asked, mutant)
+        witness, explored = (find_timestamp_decrease if name == MONOTONE else find_state_violation)(
+            name, config, mutant
+        )
         scenarios, states = scenarios + 1, states + explored
-        if found is not None:
-            return found
-    return NotReached(scenarios, states, STATES)
+        if witness is not None:
+            return witness
+    return NoWitness(scenarios, states, MAX_STATES)
 
 
 @cache
-def in_order() -> tuple[Scenario, ...]:
-    """The bundled scenarios: without losses first, few moves first."""
-    known = [load_scenario(name) for name in bundled_scenarios() if not name.startswith("peers-")]
+def scenarios_by_size() -> tuple[Scenario, ...]:
+    """Return the bundled scenarios: lossless ones first, then by size."""
+    scenarios = [
+        load_scenario(name) for name in bundled_scenarios() if not name.startswith("peers-")
+    ]
     return tuple(
-        sorted(known, key=lambda s: (s.free.losses > 0, len(s.moves) + len(s.brokers), s.name))
+        sorted(scenarios, key=lambda s: (s.free.losses > 0, len(s.moves) + len(s.brokers), s.name))
     )
 
 
-def explored_for(
-    name: str, asked: ScenarioConfig, mutant: str | None
-) -> tuple[Reached | None, int]:
-    """A breach of a property of the registry, or a step that raises;
-    and how many states were explored.
-    """
-    system = scenario_system(asked, mutant=mutant)
-    result = check_system(system, options=EngineOptions(max_states=STATES, first=True))
+def find_state_violation(
+    name: str, config: ScenarioConfig, mutant: str | None
+) -> tuple[Witness | None, int]:
+    """Return any violation of a state property or raising step, and the number of states."""
+    system = scenario_system(config, mutant=mutant)
+    result = check_system(system, options=EngineOptions(max_states=MAX_STATES, first=True))
     trace = result.traces.get(name) or (result.failure.trace if result.failure else None)
     if trace is None or trace.violation is None:
         return None, result.stats.states
-    reached = Reached(asked.scenario.name, asked.assume.radio, trace.length, trace.violation)
+    reached = Witness(config.scenario.name, config.assume.radio, trace.length, trace.violation)
     return reached, result.stats.states
 
 
-def watched(name: str, asked: ScenarioConfig, mutant: str | None) -> tuple[Reached | None, int]:
-    """A step that sets a T_i(s).t back, breadth first; no property of states says so."""
+def find_timestamp_decrease(
+    name: str, config: ScenarioConfig, mutant: str | None
+) -> tuple[Witness | None, int]:
+    """Return any step that decreases some T_i(s).t, and the number of states.
+
+    This is an action property, which the engines do not check, so it has its own BFS.
+    """
     algorithms: Mapping[str, ModuleType] | None = apply(mutant) if mutant is not None else None
-    model, world = asked.model(algorithms), asked.world(algorithms)
+    model, world = config.model(algorithms), config.world(algorithms)
     depth: dict[State, int] = dict.fromkeys(model.initial_states, 0)
-    for state in queue(depth):
+    for state in insertion_order(depth):
         for step, after in successors(model, state):
             for b, slot in world.broker.items():
                 if (
                     state[slot] is not after[slot]
-                    and not volatile(step, b)
-                    and (breach := set_back(state[slot], after[slot]))
+                    and not is_volatile_crash(step, b)
+                    and (violation := timestamp_decrease(state[slot], after[slot]))
                 ):
-                    return Reached(
-                        asked.scenario.name, asked.assume.radio, depth[state] + 1, breach
+                    return Witness(
+                        config.scenario.name, config.assume.radio, depth[state] + 1, violation
                     ), len(depth)
-            if after not in depth and len(depth) < STATES:
+            if after not in depth and len(depth) < MAX_STATES:
                 depth[after] = depth[state] + 1
     return None, len(depth)
 
 
-def queue(found: dict[State, int]) -> Iterator[State]:
-    """The states in the order in which they were found, also those found meanwhile."""
+def insertion_order(states: dict[State, int]) -> Iterator[State]:
+    """Yield the keys of `states` in order, including those added during the iteration."""
     order: list[State] = []
-    at = 0
+    index = 0
     while True:
-        order.extend(list(found)[len(order) :])
-        if at == len(order):
+        order.extend(list(states)[len(order) :])
+        if index == len(order):
             return
-        yield order[at]
-        at += 1
+        yield order[index]
+        index += 1
 
 
 def successors(model: Model, state: State) -> Iterator[tuple[Step, State]]:
-    """Every step that can fire, and where it leads."""
+    """Yield each enabled step with its successor state."""
     for step in model.steps:
         after = fire(model, step, state)
         if not isinstance(after, Disabled):
             yield step, after
 
 
-def set_back(before: object, after: object) -> Violation | None:
-    """Some T_i(s).t is lower than before."""
+def timestamp_decrease(before: object, after: object) -> Violation | None:
+    """Return a violation if some T_i(s).t is lower in `after` than in `before`."""
     assert isinstance(before, Broker)
     assert isinstance(after, Broker)
     for s, stamp in before.timestamps:
         if after.stamp(s).t < stamp.t:
-            what = (
+            details = (
                 ("broker", str(before.me)),
                 ("subscriber", str(s)),
                 ("T_i(s).t", f"{stamp.t} → {after.stamp(s).t}"),
             )
-            return Violation("T_i(s).t never goes back", what)
+            return Violation("T_i(s).t never goes back", details)
     return None

@@ -1,8 +1,7 @@
-"""Conditions on a run, in words: `--reach "a BMIG of b3 is in flight when b6 migrates"`; and a
-model that watches for one.
+"""Parse `--reach` conditions into monitor automata, and compose a monitor with a model.
 
-Two sorts: a message is under way when something happens, and messages that belong together reach
-one broker.
+A condition says either that a message is in flight when an event occurs ("a BMIG of b3 is in flight
+when b6 migrates"), or that two related messages reach the same broker.
 """
 
 from __future__ import annotations
@@ -39,7 +38,7 @@ from roamcheck.spec.messages import Bmig, BmigOnce, Bsub, Frame, Message, Pub, P
 from roamcheck.spec.violation import Violation
 
 REACHED = "reached"
-Memory = Any  # what a condition remembers of the run so far; hashable
+MonitorState = Any  # hashable
 EVENTS = (
     "B migrates [to C]; B merges [with C]; B crashes; S leaves; S arrives [at B]; the link B-C"
     " falls; a link falls; E is published; a KIND reaches B"
@@ -52,157 +51,177 @@ FORMS = (
         f" EVENT is one of: {EVENTS}"
     ),
 )
-FALLS = ("link-down", "migrate", "merge", "crash")
+LINK_BREAKING_ACTIONS = ("link-down", "migrate", "merge", "crash")
 
 
 class ConditionError(UsageError):
-    """Words that are not understood, or names that the scenario does not have; one line."""
+    """A `--reach` condition cannot be parsed or uses a name that is not in the scenario."""
 
 
 @dataclass(frozen=True, slots=True)
-class Happening:
-    """A step of some actions, with some of its arguments given."""
+class StepPattern:
+    """Matches steps by action and by a subset of their arguments."""
 
     actions: tuple[str, ...]
     arguments: tuple[tuple[str, str], ...] = ()
-    link: tuple[str, str] | None = None  # the one that falls
-    kind: str | None = None  # of the message that is taken
+    link: tuple[str, str] | None = None  # the link that must go down
+    kind: str | None = None  # the kind of message that must be delivered
 
-    def fits(self, step: Step) -> bool:
-        """The step may be this happening; which link falls, and which
-        message is taken, is a matter of the state.
+    def matches(self, step: Step) -> bool:
+        """Return whether the action and arguments match. `link` and `kind` depend on the state and
+        are checked by the caller.
         """
-        given = dict(step.arguments)
+        arguments = dict(step.arguments)
         return step.action in self.actions and all(
-            given.get(name) == value for name, value in self.arguments
+            arguments.get(name) == value for name, value in self.arguments
         )
 
 
 @dataclass(frozen=True, slots=True)
 class InFlight:
-    """A message is under way when something happens."""
+    """The condition that a matching message is in flight when a matching step fires."""
 
     kind: str
     sender: str | None
     subscriber: str | None
-    way: Channel | None
-    falling: bool  # on a link that falls in that step
-    when: Happening
+    channel: Channel | None
+    on_failing_link: bool  # the message's link must go down in that step
+    when: StepPattern
 
-    def ways(self, w: World) -> tuple[Channel, ...]:
-        """The channels on which it may be."""
-        brokers = (
-            [way for way in w.channel if way[0] in w.broker and way[1] in w.broker]
-            if self.falling
-            else [*w.channel]
+    def channels(self, world: World) -> tuple[Channel, ...]:
+        """Return the channels on which the message may be in flight."""
+        candidates = (
+            [
+                channel
+                for channel in world.channel
+                if channel[0] in world.broker and channel[1] in world.broker
+            ]
+            if self.on_failing_link
+            else [*world.channel]
         )
         return tuple(
-            way for way in brokers if self.way in (None, way) and self.sender in (None, way[0])
+            channel
+            for channel in candidates
+            if self.channel in (None, channel) and self.sender in (None, channel[0])
         )
 
-    def start(self) -> Memory:
-        """Nothing has to be remembered."""
+    def initial_state(self) -> MonitorState:
+        """Return None: this monitor needs no history."""
         return None
 
-    def watches(self, w: World, step: Step) -> tuple[Slot, ...] | None:
-        """What must be seen to tell whether the condition arises in
-        this step; None where it cannot.
-        """
+    def observed_slots(self, world: World, step: Step) -> tuple[Slot, ...] | None:
+        """Return the slots that the monitor reads in this step, or None if it ignores the step."""
         return (
-            (w.overlay, *(w.channel[way] for way in self.ways(w))) if self.when.fits(step) else None
+            (world.overlay, *(world.channel[channel] for channel in self.channels(world)))
+            if self.when.matches(step)
+            else None
         )
 
-    def see(
-        self, w: World, memory: Memory, step: Step, head: SlotItem | None, seen: dict[Slot, Value]
-    ) -> Memory:
-        """What is remembered after the step, or REACHED."""
-        fallen = falling(step, cast(Overlay, seen[w.overlay]))
-        if self.when.link is not None and link(*map(cast(Any, str), self.when.link)) not in fallen:
+    def advance(
+        self,
+        world: World,
+        memory: MonitorState,
+        step: Step,
+        head: SlotItem | None,
+        values: dict[Slot, Value],
+    ) -> MonitorState:
+        """Return the monitor's state after the step: `REACHED` if the condition is met."""
+        broken = broken_links(step, cast(Overlay, values[world.overlay]))
+        if self.when.link is not None and link(*map(cast(Any, str), self.when.link)) not in broken:
             return memory
-        if self.when.actions == FALLS and not fallen:
+        if self.when.actions == LINK_BREAKING_ACTIONS and not broken:
             return memory
         if self.when.kind is not None and (
             head is None or kind(cast(Message, head)) != self.when.kind
         ):
             return memory
-        ways = [way for way in self.ways(w) if not self.falling or link(*cast(Any, way)) in fallen]
-        found = any(
-            self.is_one(message)
-            for way in ways
-            for message in cast(tuple[Message, ...], seen[w.channel[way]])
+        channels = [
+            channel
+            for channel in self.channels(world)
+            if not self.on_failing_link or link(*cast(Any, channel)) in broken
+        ]
+        is_in_flight = any(
+            self.matches_message(message)
+            for channel in channels
+            for message in cast(tuple[Message, ...], values[world.channel[channel]])
         )
-        return REACHED if found else memory
+        return REACHED if is_in_flight else memory
 
-    def is_one(self, message: Message) -> bool:
-        """The message is of the kind, and for the subscriber."""
+    def matches_message(self, message: Message) -> bool:
+        """Return whether the message has the required kind and subscriber."""
         return kind(message) == self.kind and (
-            self.subscriber is None or self.subscriber in dict(stamps(message))
+            self.subscriber is None or self.subscriber in dict(sequence_numbers(message))
         )
 
 
 @dataclass(frozen=True, slots=True)
-class Meeting:
-    """Messages of two kinds for one subscriber, of one age, reach one broker."""
+class SameTimestamp:
+    """The condition that two kinds of message with equal subscriber and t reach one broker."""
 
     kinds: tuple[str, str]
     subscriber: str
 
-    def start(self) -> Memory:
-        """What has reached whom: broker, kind, t."""
+    def initial_state(self) -> MonitorState:
+        """Return the empty set of (broker, kind, t) deliveries."""
         return frozenset()
 
-    def watches(self, w: World, step: Step) -> tuple[Slot, ...] | None:
-        """The head of the channel is enough."""
-        return () if step.action == "deliver" and dict(step.arguments)["to"] in w.broker else None
+    def observed_slots(self, world: World, step: Step) -> tuple[Slot, ...] | None:
+        """Return () for a delivery to a broker, which needs only its message; otherwise None."""
+        return (
+            () if step.action == "deliver" and dict(step.arguments)["to"] in world.broker else None
+        )
 
-    def see(
-        self, w: World, memory: Memory, step: Step, head: SlotItem | None, seen: dict[Slot, Value]
-    ) -> Memory:
-        """What is remembered after the step, or REACHED."""
+    def advance(
+        self,
+        world: World,
+        memory: MonitorState,
+        step: Step,
+        head: SlotItem | None,
+        values: dict[Slot, Value],
+    ) -> MonitorState:
+        """Return the monitor's state after the step: `REACHED` if the condition is met."""
         message, broker = cast(Message, head), dict(step.arguments)["to"]
-        ages = (
-            [t for s, t in stamps(message) if s == self.subscriber]
+        numbers = (
+            [t for s, t in sequence_numbers(message) if s == self.subscriber]
             if kind(message) in self.kinds
             else []
         )
-        memory = memory | {(broker, kind(message), t) for t in ages}
-        one, other = self.kinds
+        memory = memory | {(broker, kind(message), t) for t in numbers}
+        first, second = self.kinds
         return (
             REACHED
-            if any((broker, one, t) in memory and (broker, other, t) in memory for t in ages)
-            and one != other
+            if any((broker, first, t) in memory and (broker, second, t) in memory for t in numbers)
+            and first != second
             else memory
         )
 
 
-Condition = InFlight | Meeting
+Condition = InFlight | SameTimestamp
 
 
-def falling(step: Step, overlay: Overlay) -> frozenset[tuple[str, str]]:
-    """The links between brokers that fall in this step."""
-    given = dict(step.arguments)
+def broken_links(step: Step, overlay: Overlay) -> frozenset[tuple[str, str]]:
+    """Return the broker links that go down in this step."""
+    arguments = dict(step.arguments)
     match step.action:
         case "link-down":
-            return frozenset({link(*cast(Any, given["link"].split("–")))})
+            return frozenset({link(*cast(Any, arguments["link"].split("–")))})
         case "migrate":
-            b = cast(Any, given["broker"])
+            b = cast(Any, arguments["broker"])
             old = overlay.follows(b)
             return frozenset({link(b, old)} if old is not None and overlay.is_up(b, old) else ())
         case "crash":
-            b = cast(Any, given["broker"])
+            b = cast(Any, arguments["broker"])
             return frozenset(link(b, n) for n in overlay.neighbours(b))
     return frozenset()
 
 
-def stamps(message: Message) -> tuple[tuple[str, int], ...]:
-    """The subscribers that a message speaks of, each with the number
-    that it bears; 0 where it bears none.
-    """
+def sequence_numbers(message: Message) -> tuple[tuple[str, int], ...]:
+    """Return (subscriber, t) for each subscriber in the message; t is 0 if it carries none."""
     match message:
         case Frame(_, inner):
-            return stamps(inner)
+            return sequence_numbers(inner)
         case Bmig(children, others) | BmigOnce(children, others):
-            return tuple((one.subscriber, one.t) for one in (*children, *others))
+            return tuple((entry.subscriber, entry.t) for entry in (*children, *others))
         case Bsub(s, _, stamp):
             return ((s, stamp.t),)
         case Turn(turned):
@@ -213,7 +232,7 @@ def stamps(message: Message) -> tuple[tuple[str, int], ...]:
     return () if subscriber is None else ((subscriber, getattr(message, "t", 0)),)
 
 
-# ---- words ---------------------------------------------------------------------------------------
+# ---- parsing -------------------------------------------------------------------------------------
 
 _KINDS = "(?:" + "|".join(sorted(MESSAGE_KINDS, key=len, reverse=True)) + ")"
 _FLIGHT = re.compile(
@@ -224,47 +243,61 @@ _FLIGHT = re.compile(
 _MEETING = re.compile(
     rf"(?P<one>{_KINDS}) and (?P<other>{_KINDS}) for (?P<for>\S+) with the same t reach one broker"
 )
-_WHEN: tuple[tuple[re.Pattern[str], Callable[[re.Match[str]], Happening]], ...] = (
+_WHEN: tuple[tuple[re.Pattern[str], Callable[[re.Match[str]], StepPattern]], ...] = (
     (
         re.compile(r"(\S+) migrates(?: to (\S+))?"),
-        lambda m: Happening(("migrate",), _given(broker=m[1], to=m[2])),
+        lambda m: StepPattern(("migrate",), _present_arguments(broker=m[1], to=m[2])),
     ),
     (
         re.compile(r"(\S+) merges(?: with (\S+))?"),
-        lambda m: Happening(("merge",), _given(broker=m[1], to=m[2])),
+        lambda m: StepPattern(("merge",), _present_arguments(broker=m[1], to=m[2])),
     ),
-    (re.compile(r"(\S+) crashes"), lambda m: Happening(("crash",), _given(broker=m[1]))),
-    (re.compile(r"(\S+) leaves"), lambda m: Happening(("detach",), _given(subscriber=m[1]))),
+    (
+        re.compile(r"(\S+) crashes"),
+        lambda m: StepPattern(("crash",), _present_arguments(broker=m[1])),
+    ),
+    (
+        re.compile(r"(\S+) leaves"),
+        lambda m: StepPattern(("detach",), _present_arguments(subscriber=m[1])),
+    ),
     (
         re.compile(r"(\S+) arrives(?: at (\S+))?"),
-        lambda m: Happening(("attach",), _given(subscriber=m[1], to=m[2])),
+        lambda m: StepPattern(("attach",), _present_arguments(subscriber=m[1], to=m[2])),
     ),
-    (re.compile(r"the link (\S+?)[-–](\S+) falls"), lambda m: Happening(FALLS, link=(m[1], m[2]))),
-    (re.compile(r"a link falls"), lambda m: Happening(FALLS)),
-    (re.compile(r"(\S+) is published"), lambda m: Happening(("publish",), _given(event=m[1]))),
+    (
+        re.compile(r"the link (\S+?)[-–](\S+) falls"),
+        lambda m: StepPattern(LINK_BREAKING_ACTIONS, link=(m[1], m[2])),
+    ),
+    (re.compile(r"a link falls"), lambda m: StepPattern(LINK_BREAKING_ACTIONS)),
+    (
+        re.compile(r"(\S+) is published"),
+        lambda m: StepPattern(("publish",), _present_arguments(event=m[1])),
+    ),
     (
         re.compile(rf"an? ({_KINDS}) reaches (\S+)"),
-        lambda m: Happening(("deliver",), _given(to=m[2]), kind=m[1]),
+        lambda m: StepPattern(("deliver",), _present_arguments(to=m[2]), kind=m[1]),
     ),
 )
 
 
-def _given(**arguments: str | None) -> tuple[tuple[str, str], ...]:
+def _present_arguments(**arguments: str | None) -> tuple[tuple[str, str], ...]:
     return tuple((name, value) for name, value in arguments.items() if value is not None)
 
 
-def condition(text: str, w: World) -> Condition:
-    """What `--reach` asks for, in a scenario.  Raises ConditionError."""
-    words = " ".join(text.split())
-    if match := _MEETING.fullmatch(words):
-        _check(w, text, {match["for"]: "subscriber"})
-        return Meeting((match["one"], match["other"]), match["for"])
-    match = _FLIGHT.fullmatch(words)
+def parse_condition(text: str, world: World) -> Condition:
+    """Parse a `--reach` condition and validate its names. Raises ConditionError."""
+    phrase = " ".join(text.split())
+    if match := _MEETING.fullmatch(phrase):
+        _validate_names(world, text, {match["for"]: "subscriber"})
+        return SameTimestamp((match["one"], match["other"]), match["for"])
+    match = _FLIGHT.fullmatch(phrase)
     if match is None or not (match["when"] or match["falling"]):
         raise ConditionError(
             f"--reach {text!r} is not understood; it is one of: {'; '.join(FORMS)}"
         )
-    when = _happening(text, match["when"]) if match["when"] else Happening(FALLS)
+    when = (
+        _parse_event(text, match["when"]) if match["when"] else StepPattern(LINK_BREAKING_ACTIONS)
+    )
     names = {
         match["of"]: "broker or client",
         match["for"]: "subscriber",
@@ -275,108 +308,113 @@ def condition(text: str, w: World) -> Condition:
         value: {"broker": "broker", "to": "broker"}.get(name, name)
         for name, value in when.arguments
     }
-    _check(w, text, {**names, **dict.fromkeys(when.link or (), "broker")})
-    way = (match["u"], match["v"]) if match["u"] else None
-    return InFlight(match["kind"], match["of"], match["for"], way, bool(match["falling"]), when)
+    _validate_names(world, text, {**names, **dict.fromkeys(when.link or (), "broker")})
+    channel = (match["u"], match["v"]) if match["u"] else None
+    return InFlight(match["kind"], match["of"], match["for"], channel, bool(match["falling"]), when)
 
 
-def _happening(text: str, words: str) -> Happening:
+def _parse_event(text: str, phrase: str) -> StepPattern:
     for pattern, build in _WHEN:
-        if match := pattern.fullmatch(words):
+        if match := pattern.fullmatch(phrase):
             return build(match)
-    raise ConditionError(f"--reach {text!r}: {words!r} is no event; it is one of: {EVENTS}")
+    raise ConditionError(f"--reach {text!r}: {phrase!r} is no event; it is one of: {EVENTS}")
 
 
-def _check(w: World, text: str, names: dict[str | None, str]) -> None:
-    events = [event.name for event in w.scenario.events]
+def _validate_names(world: World, text: str, names: dict[str | None, str]) -> None:
+    events = [event.name for event in world.scenario.events]
     known: dict[str, list[str]] = {
-        "broker": [*w.broker],
-        "subscriber": [*w.subscriber],
+        "broker": [*world.broker],
+        "subscriber": [*world.subscriber],
         "event": events,
     }
-    known["broker or client"] = [*w.broker, *w.subscriber, *w.publisher]
-    for name, what in names.items():
-        if name is not None and name not in known[what]:
+    known["broker or client"] = [*world.broker, *world.subscriber, *world.publisher]
+    for name, role in names.items():
+        if name is not None and name not in known[role]:
             raise ConditionError(
-                f"--reach {text!r}: {name} is no {what} of this scenario; it has"
-                f" {', '.join(known[what])}"
+                f"--reach {text!r}: {name} is no {role} of this scenario; it has"
+                f" {', '.join(known[role])}"
             )
 
 
-# ---- a model that watches ------------------------------------------------------------------------
+# ---- monitoring ----------------------------------------------------------------------------------
 
 
-def arises(w: World, model: Model, wanted: Condition, steps: tuple[int, ...]) -> int | None:
-    """The number of steps after which the condition has arisen on a run from
-    the first initial state; None if it has not.
+def steps_until_reached(
+    world: World, model: Model, goal: Condition, steps: tuple[int, ...]
+) -> int | None:
+    """Replay `steps` from the first initial state; return after how many the goal is met, if
+    ever.
     """
-    state, memory = model.initial_states[0], wanted.start()
+    state, memory = model.initial_states[0], goal.initial_state()
     for number, index in enumerate(steps, 1):
         step = model.steps[index]
-        memory = after(w, wanted, memory, step, state)
+        memory = advance_monitor(world, goal, memory, step, state)
         if memory == REACHED:
             return number
-        moved = fire(model, step, state)
-        assert not isinstance(moved, Disabled), "a run fires"
-        state = moved
+        successor = fire(model, step, state)
+        assert not isinstance(successor, Disabled), "every step of an execution is enabled"
+        state = successor
     return None
 
 
-def after(w: World, wanted: Condition, memory: Memory, step: Step, state: State) -> Memory:
-    """What is remembered after a step that fires in this state."""
-    slots, takes = wanted.watches(w, step), step.footprint.takes
+def advance_monitor(
+    world: World, goal: Condition, memory: MonitorState, step: Step, state: State
+) -> MonitorState:
+    """Return the monitor's state after `step` fires in `state`."""
+    slots, takes = goal.observed_slots(world, step), step.footprint.takes
     if slots is None:
         return memory
     channel: Any = () if takes is None else state[takes]
-    here = {slot: channel[1:] if slot == takes else state[slot] for slot in slots}
-    return wanted.see(w, memory, step, channel[0] if channel else None, here)
+    observed = {slot: channel[1:] if slot == takes else state[slot] for slot in slots}
+    return goal.advance(world, memory, step, channel[0] if channel else None, observed)
 
 
-def watching(w: World, model: Model, wanted: Condition) -> Model:
-    """The model with one more slot, which says in the end whether the condition arose; its only
-    property is that it does not.
+def with_monitor(world: World, model: Model, goal: Condition) -> Model:
+    """Return the product of the model and the monitor, with the invariant "goal not reached".
 
-    Steps have the same numbers, so that a run of the one is a run of the other.
+    Step indices are preserved, so a counterexample is also an execution of the original model.
     """
-    memory = len(model.layout.slots)
+    monitor_slot = len(model.layout.slots)
     layout = Layout((*model.layout.slots, SlotSpec("(watch)")))
-    starts = tuple((*state, wanted.start()) for state in model.initial_states)
-    steps = tuple(_watched(w, wanted, memory, step) for step in model.steps)
-    breach = Violation("the condition arises", ())
-    never = Property(
+    starts = tuple((*state, goal.initial_state()) for state in model.initial_states)
+    steps = tuple(_monitored_step(world, goal, monitor_slot, step) for step in model.steps)
+    violation = Violation("the condition arises", ())
+    invariant = Property(
         "reach",
         PropertyKind.EVERY_STATE,
-        (Predicate((memory,), lambda values: breach if values[0] == REACHED else None),),
+        (Predicate((monitor_slot,), lambda values: violation if values[0] == REACHED else None),),
         violation_persists=True,
     )
 
     def idle(slot: Slot, value: Value) -> bool:
-        return slot == memory or model.idle(slot, value)
+        return slot == monitor_slot or model.idle(slot, value)
 
-    return Model(model.name, layout, starts, steps, (never,), idle, model.budget, model.spent)
+    return Model(model.name, layout, starts, steps, (invariant,), idle, model.budget, model.spent)
 
 
-def _watched(w: World, wanted: Condition, memory: Slot, step: Step) -> Step:
-    """The step, which also looks at some slots, and remembers what came of it."""
-    slots, own = wanted.watches(w, step), step.footprint
+def _monitored_step(world: World, goal: Condition, monitor_slot: Slot, step: Step) -> Step:
+    """Wrap a step so that it also advances the monitor."""
+    slots, footprint = goal.observed_slots(world, step), step.footprint
     if slots is None:
         return step
-    besides = tuple(slot for slot in slots if slot not in own.reads and slot != own.takes)
-    # what is taken is under way no more
-    rest = () if own.takes is None or own.takes not in slots else (own.takes,)
-    touches = replace(own, reads=(*own.reads, memory, *besides, *rest))
+    extra = tuple(slot for slot in slots if slot not in footprint.reads and slot != footprint.takes)
+    # The consumed message no longer counts as in flight.
+    consumed = () if footprint.takes is None or footprint.takes not in slots else (footprint.takes,)
+    touches = replace(footprint, reads=(*footprint.reads, monitor_slot, *extra, *consumed))
 
-    def act(at: StepContext) -> Disabled | None:
-        here = {slot: at[slot] for slot in slots}
-        here |= {slot: at[slot][1:] for slot in rest}
-        mine = StepContext(((slot, at[slot]) for slot in own.reads), at.head)
-        refused = step.act(mine)
-        if refused is not None:
-            return refused
-        at.update(mine)
-        at.sent = mine.sent
-        at[memory] = wanted.see(w, at[memory], step, at.head, here)
-        at.update({slot: here[slot] for slot in rest})
+    def act(context: StepContext) -> Disabled | None:
+        observed = {slot: context[slot] for slot in slots}
+        observed |= {slot: context[slot][1:] for slot in consumed}
+        inner = StepContext(((slot, context[slot]) for slot in footprint.reads), context.head)
+        disabled = step.act(inner)
+        if disabled is not None:
+            return disabled
+        context.update(inner)
+        context.sent = inner.sent
+        context[monitor_slot] = goal.advance(
+            world, context[monitor_slot], step, context.head, observed
+        )
+        context.update({slot: observed[slot] for slot in consumed})
         return None
 
     return replace(step, act=act, footprint=touches)

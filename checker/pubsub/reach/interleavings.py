@@ -1,12 +1,10 @@
-"""Z3 orders the events of a run so that a condition arises; the pure steps replay each order that
-it gives.
+"""Predictive trace analysis: use Z3 to reorder the events of an execution so that it meets a goal.
 
-A run that was really fired tells which events there are, which message each takes and sends, and
-which move waits for which.  Z3 looks for another order of some of them: a message is taken after it
-was sent, channels are FIFO, moves keep their order, and the condition holds.  What a broker does
-may depend on the order, so the order is fired: if it is no run, or the condition does not arise,
-orders that are the same up to there are ruled out, and the run that came of it is a further one to
-start from.
+A concrete run provides the events and their happens-before relation. Z3 orders a subset of them so
+that sends precede receives, channels are FIFO, moves respect their dependencies and the goal holds.
+A broker's behaviour can depend on the order, so each solution is replayed on the model. If the
+replay diverges or misses the goal, equivalent prefixes are blocked and the resulting run becomes a
+new seed.
 """
 
 from __future__ import annotations
@@ -34,156 +32,179 @@ from roamcheck.model.interface import (
 from roamcheck.model.pubsub.world import World
 from roamcheck.spec.messages import kind
 
-from .conditions import REACHED, Condition, InFlight, Meeting, after, stamps
+from .conditions import (
+    REACHED,
+    Condition,
+    InFlight,
+    SameTimestamp,
+    advance_monitor,
+    sequence_numbers,
+)
 
-LONGEST = 60  # steps of a run to start from
-PATIENCE = 20.0  # seconds for one order
+MAX_RUN_LENGTH = 60
+QUERY_TIMEOUT = 20.0  # seconds
 
 
 @dataclass(frozen=True, slots=True)
-class Sent:
-    """A message of a run."""
+class SentMessage:
+    """A message of a run, with the indices of the events that sent and removed it."""
 
     channel: Slot
     message: Any
-    by: int | None  # the event that sent it; None if it was under way at the start
-    ends: int | None = None  # the event that took it, or that ended its way
+    sent_by: int | None  # None if it was in flight initially
+    removed_by: int | None = None  # by delivery or loss; None if still in flight
 
 
 @dataclass(frozen=True, slots=True)
 class Event:
     """A step of a run, and the slots that it touched."""
 
-    step: int  # its number in the model
+    step: int  # index into the model's steps
     touched: frozenset[Slot]
-    takes: int | None = None  # the number of the message that it took
+    consumed: int | None = None  # index into the run's messages
 
 
 @dataclass(slots=True)
-class Run:
-    """A run that was fired: what happened, and which messages there were."""
+class RecordedRun:
+    """The events and messages of a concrete execution."""
 
     events: list[Event] = field(default_factory=list)
-    sent: list[Sent] = field(default_factory=list)
-    reached: int | None = None  # after so many steps the condition had arisen
+    sent: list[SentMessage] = field(default_factory=list)
+    reached: int | None = None  # number of steps after which the goal was met
 
     @property
     def steps(self) -> tuple[int, ...]:
-        """The numbers of the steps."""
+        """The step index of each event."""
         return tuple(event.step for event in self.events)
 
 
 @dataclass(slots=True)
-class Found:
-    """What came of the search."""
+class InterleavingResult:
+    """The result of a search for an interleaving."""
 
-    steps: tuple[int, ...] | None  # a run at the end of which the condition has arisen
-    solutions: int  # orders that Z3 gave
-    replayed: int  # of these, how many were runs
-    exhausted: bool  # Z3 has no other order to offer
+    steps: tuple[int, ...] | None  # an execution whose last step meets the goal
+    solutions: int  # orderings proposed by Z3
+    replayed: int  # those that were valid executions
+    exhausted: bool  # no ordering is left to try
 
 
-class Interleavings:
-    """The search for one condition on one model."""
+class InterleavingSearch:
+    """The search for an execution of one model that meets one goal."""
 
-    def __init__(self, w: World, model: Model, wanted: Condition, seed: int = 0) -> None:
-        self.w, self.model, self.wanted, self.random = w, model, wanted, Random(seed)
-        self.context = z3.Context()  # its own: what Z3 was asked before has no say
-        self.sequences = {*w.channel.values(), *w.returned.values()}
-        self.runs: deque[tuple[Run, z3.Solver, list[Any], list[Any]]] = deque()
-        self.met: set[tuple[int, ...]] = set()
+    def __init__(self, world: World, model: Model, goal: Condition, seed: int = 0) -> None:
+        self.world, self.model, self.goal, self.random = world, model, goal, Random(seed)
+        self.context = z3.Context()  # private, so that earlier queries cannot affect the result
+        self.queue_slots = {*world.channel.values(), *world.returned.values()}
+        self.runs: deque[tuple[RecordedRun, z3.Solver, list[Any], list[Any]]] = deque()
+        self.seen: set[tuple[int, ...]] = set()
 
     def search(
         self, solutions: int = 200, starts: int = 8, stop: Callable[[], bool] = lambda: False
-    ) -> Found:
-        """Ask Z3 for orders until one does it, `solutions` were tried,
-        none is left, or one is told to stop.
-        """
+    ) -> InterleavingResult:
+        """Try up to `solutions` orderings of `starts` random seed runs, or until `stop()`."""
         tried = replayed = 0
-        met: Run | None = None  # a run from which one starts may do it as it is, at some length
+        fallback: RecordedRun | None = None  # the shortest seed run that already meets the goal
         for _ in range(starts):
-            run = self.fire((), to_the_end=True)
-            if run.reached is not None and (met is None or run.reached < (met.reached or LONGEST)):
-                met = run
-            self.start_from(run)
+            run = self.execute((), past_goal=True)
+            if run.reached is not None and (
+                fallback is None or run.reached < (fallback.reached or MAX_RUN_LENGTH)
+            ):
+                fallback = run
+            self.add_seed(run)
         while self.runs and tried < solutions and not stop():
             check_interrupt()
-            run, solver, included, place = self.runs[0]
-            order = self.ask(solver, included, place)
+            run, solver, included, position = self.runs[0]
+            order = self.minimal_order(solver, included, position)
             if order is None:
                 self.runs.popleft()
                 continue
             tried += 1
             steps = tuple(run.events[e].step for e in order)
-            new = self.fire(steps)
-            replayed += new.steps[: len(steps)] == steps
-            if new.reached is not None:
-                return Found(new.steps[: new.reached], tried, replayed, False)
-            same = next(
+            replay = self.execute(steps)
+            replayed += replay.steps[: len(steps)] == steps
+            if replay.reached is not None:
+                return InterleavingResult(replay.steps[: replay.reached], tried, replayed, False)
+            common_length = next(
                 (
                     i
-                    for i, (one, other) in enumerate(zip(new.steps, steps, strict=False))
-                    if one != other
+                    for i, (actual, proposed) in enumerate(zip(replay.steps, steps, strict=False))
+                    if actual != proposed
                 ),
-                min(len(new.steps), len(steps)),
+                min(len(replay.steps), len(steps)),
             )
-            self.rule_out(run, solver, included, place, order[: same + 1])
-            self.start_from(new)
+            self.block_prefix(run, solver, included, position, order[: common_length + 1])
+            self.add_seed(replay)
             self.runs.rotate(-1)
-        return Found(
-            None if met is None else met.steps[: met.reached], tried, replayed, not self.runs
+        return InterleavingResult(
+            None if fallback is None else fallback.steps[: fallback.reached],
+            tried,
+            replayed,
+            not self.runs,
         )
 
     # ---- runs ------------------------------------------------------------------------------------
 
-    def fire(self, steps: tuple[int, ...], to_the_end: bool = False) -> Run:
-        """Fire these steps as far as they can be, and then any that are enabled,
-        until the condition has arisen or `to_the_end`.
+    def execute(self, steps: tuple[int, ...], past_goal: bool = False) -> RecordedRun:
+        """Execute the longest valid prefix of `steps`, then continue at random.
+
+        Stops when the goal is met, unless `past_goal` is set.
         """
-        run, state, memory = Run(), self.model.initial_states[0], self.wanted.start()
-        queues: dict[Slot, list[int]] = {slot: [] for slot in self.sequences}
-        for slot in self.sequences:
-            self.sends(run, queues, slot, state[slot], None)
-        given = iter(steps)
-        while len(run.events) < LONGEST:
-            index = next(given, None)
-            moved = None if index is None else fire(self.model, self.model.steps[index], state)
-            if index is None or isinstance(moved, Disabled):
-                given = iter(())
-                chosen = self.any_step(state)
+        run, state, memory = RecordedRun(), self.model.initial_states[0], self.goal.initial_state()
+        queues: dict[Slot, list[int]] = {slot: [] for slot in self.queue_slots}
+        for slot in self.queue_slots:
+            self.record_sends(run, queues, slot, state[slot], None)
+        planned = iter(steps)
+        while len(run.events) < MAX_RUN_LENGTH:
+            index = next(planned, None)
+            successor = None if index is None else fire(self.model, self.model.steps[index], state)
+            if index is None or isinstance(successor, Disabled):
+                planned = iter(())
+                chosen = self.random_step(state)
                 if chosen is None:
                     break
-                index, moved = chosen
-            assert moved is not None
+                index, successor = chosen
+            assert successor is not None
             if memory != REACHED:
-                memory = after(self.w, self.wanted, memory, self.model.steps[index], state)
-            self.note(run, queues, index, state, moved)
-            state = moved
+                memory = advance_monitor(
+                    self.world, self.goal, memory, self.model.steps[index], state
+                )
+            self.record_event(run, queues, index, state, successor)
+            state = successor
             if memory == REACHED and run.reached is None:
                 run.reached = len(run.events)
-                if not to_the_end:
+                if not past_goal:
                     break
         return run
 
-    def any_step(self, state: State) -> tuple[int, State] | None:
-        """A step that is enabled, at random: what the condition speaks of, moves
-        and all the rest are as likely as each other.
-        """
-        enabled: dict[str, list[tuple[int, State]]] = {"meant": [], "moves": [], "rest": []}
-        for index, step in enumerate(self.model.steps):
-            moved = fire(self.model, step, state)
-            if not isinstance(moved, Disabled):
-                meant = isinstance(self.wanted, InFlight) and self.wanted.when.fits(step)
-                enabled[
-                    "meant" if meant else "rest" if step.kind is StepKind.PROTOCOL else "moves"
-                ].append((index, moved))
-        some = [way for way in enabled.values() if way]
-        return self.random.choice(self.random.choice(some)) if some else None
+    def random_step(self, state: State) -> tuple[int, State] | None:
+        """Return a random enabled step and its successor state, if there is one.
 
-    def note(
-        self, run: Run, queues: dict[Slot, list[int]], index: int, state: State, moved: State
+        The goal's trigger steps, other moves and protocol steps are equally likely as groups.
+        """
+        enabled: dict[str, list[tuple[int, State]]] = {"triggers": [], "moves": [], "protocol": []}
+        for index, step in enumerate(self.model.steps):
+            successor = fire(self.model, step, state)
+            if not isinstance(successor, Disabled):
+                is_trigger = isinstance(self.goal, InFlight) and self.goal.when.matches(step)
+                enabled[
+                    "triggers"
+                    if is_trigger
+                    else "protocol"
+                    if step.kind is StepKind.PROTOCOL
+                    else "moves"
+                ].append((index, successor))
+        groups = [group for group in enabled.values() if group]
+        return self.random.choice(self.random.choice(groups)) if groups else None
+
+    def record_event(
+        self,
+        run: RecordedRun,
+        queues: dict[Slot, list[int]],
+        index: int,
+        state: State,
+        successor: State,
     ) -> None:
-        """Write down what an event took, sent and ended."""
+        """Append an event to the run, with the messages that it consumed, sent and dropped."""
         number, footprint = (
             len(run.events),
             footprint_in_state(self.model, self.model.steps[index], state),
@@ -192,21 +213,21 @@ class Interleavings:
         taken = None
         if footprint.takes is not None and queues.get(footprint.takes):
             taken = queues[footprint.takes].pop(0)
-            self.ends(run, taken, number)
-        for slot in self.sequences & {
+            self.record_removal(run, taken, number)
+        for slot in self.queue_slots & {
             *footprint.reads,
             *footprint.appends,
             *(() if footprint.takes is None else (footprint.takes,)),
         }:
             before: Any = state[slot]
-            now: Any = moved[slot]
-            left = before[1:] if slot == footprint.takes else before
-            if now[: len(left)] != left:  # a link fell: what was under way on it has gone
+            now: Any = successor[slot]
+            remaining = before[1:] if slot == footprint.takes else before
+            if now[: len(remaining)] != remaining:  # the link went down and lost its messages
                 for message in queues[slot]:
-                    self.ends(run, message, number)
+                    self.record_removal(run, message, number)
                 queues[slot].clear()
-                left = ()
-            self.sends(run, queues, slot, now[len(left) :], number)
+                remaining = ()
+            self.record_sends(run, queues, slot, now[len(remaining) :], number)
         touched = frozenset(
             (
                 *footprint.reads,
@@ -216,196 +237,229 @@ class Interleavings:
         )
         run.events.append(Event(index, touched, taken))
 
-    def ends(self, run: Run, message: int, event: int) -> None:
-        """The way of a message ends with an event."""
-        one = run.sent[message]
-        run.sent[message] = Sent(one.channel, one.message, one.by, event)
+    def record_removal(self, run: RecordedRun, message: int, event: int) -> None:
+        """Record that `event` removed `message` from its channel."""
+        sent = run.sent[message]
+        run.sent[message] = SentMessage(sent.channel, sent.message, sent.sent_by, event)
 
-    def sends(
-        self, run: Run, queues: dict[Slot, list[int]], slot: Slot, words: Any, event: int | None
+    def record_sends(
+        self,
+        run: RecordedRun,
+        queues: dict[Slot, list[int]],
+        slot: Slot,
+        messages: Any,
+        event: int | None,
     ) -> None:
-        """Messages go on their way."""
-        for word in words:
+        """Record that `event` appended `messages` to a channel."""
+        for message in messages:
             queues[slot].append(len(run.sent))
-            run.sent.append(Sent(slot, word, event))
+            run.sent.append(SentMessage(slot, message, event))
 
-    # ---- what Z3 is told -------------------------------------------------------------------------
+    # ---- encoding --------------------------------------------------------------------------------
 
-    def start_from(self, run: Run) -> None:
-        """Look for orders of the events of this run, unless it was looked at before."""
-        if run.steps in self.met:
+    def add_seed(self, run: RecordedRun) -> None:
+        """Encode the reorderings of a new run and queue them for solving."""
+        if run.steps in self.seen:
             return
-        self.met.add(run.steps)
-        solver, n = new_solver(timeout=PATIENCE, context=self.context), len(run.events)
-        included, place = (
+        self.seen.add(run.steps)
+        solver, n = new_solver(timeout=QUERY_TIMEOUT, context=self.context), len(run.events)
+        included, position = (
             [z3.Bool(f"in{e}", self.context) for e in range(n)],
             [z3.Int(f"at{e}", self.context) for e in range(n)],
         )
         if n > 1:
-            solver.add(z3.Distinct(*place))
-        solver.add(*(z3.And(at >= 0, at < n) for at in place))
-        for e, f in self.causes(run):
-            solver.add(z3.Implies(included[f], z3.And(included[e], place[e] < place[f])))
-        for message, other in self.followers(run):
-            solver.add(*self.fifo(run, message, other, included, place))
-        ways = [*self.ways(run, included, place)]
-        if ways:
-            solver.add(z3.Or(*ways))
-            self.runs.append((run, solver, included, place))
+            solver.add(z3.Distinct(*position))
+        solver.add(*(z3.And(variable >= 0, variable < n) for variable in position))
+        for e, f in self.happens_before(run):
+            solver.add(z3.Implies(included[f], z3.And(included[e], position[e] < position[f])))
+        for message, other in self.same_channel_pairs(run):
+            solver.add(*self.fifo_constraints(run, message, other, included, position))
+        alternatives = [*self.goal_formulas(run, included, position)]
+        if alternatives:
+            solver.add(z3.Or(*alternatives))
+            self.runs.append((run, solver, included, position))
 
-    def causes(self, run: Run) -> Iterator[tuple[int, int]]:
-        """Events that come before others in every order: who sends and who
-        takes, and moves that wait for each other.
-        """
+    def happens_before(self, run: RecordedRun) -> Iterator[tuple[int, int]]:
+        """Yield the event pairs whose order is fixed: send and receive, and dependent moves."""
         moves = {
             dict(self.model.steps[event.step].arguments).get("move"): e
             for e, event in enumerate(run.events)
         }
-        waits = {move.id: move.after for move in self.w.scenario.moves}
+        dependencies = {move.id: move.after for move in self.world.scenario.moves}
         for f, event in enumerate(run.events):
-            if event.takes is not None and (by := run.sent[event.takes].by) is not None:
-                yield by, f
-            for before in waits.get(
+            if (
+                event.consumed is not None
+                and (sender := run.sent[event.consumed].sent_by) is not None
+            ):
+                yield sender, f
+            for before in dependencies.get(
                 dict(self.model.steps[event.step].arguments).get("move", ""), ()
             ):
                 if before in moves:
                     yield moves[before], f
 
-    def followers(self, run: Run) -> Iterator[tuple[Sent, Sent]]:
-        """Messages that were sent one after the other on one channel."""
+    def same_channel_pairs(self, run: RecordedRun) -> Iterator[tuple[SentMessage, SentMessage]]:
+        """Yield each pair of messages on the same channel, in sending order."""
         for i, message in enumerate(run.sent):
             yield from (
                 (message, other) for other in run.sent[i + 1 :] if other.channel == message.channel
             )
 
-    def fifo(
-        self, run: Run, one: Sent, other: Sent, included: list[Any], place: list[Any]
+    def fifo_constraints(
+        self,
+        run: RecordedRun,
+        earlier: SentMessage,
+        later: SentMessage,
+        included: list[Any],
+        position: list[Any],
     ) -> Iterator[z3.BoolRef]:
-        """Of two messages on a channel that which is sent first is taken first."""
-        if one.ends is None or other.ends is None or one.ends == other.ends:
+        """Yield constraints that two messages leave their channel in the order they are sent."""
+        if (
+            earlier.removed_by is None
+            or later.removed_by is None
+            or earlier.removed_by == later.removed_by
+        ):
             return
-        surely = one.by is None or one.by == other.by
+        is_fixed = earlier.sent_by is None or earlier.sent_by == later.sent_by
         first = (
-            z3.BoolVal(surely, self.context)
-            if one.by is None or other.by is None or surely
-            else place[one.by] < place[other.by]
+            z3.BoolVal(is_fixed, self.context)
+            if earlier.sent_by is None or later.sent_by is None or is_fixed
+            else position[earlier.sent_by] < position[later.sent_by]
         )
-        both = z3.And(included[one.ends], included[other.ends])
-        yield z3.Implies(both, first == (place[one.ends] < place[other.ends]))
-        if surely:  # it is not overtaken
-            yield z3.Implies(included[other.ends], included[one.ends])
+        both = z3.And(included[earlier.removed_by], included[later.removed_by])
+        yield z3.Implies(both, first == (position[earlier.removed_by] < position[later.removed_by]))
+        if is_fixed:  # the later message cannot be removed without the earlier one
+            yield z3.Implies(included[later.removed_by], included[earlier.removed_by])
 
-    def ways(self, run: Run, included: list[Any], place: list[Any]) -> Iterator[z3.BoolRef]:
-        """How the condition may arise in an order of these events."""
-        wanted = self.wanted
-        if isinstance(wanted, Meeting):
-            yield from self.meetings(run, wanted, included, place)
+    def goal_formulas(
+        self, run: RecordedRun, included: list[Any], position: list[Any]
+    ) -> Iterator[z3.BoolRef]:
+        """Yield a formula for each alternative by which a reordering can meet the goal."""
+        goal = self.goal
+        if isinstance(goal, SameTimestamp):
+            yield from self.same_timestamp_formulas(run, goal, included, position)
             return
-        channels = {self.w.channel[way]: way for way in wanted.ways(self.w)}
+        channels = {self.world.channel[channel]: channel for channel in goal.channels(self.world)}
         for e, event in enumerate(run.events):
             step = self.model.steps[event.step]
-            if not wanted.when.fits(step) or (
-                wanted.when.kind is not None and self.kind_taken(run, event) != wanted.when.kind
+            if not goal.when.matches(step) or (
+                goal.when.kind is not None and self.consumed_kind(run, event) != goal.when.kind
             ):
                 continue
-            for one in run.sent:
+            for candidate in run.sent:
                 if (
-                    one.channel in channels
-                    and wanted.is_one(one.message)
-                    and self.may_fall(wanted, event, channels[one.channel])
+                    candidate.channel in channels
+                    and goal.matches_message(candidate.message)
+                    and self.can_break_link(goal, event, channels[candidate.channel])
                 ):
                     sent = (
                         z3.BoolVal(True, self.context)
-                        if one.by is None
-                        else z3.And(included[one.by], place[one.by] < place[e])
+                        if candidate.sent_by is None
+                        else z3.And(
+                            included[candidate.sent_by], position[candidate.sent_by] < position[e]
+                        )
                     )
-                    there = z3.BoolVal(True, self.context)
-                    if one.ends is not None and one.ends != e:
-                        there = z3.Or(z3.Not(included[one.ends]), place[e] < place[one.ends])
-                    yield z3.And(included[e], sent, there)
+                    in_flight = z3.BoolVal(True, self.context)
+                    if candidate.removed_by is not None and candidate.removed_by != e:
+                        in_flight = z3.Or(
+                            z3.Not(included[candidate.removed_by]),
+                            position[e] < position[candidate.removed_by],
+                        )
+                    yield z3.And(included[e], sent, in_flight)
 
-    def kind_taken(self, run: Run, event: Event) -> str | None:
-        """The kind of the message that an event took."""
-        return None if event.takes is None else kind(run.sent[event.takes].message)
+    def consumed_kind(self, run: RecordedRun, event: Event) -> str | None:
+        """Return the kind of message that the event consumed, if any."""
+        return None if event.consumed is None else kind(run.sent[event.consumed].message)
 
-    def may_fall(self, wanted: InFlight, event: Event, way: tuple[str, str]) -> bool:
-        """The event may let the link fall that is meant; which one a
-        migration leaves depends on the order.
+    def can_break_link(self, goal: InFlight, event: Event, channel: tuple[str, str]) -> bool:
+        """Return whether the event can take down the goal's link.
+
+        This over-approximates, because the link that a migration leaves depends on the order.
         """
         step = self.model.steps[event.step]
-        meant = [
-            *((way,) if wanted.falling else ()),
-            *((wanted.when.link,) if wanted.when.link is not None else ()),
+        links = [
+            *((channel,) if goal.on_failing_link else ()),
+            *((goal.when.link,) if goal.when.link is not None else ()),
         ]
         if step.action == "link-down":
-            return all({*dict(step.arguments)["link"].split("–")} == {*ends} for ends in meant)
-        return all(dict(step.arguments).get("broker") in ends for ends in meant)
+            return all({*dict(step.arguments)["link"].split("–")} == {*ends} for ends in links)
+        return all(dict(step.arguments).get("broker") in ends for ends in links)
 
-    def meetings(
-        self, run: Run, wanted: Meeting, included: list[Any], place: list[Any]
+    def same_timestamp_formulas(
+        self, run: RecordedRun, goal: SameTimestamp, included: list[Any], position: list[Any]
     ) -> Iterator[z3.BoolRef]:
-        """Two messages that belong together reach one broker; if none do in
-        this run, any other order may change that.
+        """Yield formulas under which two related messages reach one broker.
+
+        The last one admits any reordering, since that may produce messages that this run lacks.
         """
         arrivals: dict[tuple[str, int], list[tuple[str, int]]] = {}
         for e, event in enumerate(run.events):
             step = self.model.steps[event.step]
             to = dict(step.arguments).get("to", "")
-            if step.action == "deliver" and to in self.w.broker and event.takes is not None:
-                message = run.sent[event.takes].message
-                if kind(message) not in wanted.kinds:
+            if step.action == "deliver" and to in self.world.broker and event.consumed is not None:
+                message = run.sent[event.consumed].message
+                if kind(message) not in goal.kinds:
                     continue
-                for subscriber, t in stamps(message):
-                    if subscriber == wanted.subscriber:
+                for subscriber, t in sequence_numbers(message):
+                    if subscriber == goal.subscriber:
                         arrivals.setdefault((to, t), []).append((kind(message), e))
-        for some in arrivals.values():
-            for one, e in some:
+        for deliveries in arrivals.values():
+            for first, e in deliveries:
                 yield from (
                     z3.And(included[e], included[f])
-                    for other, f in some
-                    if (one, other) == wanted.kinds
+                    for second, f in deliveries
+                    if (first, second) == goal.kinds
                 )
-        if len(place) > 1:
+        if len(position) > 1:
             yield z3.Or(
-                *(place[e] > place[f] for e in range(len(place)) for f in range(e + 1, len(place)))
+                *(
+                    position[e] > position[f]
+                    for e in range(len(position))
+                    for f in range(e + 1, len(position))
+                )
             )
 
     # ---- orders ----------------------------------------------------------------------------------
 
-    def ask(self, solver: z3.Solver, included: list[Any], place: list[Any]) -> list[int] | None:
-        """An order of as few events as will do; None if there is none, or Z3 does not say."""
+    def minimal_order(
+        self, solver: z3.Solver, included: list[Any], position: list[Any]
+    ) -> list[int] | None:
+        """Return an ordering with the fewest events, or None if Z3 finds none in time."""
         if solver.check() != z3.sat:
             return None
         best = solver.model()
         while True:
-            few = sum(z3.is_true(best.eval(one, True)) for one in included)
+            size = sum(z3.is_true(best.eval(literal, True)) for literal in included)
             solver.push()
-            solver.add(z3.PbLe([(one, 1) for one in included], few - 1))
-            better = few > 0 and solver.check() == z3.sat
+            solver.add(z3.PbLe([(literal, 1) for literal in included], size - 1))
+            better = size > 0 and solver.check() == z3.sat
             if better:
                 best = solver.model()
             solver.pop()
             if not better:
                 break
-        chosen = [e for e, one in enumerate(included) if z3.is_true(best.eval(one, True))]
-        return sorted(chosen, key=lambda e: best.eval(place[e], True).as_long())
+        chosen = [e for e, literal in enumerate(included) if z3.is_true(best.eval(literal, True))]
+        return sorted(chosen, key=lambda e: best.eval(position[e], True).as_long())
 
-    def rule_out(
-        self, run: Run, solver: z3.Solver, included: list[Any], place: list[Any], order: list[int]
+    def block_prefix(
+        self,
+        run: RecordedRun,
+        solver: z3.Solver,
+        included: list[Any],
+        position: list[Any],
+        order: list[int],
     ) -> None:
-        """No order that has the same events up to there, and the same order
-        of those that touch the same slots.
-        """
+        """Block every ordering that starts with `order`, up to swaps of independent events."""
         differs: list[Any] = [z3.Not(included[e]) for e in order]
         for i, e in enumerate(order):
             differs += [
-                place[f] < place[e]
+                position[f] < position[e]
                 for f in order[i + 1 :]
                 if run.events[e].touched & run.events[f].touched
             ]
         others = [e for e in range(len(run.events)) if e not in order]
         differs += [
-            z3.And(included[e], place[e] < place[order[-1]]) if order else included[e]
+            z3.And(included[e], position[e] < position[order[-1]]) if order else included[e]
             for e in others
         ]
         solver.add(z3.Or(differs) if differs else z3.BoolVal(False, self.context))

@@ -1,6 +1,4 @@
-"""`search --guide z3 --reach`: a run on which a condition arises, or that there is
-none, or that none was found and within which bounds.
-"""
+"""Decide a `--reach` query: find a witness trace, prove it unreachable, or report the bounds."""
 
 from __future__ import annotations
 
@@ -16,34 +14,36 @@ from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import ExitCode, Holds, Progress, Violated
 from roamcheck.model.interface import Model
 
-from .conditions import arises, condition, watching
-from .interleavings import Interleavings
+from .conditions import parse_condition, steps_until_reached, with_monitor
+from .interleavings import InterleavingSearch
 
-ARISES, CANNOT, NOT_FOUND = "arises", "cannot arise", "not found"
+REACHABLE, UNREACHABLE, NOT_FOUND = "arises", "cannot arise", "not found"
 
 
 @dataclass(frozen=True, slots=True)
-class Reach:
-    """What came of it."""
+class ReachResult:
+    """The result of a reachability query."""
 
-    question: ScenarioConfig
+    config: ScenarioConfig
     text: str
-    answer: str  # ARISES, CANNOT or NOT_FOUND
-    how: str  # which search says so, within which bounds
+    verdict: str  # REACHABLE, UNREACHABLE or NOT_FOUND
+    method: str  # the search that gave the verdict, and its bounds
     trace: Trace | None
-    solutions: int  # orders that Z3 gave
-    replayed: int  # how many of them were runs
+    solutions: int  # orderings proposed by Z3
+    replayed: int  # those that were valid executions
 
     @property
     def exit_code(self) -> ExitCode:
-        """0 it arises, 1 it cannot, 3 it was not found."""
-        return {ARISES: ExitCode.HOLDS, CANNOT: ExitCode.VIOLATED, NOT_FOUND: ExitCode.UNDECIDED}[
-            self.answer
-        ]
+        """0 if reachable, 1 if unreachable, 3 if undecided."""
+        return {
+            REACHABLE: ExitCode.HOLDS,
+            UNREACHABLE: ExitCode.VIOLATED,
+            NOT_FOUND: ExitCode.UNDECIDED,
+        }[self.verdict]
 
 
 def reach(
-    question: ScenarioConfig,
+    config: ScenarioConfig,
     text: str,
     *,
     solutions: int = 200,
@@ -51,61 +51,65 @@ def reach(
     max_states: int = 1_000_000,
     stop: Callable[[], bool] = lambda: False,
     observe: Callable[[Progress], None] | None = None,
-) -> Reach:
-    """Have Z3 order events so that the condition arises; where it finds nothing, all states decide,
-    if they are no more than `max_states`.
+) -> ReachResult:
+    """Search for an execution that meets the condition `text`.
 
-    Raises ConditionError, and KeyboardInterrupt when the exploration was interrupted.
+    Tries Z3-guided reordering first, then explores up to `max_states` states exhaustively. Raises
+    ConditionError or KeyboardInterrupt.
     """
-    w = question.world()
-    wanted, model = condition(text, w), question.model()
-    found = Interleavings(w, model, wanted, seed).search(solutions, stop=stop)
-    counts = found.solutions, found.replayed
-    if found.steps is not None:
-        length = arises(w, model, wanted, found.steps)
-        assert length == len(found.steps), "the condition arises with the last step"
-        trace = recorded(question, model, found.steps, "z3", seed)
-        return Reach(
-            question, text, ARISES, "by an order of events that Z3 gave, replayed", trace, *counts
+    world = config.world()
+    goal, model = parse_condition(text, world), config.model()
+    result = InterleavingSearch(world, model, goal, seed).search(solutions, stop=stop)
+    counts = result.solutions, result.replayed
+    if result.steps is not None:
+        length = steps_until_reached(world, model, goal, result.steps)
+        assert length == len(result.steps), "the last step must meet the goal"
+        trace = witness_trace(config, model, result.steps, "z3", seed)
+        return ReachResult(
+            config, text, REACHABLE, "by an order of events that Z3 gave, replayed", trace, *counts
         )
     explored = auto.explore(
-        watching(w, model, wanted), max_states=max_states, first=True, observe=observe
+        with_monitor(world, model, goal), max_states=max_states, first=True, observe=observe
     )
     if explored.interrupted:
         raise KeyboardInterrupt
     verdict, states = explored.verdicts["reach"], explored.counts.states
     if isinstance(verdict, Violated):
-        trace = recorded(question, model, verdict.counterexample.steps, "tabled", seed)
-        return Reach(question, text, ARISES, "by exploring: Z3 found no order", trace, *counts)
+        trace = witness_trace(config, model, verdict.counterexample.steps, "tabled", seed)
+        return ReachResult(
+            config, text, REACHABLE, "by exploring: Z3 found no order", trace, *counts
+        )
     if isinstance(verdict, Holds):
-        return Reach(question, text, CANNOT, f"all {states:,} states were explored", None, *counts)
-    return Reach(
-        question,
+        return ReachResult(
+            config, text, UNREACHABLE, f"all {states:,} states were explored", None, *counts
+        )
+    return ReachResult(
+        config,
         text,
         NOT_FOUND,
-        f"within {found.solutions:,} orders and {states:,} states",
+        f"within {result.solutions:,} orders and {states:,} states",
         None,
         *counts,
     )
 
 
-def recorded(
-    question: ScenarioConfig, model: Model, steps: tuple[int, ...], engine: str, seed: int
+def witness_trace(
+    config: ScenarioConfig, model: Model, steps: tuple[int, ...], engine: str, seed: int
 ) -> Trace:
-    """The run as a trace."""
-    return build_trace(scenario_system(question), model, Execution(steps), engine=engine, seed=seed)
+    """Replay `steps` and return them as a trace."""
+    return build_trace(scenario_system(config), model, Execution(steps), engine=engine, seed=seed)
 
 
-def as_record(found: Reach, path: Any) -> dict[str, Any]:
-    """The object of `--json`."""
+def as_record(result: ReachResult, path: Any) -> dict[str, Any]:
+    """Return the `--json` record of a query whose trace was saved at `path`."""
     return {
-        "scenario": found.question.scenario.name,
-        "protocol": found.question.protocol,
-        "reach": found.text,
-        "answer": found.answer,
-        "how": found.how,
-        "length": None if found.trace is None else found.trace.length,
+        "scenario": result.config.scenario.name,
+        "protocol": result.config.protocol,
+        "reach": result.text,
+        "answer": result.verdict,
+        "how": result.method,
+        "length": None if result.trace is None else result.trace.length,
         "trace": None if path is None else str(path),
-        "solutions": found.solutions,
-        "replayed": found.replayed,
+        "solutions": result.solutions,
+        "replayed": result.replayed,
     }

@@ -1,6 +1,4 @@
-"""A condition on a run: Z3's orders are runs on which it arises,
-and what is said to be impossible is.
-"""
+"""Reachability queries, validated against a plain breadth-first search."""
 
 from __future__ import annotations
 
@@ -12,12 +10,12 @@ from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.reach.conditions import (
     REACHED,
     ConditionError,
-    after,
-    arises,
-    condition,
+    advance_monitor,
+    parse_condition,
+    steps_until_reached,
 )
-from roamcheck.checker.pubsub.reach.interleavings import Interleavings
-from roamcheck.checker.pubsub.reach.search import ARISES, CANNOT, NOT_FOUND, reach
+from roamcheck.checker.pubsub.reach.interleavings import InterleavingSearch
+from roamcheck.checker.pubsub.reach.search import NOT_FOUND, REACHABLE, UNREACHABLE, reach
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.pubsub.trace_format import loads
 from roamcheck.model.interface import Disabled, fire
@@ -25,30 +23,28 @@ from support.ideal_world import ideal_config
 from support.recordings import replay_parsed
 
 
-def asked(scenario: str) -> ScenarioConfig:
+def load_config(scenario: str) -> ScenarioConfig:
     return ideal_config(load_scenario(scenario))
 
 
-def nearest(q: ScenarioConfig, text: str) -> int | None:
-    """How many steps away the condition is, by plain breadth-first
-    search over states and what is remembered.
-    """
-    w, model = q.world(), q.model()
-    wanted = condition(text, w)
-    start = (model.initial_states[0], wanted.start())
-    seen, todo = {start}, deque([(start, 0)])
-    while todo:
-        (state, memory), depth = todo.popleft()
+def goal_distance(config: ScenarioConfig, text: str) -> int | None:
+    """Return the fewest steps that meet the condition, by BFS over (state, monitor state)."""
+    world, model = config.world(), config.model()
+    goal = parse_condition(text, world)
+    start = (model.initial_states[0], goal.initial_state())
+    seen, queue = {start}, deque([(start, 0)])
+    while queue:
+        (state, memory), depth = queue.popleft()
         for step in model.steps:
-            moved = fire(model, step, state)
-            if isinstance(moved, Disabled):
+            successor = fire(model, step, state)
+            if isinstance(successor, Disabled):
                 continue
-            then = after(w, wanted, memory, step, state)
-            if then == REACHED:
+            next_memory = advance_monitor(world, goal, memory, step, state)
+            if next_memory == REACHED:
                 return depth + 1
-            if (moved, then) not in seen:
-                seen.add((moved, then))
-                todo.append(((moved, then), depth + 1))
+            if (successor, next_memory) not in seen:
+                seen.add((successor, next_memory))
+                queue.append(((successor, next_memory), depth + 1))
     return None
 
 
@@ -66,26 +62,26 @@ CASES = [
     ("client-migration", "a MIG is in flight from b1 to b2 when s1 leaves"),
     ("broker-migration-publish", "a PUB is in flight when the link b1-b3 falls"),
 ]
-LONG = CASES[1]
+SLOW_CASE = CASES[1]
 
 
 @pytest.mark.parametrize(
     ("scenario", "text"),
-    [pytest.param(*case, marks=pytest.mark.slow if case == LONG else ()) for case in CASES],
+    [pytest.param(*case, marks=pytest.mark.slow if case == SLOW_CASE else ()) for case in CASES],
 )
-def test_it_arises_where_it_can_and_nowhere_else(scenario: str, text: str) -> None:
-    q = asked(scenario)
-    found, least = reach(q, text), nearest(q, text)
-    assert found.answer == (ARISES if least is not None else CANNOT)
-    if least is not None:
-        assert found.trace is not None
-        assert found.trace.length >= least
-        assert replay_parsed(loads(found.trace.dumps(), "t")).length == found.trace.length
+def test_reach_verdict_matches_bfs(scenario: str, text: str) -> None:
+    config = load_config(scenario)
+    result, distance = reach(config, text), goal_distance(config, text)
+    assert result.verdict == (REACHABLE if distance is not None else UNREACHABLE)
+    if distance is not None:
+        assert result.trace is not None
+        assert result.trace.length >= distance
+        assert replay_parsed(loads(result.trace.dumps(), "t")).length == result.trace.length
 
 
-def test_there_are_both() -> None:
-    answers = {nearest(asked(scenario), text) is None for scenario, text in CASES}
-    assert answers == {True, False}
+def test_cases_include_reachable_and_unreachable_conditions() -> None:
+    outcomes = {goal_distance(load_config(scenario), text) is None for scenario, text in CASES}
+    assert outcomes == {True, False}
 
 
 @pytest.mark.parametrize(
@@ -93,35 +89,33 @@ def test_there_are_both() -> None:
     [("peers-d", "a PUB is in flight on the link that falls"), ("free-crash", CASES[4][1])],
 )
 @pytest.mark.integration
-def test_the_orders_are_short(scenario: str, text: str) -> None:
-    """Z3 leaves out the events that the condition does not need; the runs
-    that it starts from are of 20 steps and more.
-    """
-    q = asked(scenario)
-    w, model = q.world(), q.model()
-    wanted = condition(text, w)
-    found = Interleavings(w, model, wanted).search()
-    assert found.steps is not None
-    assert arises(w, model, wanted, found.steps) == len(found.steps) <= 4
-    assert found.solutions > 0
+def test_z3_omits_events_that_the_goal_does_not_need(scenario: str, text: str) -> None:
+    """The seed runs have 20 steps or more."""
+    config = load_config(scenario)
+    world, model = config.world(), config.model()
+    goal = parse_condition(text, world)
+    result = InterleavingSearch(world, model, goal).search()
+    assert result.steps is not None
+    assert steps_until_reached(world, model, goal, result.steps) == len(result.steps) <= 4
+    assert result.solutions > 0
 
 
-def test_the_same_seed_gives_the_same_run() -> None:
-    one, other = (reach(asked("free-crash"), CASES[4][1], seed=3) for _ in range(2))
-    assert one == other
+def test_reach_is_deterministic_for_a_seed() -> None:
+    first, second = (reach(load_config("free-crash"), CASES[4][1], seed=3) for _ in range(2))
+    assert first == second
 
 
-def test_what_was_not_found_is_not_said_to_be_impossible() -> None:
-    found = reach(
-        asked("free-chain-4"), "a BSUB of b1 is in flight when b3 migrates", max_states=50
+def test_state_limit_gives_not_found_instead_of_unreachable() -> None:
+    result = reach(
+        load_config("free-chain-4"), "a BSUB of b1 is in flight when b3 migrates", max_states=50
     )
-    assert found.answer == NOT_FOUND
-    assert "50 states" in found.how
-    assert found.exit_code == 3
+    assert result.verdict == NOT_FOUND
+    assert "50 states" in result.method
+    assert result.exit_code == 3
 
 
 @pytest.mark.parametrize(
-    ("text", "says"),
+    ("text", "message"),
     [
         ("a FOO is in flight when b3 migrates", "is not understood"),
         ("a BMIG is in flight", "is not understood"),
@@ -132,7 +126,7 @@ def test_what_was_not_found_is_not_said_to_be_impossible() -> None:
         ("MIG and BSUB for s9 with the same t reach one broker", "s9 is no subscriber"),
     ],
 )
-def test_words_that_are_not_understood(text: str, says: str) -> None:
-    with pytest.raises(ConditionError, match=says) as refused:
-        condition(text, asked("child-above-parent").world())
-    assert "\n" not in str(refused.value)
+def test_invalid_condition_is_rejected_in_one_line(text: str, message: str) -> None:
+    with pytest.raises(ConditionError, match=message) as error:
+        parse_condition(text, load_config("child-above-parent").world())
+    assert "\n" not in str(error.value)

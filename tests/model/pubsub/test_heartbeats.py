@@ -15,8 +15,14 @@ from roamcheck import Result, check, load
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.enumeration.generator import enumerate_scenarios
 from roamcheck.checker.pubsub.enumeration.space import HEARTBEAT_KINDS, Bounds, Size, to_scenario
-from roamcheck.checker.pubsub.proofs.induction import Induction
-from roamcheck.checker.pubsub.proofs.next_hops import CASES, HEARS, NO_HOP_CYCLE, ORDER, induct
+from roamcheck.checker.pubsub.proofs.induction import InductionResult
+from roamcheck.checker.pubsub.proofs.next_hops import (
+    CASES,
+    NO_HOP_CYCLE,
+    RANK_ORDER,
+    RECEIVE_HEARTBEAT,
+    induct,
+)
 from roamcheck.checker.pubsub.proofs.symbolic import Oracle
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.verdict import Violated
@@ -263,8 +269,8 @@ def test_next_hops_never_lead_round_for_any_number_of_brokers(
 ) -> None:
     """By induction; not if a broker takes a round twice, or leads as soon as it has missed one."""
 
-    def proof() -> Induction:
-        found = Induction()
+    def proof() -> InductionResult:
+        found = InductionResult()
         induct(PRINTED, Oracle(), lambda paths: None, found)
         return found
 
@@ -276,7 +282,7 @@ def test_next_hops_never_lead_round_for_any_number_of_brokers(
         return i.hop is not None and beat.round >= i.newest
 
     monkeypatch.setattr(Member, "takes", twice)
-    assert (NO_HOP_CYCLE, HEARS, ORDER) in proof().counterexamples
+    assert (NO_HOP_CYCLE, RECEIVE_HEARTBEAT, RANK_ORDER) in proof().counterexamples
 
 
 def test_all_networks_of_brokers_that_hear_each_other_are_enumerated() -> None:

@@ -1,6 +1,4 @@
-"""Property arrow for any run: proved with its strengthening, which every state
-of real runs meets; what is taken out breaks it.
-"""
+"""The strengthened `arrow` invariant is inductive, holds in real executions and kills mutants."""
 
 from __future__ import annotations
 
@@ -15,15 +13,15 @@ from roamcheck.checker.pubsub.coverage.mutants import apply
 from roamcheck.checker.pubsub.proofs import arrow_links
 from roamcheck.checker.pubsub.proofs.arrow_links import (
     ARROW,
-    End,
-    astray,
-    conditions,
-    end,
-    failing,
-    letter,
-    message,
+    LinkEnd,
+    link_end,
+    link_states,
+    make_message,
+    message_letter,
+    violated_broker_conjunct,
+    violated_link_conjunct,
 )
-from roamcheck.checker.pubsub.proofs.induction import Induction
+from roamcheck.checker.pubsub.proofs.induction import InductionResult
 from roamcheck.checker.pubsub.proofs.symbolic import Oracle
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.spec.messages import LOST, BrokerId, SubscriberId, Timestamp
@@ -40,24 +38,24 @@ PRINTED = NAMED_SETS["printed"].with_values(PROTOCOLS["mft-pubsub-r"].printed())
 S1 = SubscriberId("s1")
 
 
-def unkept(mutant=None):
-    found = Induction()
+def induction_failures(mutant=None):
+    result = InductionResult()
     algorithms = apply(mutant) if mutant is not None else None
-    arrow_links.induct(PRINTED, algorithms, Oracle(), lambda seen: None, found)
-    assert len(found.paths) > 15
-    return {(reaction, part) for _, reaction, part in found.counterexamples}
+    arrow_links.induct(PRINTED, algorithms, Oracle(), lambda seen: None, result)
+    assert len(result.paths) > 15
+    return {(reaction, conjunct) for _, reaction, conjunct in result.counterexamples}
 
 
 @pytest.fixture
-def small(monkeypatch):
-    """Brokers with two neighbours at most."""
+def two_neighbours(monkeypatch):
+    """Limit the proof to brokers with at most two neighbours."""
     monkeypatch.setattr(arrow_links, "NEIGHBOURS", arrow_links.NEIGHBOURS[:2])
-    conditions.cache_clear()
+    link_states.cache_clear()
 
 
-@pytest.mark.usefixtures("small")
+@pytest.mark.usefixtures("two_neighbours")
 @pytest.mark.parametrize(
-    ("mutant", "reaction", "part"),
+    ("mutant", "reaction", "conjunct"),
     [
         ("mftr-1-l13-never", "BSUB (claim) from a broker", ARROW),
         ("mftr-1-l13-any-role", "SUB (claim) from a broker", ARROW),
@@ -75,11 +73,11 @@ def small(monkeypatch):
         ("mftr-1-l19-never", "migrate", "a next hop is a greeted neighbour, s or lost"),
     ],
 )
-def test_it_takes_its_ingredients(mutant, reaction, part):
-    assert (reaction, part) in unkept(mutant)
+def test_mutant_breaks_expected_arrow_conjunct(mutant, reaction, conjunct):
+    assert (reaction, conjunct) in induction_failures(mutant)
 
 
-@pytest.mark.usefixtures("small")
+@pytest.mark.usefixtures("two_neighbours")
 @pytest.mark.parametrize(
     "mutant",
     [
@@ -90,8 +88,8 @@ def test_it_takes_its_ingredients(mutant, reaction, part):
         "mftr-3-l38-claims",
     ],
 )
-def test_a_mutant_is_found(mutant):
-    assert unkept(mutant)
+def test_arrow_induction_fails_for_mutant(mutant):
+    assert induction_failures(mutant)
 
 
 @pytest.mark.parametrize(
@@ -105,61 +103,66 @@ def test_a_mutant_is_found(mutant):
         "crash-volatile",
     ],
 )
-def test_every_state_of_a_run_meets_what_strengthens_it(name):
-    """What is assumed of a link is no more than what comes about."""
-    asked = ideal_config(load_scenario(name), protocol="mft-pubsub-r")
-    world, links, seen = asked.world(), 0, naive.explore(asked.model())
+def test_reachable_states_satisfy_strengthened_arrow_invariant(name):
+    config = ideal_config(load_scenario(name), protocol="mft-pubsub-r")
+    world, links, seen = config.world(), 0, naive.explore(config.model())
     for state in seen.depth:
-        for (u, v), there in world.channel.items():
+        for (u, v), outgoing in world.channel.items():
             if u in world.broker and v in world.broker and v in state[world.broker[u]].neighbours:
                 i, y = state[world.broker[u]], state[world.broker[v]]
-                ways = ("".join(map(letter, state[slot])) for slot in (there, world.channel[v, u]))
-                assert failing(end(i, y.me), end(y, i.me), *ways) is None
-                assert astray(i) is None
+                channels = (
+                    "".join(map(message_letter, state[slot]))
+                    for slot in (outgoing, world.channel[v, u])
+                )
+                assert (
+                    violated_link_conjunct(link_end(i, y.me), link_end(y, i.me), *channels) is None
+                )
+                assert violated_broker_conjunct(i) is None
                 links += 1
     assert links > 100
 
 
-def broker(me, other, what: End):
-    hop = other if what.points else LOST
-    stamps = ((S1, Timestamp(1, 1)),) if what.knows else ()
+def broker(me, other, state: LinkEnd):
+    hop = other if state.points else LOST
+    stamps = ((S1, Timestamp(1, 1)),) if state.knows else ()
     return ArrowBroker(
         me,
         (other,),
         (),
         (),
         timestamps=stamps,
-        directions=((S1, hop),) if what.heard else (),
-        greeted=((other, what.role),),
+        directions=((S1, hop),) if state.heard else (),
+        greeted=((other, state.role),),
     )
 
 
-def test_it_is_the_property():
-    """Between two brokers that know s, the strengthened invariant
-    asks for what the property asks for.
-    """
+def test_arrow_conjunct_agrees_with_arrow_property():
+    """Compare both on links between two brokers that know the subscriber."""
     b1, b2 = BrokerId("b1"), BrokerId("b2")
     kinds = {"T": "TURN", "C": "BMIG (C)", "O": "BMIG (O)", "c": "BSUB (claim)", "d": "BSUB"}
-    ways = [way for n in range(3) for way in product(kinds, repeat=n)]
-    for points, back, role, there, here in product(
-        (False, True), (False, True), (JOINER, HOST), ways, ways
+    channels = [channel for n in range(3) for channel in product(kinds, repeat=n)]
+    for points, points_back, role, outgoing, incoming in product(
+        (False, True), (False, True), (JOINER, HOST), channels, channels
     ):
         i, y = (
-            End(points, True, True, role),
-            End(back, True, True, HOST if role == JOINER else JOINER),
+            LinkEnd(points, True, True, role),
+            LinkEnd(points_back, True, True, HOST if role == JOINER else JOINER),
         )
-        found = arrow(
+        violation = arrow(
             broker(b1, b2, i),
             broker(b2, b1, y),
-            *([message(kinds[what], None) for what in way] for way in (there, here)),
+            *(
+                [make_message(kinds[code], None) for code in channel]
+                for channel in (outgoing, incoming)
+            ),
         )
-        told = failing(i, y, "".join(there), "".join(here))
-        assert told == ARROW or found is None or told is not None
-        assert told != ARROW or found is not None
+        conjunct = violated_link_conjunct(i, y, "".join(outgoing), "".join(incoming))
+        assert conjunct == ARROW or violation is None or conjunct is not None
+        assert conjunct != ARROW or violation is not None
 
 
-def test_it_is_proved_and_the_command_says_what_it_took():
-    ran = subprocess.run(
+def test_prove_arrow_reports_verdict_and_strengthening():
+    process = subprocess.run(
         [
             sys.executable,
             "-m",
@@ -176,13 +179,13 @@ def test_it_is_proved_and_the_command_says_what_it_took():
         text=True,
         check=False,
     )
-    assert ran.returncode == 0, ran.stderr
-    proved, refused = map(json.loads, ran.stdout.splitlines())
+    assert process.returncode == 0, process.stderr
+    proved, skipped = map(json.loads, process.stdout.splitlines())
     assert (proved["verdict"], proved["strengthening"]) == (
         "proved",
         list(arrow_links.STRENGTHENING),
     )
-    assert (refused["verdict"], refused["why"]) == (
+    assert (skipped["verdict"], skipped["why"]) == (
         "not-applicable",
         "it is an invariant of mft-pubsub-r, not of mft-pubsub",
     )

@@ -1,6 +1,4 @@
-"""The algebra of filters is exact: against what spec/ decides, and
-against a search of a small world of events.
-"""
+"""The filter decision procedure, validated against `spec.filters` and brute-force matching."""
 
 from __future__ import annotations
 
@@ -11,12 +9,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck.checker.pubsub.proofs.filter_logic import (
-    after_prefix,
     covers,
     equivalent,
-    event,
+    find_event,
     number_between,
     overlaps,
+    prefix_upper_bound,
     relations,
     satisfiable,
 )
@@ -29,8 +27,7 @@ def f(**table):
     return parse_filter(table)
 
 
-# a world that has a value between any two of the constants, wherever there is one, and the next
-# after each
+# EVENTS has a value in every non-empty gap between these constants, and each one's successor.
 NUMBERS = st.sampled_from([0, 1, 1.5, 2])
 STRINGS = st.text("ab", max_size=2)
 ORDERED = st.builds(
@@ -57,46 +54,50 @@ TEXTS = [
 VALUES = [True, False, *(quarter / 4 for quarter in range(-4, 13)), *TEXTS]
 
 
-def on_x(given_filter):
-    return Filter(tuple(Constraint("x", c.operator, c.value) for c in given_filter.constraints))
+def on_x(original):
+    return Filter(tuple(Constraint("x", c.operator, c.value) for c in original.constraints))
 
 
-WORLD = [(), *((("x", value),) for value in VALUES)]
+EVENTS = [(), *((("x", value),) for value in VALUES)]
 
 
 @given(FILTERS)
 @examples(150)
-def test_satisfiable_over_dense_orders_is_what_the_specification_decides(one):
-    assert satisfiable(one, "dense") is by_samples(one)
+def test_dense_satisfiability_matches_spec(left):
+    assert satisfiable(left, "dense") is by_samples(left)
 
 
 @given(FILTERS.map(on_x))
 @examples(100)
-def test_satisfiable_is_exact(one):
-    assert satisfiable(one) is any(matches(one, attributes) for attributes in WORLD)
+def test_satisfiable_is_exact(left):
+    assert satisfiable(left) is any(matches(left, attributes) for attributes in EVENTS)
 
 
 @given(FILTERS.map(on_x), FILTERS.map(on_x))
 @examples(200)
-def test_covers_overlaps_and_equivalent_are_exact(one, other):
-    mine = [matches(one, attributes) for attributes in WORLD]
-    theirs = [matches(other, attributes) for attributes in WORLD]
-    assert covers(one, other) is all(m or not t for m, t in zip(mine, theirs, strict=True))
-    assert overlaps(one, other) is any(m and t for m, t in zip(mine, theirs, strict=True))
-    assert equivalent(one, other) is (mine == theirs)
+def test_covers_overlaps_and_equivalent_are_exact(left, right):
+    left_matches = [matches(left, attributes) for attributes in EVENTS]
+    right_matches = [matches(right, attributes) for attributes in EVENTS]
+    assert covers(left, right) is all(
+        m or not t for m, t in zip(left_matches, right_matches, strict=True)
+    )
+    assert overlaps(left, right) is any(
+        m and t for m, t in zip(left_matches, right_matches, strict=True)
+    )
+    assert equivalent(left, right) is (left_matches == right_matches)
 
 
 @given(FILTERS, FILTERS)
 @examples(150)
-def test_an_event_is_what_was_asked_for(one, other):
-    found = event((one,), (other,))
-    if found is None:
-        assert covers(other, one)
+def test_witness_event_matches_only_the_requested_filter(left, right):
+    witness = find_event((left,), (right,))
+    if witness is None:
+        assert covers(right, left)
     else:
-        assert matches(one, found)
-        assert not matches(other, found)
-    # dense orders have all values, and more
-    assert by_samples(Filter((*one.constraints, *other.constraints))) or not overlaps(one, other)
+        assert matches(left, witness)
+        assert not matches(right, witness)
+    # The dense order over-approximates the real values.
+    assert by_samples(Filter((*left.constraints, *right.constraints))) or not overlaps(left, right)
 
 
 @pytest.mark.parametrize(
@@ -111,46 +112,46 @@ def test_an_event_is_what_was_asked_for(one, other):
         (f(x={"ne": "1"}), f(x=1)),
     ],
 )
-def test_one_covers_the_other_and_not_the_other_way_round(wide, narrow):
+def test_wider_filter_strictly_covers_narrower_filter(wide, narrow):
     assert covers(wide, narrow)
     assert not covers(narrow, wide)
     assert overlaps(wide, narrow)
     assert not equivalent(wide, narrow)
 
 
-def test_different_words_for_the_same():
+def test_syntactically_different_filters_can_be_equivalent():
     assert equivalent(f(x={"prefix": "a"}), f(x={"ge": "a", "lt": "b"}))
     assert equivalent(f(x={"ge": "a", "le": "a"}), f(x="a"))
     assert equivalent(f(x={"in": []}), f(y={"lt": 1, "gt": 1}))
     assert not equivalent(f(x={"exists": False}), f())
 
 
-def test_no_value_lies_in_a_gap_that_a_dense_order_fills():
+def test_empty_gap_is_satisfiable_only_in_dense_order():
     for gap in ({"gt": "a", "lt": "a\0"}, {"gt": 2**60, "lt": 2**60 + 1}):
         assert by_samples(f(x=gap))
         assert satisfiable(f(x=gap), "dense")
         assert not satisfiable(f(x=gap))
-    assert satisfiable(f(x={"gt": 2.0**63}))  # floats go on where integers end
+    assert satisfiable(f(x={"gt": 2.0**63}))  # floats extend beyond 64-bit integers
     assert not satisfiable(f(x={"gt": 1.7976931348623157e308}))
     assert number_between(None, None) is not None
 
 
-def test_true_is_not_one():
+def test_boolean_true_does_not_match_number_one():
     assert not overlaps(f(x=True), f(x=1))
     assert not overlaps(f(x={"ge": 0}), f(x={"in": [True, "1"]}))
 
 
-def test_what_follows_a_prefix():
-    assert after_prefix("ab") == "ac"
-    assert after_prefix("a\U0010ffff") == "b"
-    assert after_prefix("\ud7ff") == "\ue000"
-    assert after_prefix("\U0010ffff") is None
-    assert after_prefix("") is None
+def test_prefix_upper_bound_handles_surrogates_and_last_code_point():
+    assert prefix_upper_bound("ab") == "ac"
+    assert prefix_upper_bound("a\U0010ffff") == "b"
+    assert prefix_upper_bound("\ud7ff") == "\ue000"
+    assert prefix_upper_bound("\U0010ffff") is None
+    assert prefix_upper_bound("") is None
 
 
-def test_relations_name_each_pair_once_with_an_event_that_shows_it():
+def test_relations_list_each_pair_once_with_a_witness():
     warm, same = f(v={"ge": 20}), f(v={"ge": 20, "gt": 19})
-    found = list(
+    results = list(
         relations(
             {
                 "hot": f(v={"ge": 30}),
@@ -161,8 +162,8 @@ def test_relations_name_each_pair_once_with_an_event_that_shows_it():
             }
         )
     )
-    said = {(r.one, r.says, r.other) for r in found}
-    assert said == {
+    triples = {(r.left, r.kind, r.right) for r in results}
+    assert triples == {
         ("none", "unsatisfiable", ""),
         ("warm", "covers", "hot"),
         ("same", "covers", "hot"),
@@ -171,4 +172,4 @@ def test_relations_name_each_pair_once_with_an_event_that_shows_it():
         ("cold", "disjoint", "warm"),
         ("cold", "disjoint", "same"),
     }
-    assert all(r.shows is not None for r in found if r.says == "covers")
+    assert all(r.witness is not None for r in results if r.kind == "covers")

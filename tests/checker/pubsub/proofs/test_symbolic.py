@@ -1,6 +1,4 @@
-"""Runs on unknown integers: every path once, no two alike, and
-each as a run on plain integers goes.
-"""
+"""Symbolic execution visits each feasible path once and agrees with concrete execution."""
 
 from __future__ import annotations
 
@@ -10,9 +8,9 @@ from hypothesis import strategies as st
 
 from roamcheck.checker.pubsub.proofs.symbolic import (
     Infeasible,
-    Integer,
     Lazy,
     Oracle,
+    SymbolicInt,
     Undecided,
     concrete,
     paths,
@@ -33,44 +31,44 @@ TERMS = st.tuples(st.sampled_from(NAMES), st.sampled_from(NAMES), st.integers(-2
 TESTS = st.tuples(st.sampled_from(sorted(OPERATORS)), TERMS, TERMS | st.integers(-3, 3))
 
 
-def term(values, given_term):
-    if isinstance(given_term, int):
-        return given_term
-    one, other, constant = given_term
-    return values[one] + constant if constant % 2 else values[one] - values[other] + constant
+def term(values, spec):
+    if isinstance(spec, int):
+        return spec
+    first, second, constant = spec
+    return values[first] + constant if constant % 2 else values[first] - values[second] + constant
 
 
 def program(values, tests):
-    """A tree of comparisons: what it answers says which way it went."""
-    answers = []
+    """Run a sequence of comparisons and return their outcomes, which identify the path."""
+    outcomes = []
     for operator, left, right in tests:
-        answer = OPERATORS[operator](term(values, left), term(values, right))
-        answers.append(answer)
-        if answer and len(answers) % 2:
+        outcome = OPERATORS[operator](term(values, left), term(values, right))
+        outcomes.append(outcome)
+        if outcome and len(outcomes) % 2:
             values = {**values, "x": values["x"] + 1}
-    return tuple(answers)
+    return tuple(outcomes)
 
 
 @given(
     st.lists(TESTS, min_size=1, max_size=5), st.lists(st.integers(-4, 4), min_size=3, max_size=3)
 )
 @examples(60)
-def test_each_run_on_plain_integers_is_one_path(tests, numbers):
+def test_each_concrete_execution_matches_exactly_one_symbolic_path(tests, numbers):
     oracle = Oracle()
-    unknown = {name: oracle.unknown(name) for name in NAMES}
-    found = []
-    for answers in paths(lambda _: program(unknown, tests), oracle):
+    symbols = {name: oracle.symbol(name) for name in NAMES}
+    seen = []
+    for outcomes in paths(lambda _: program(symbols, tests), oracle):
         solution = {**dict.fromkeys(NAMES, 0), **oracle.solution()}
-        # integers that are said to take the path take it
-        assert program(solution, tests) == answers
-        found.append(answers)
-    assert len(set(found)) == len(found)
-    assert program(dict(zip(NAMES, numbers, strict=True)), tests) in found
+        # A solution of the path condition must take that path.
+        assert program(solution, tests) == outcomes
+        seen.append(outcomes)
+    assert len(set(seen)) == len(seen)
+    assert program(dict(zip(NAMES, numbers, strict=True)), tests) in seen
 
 
-def test_what_integers_cannot_do_is_no_path():
+def test_infeasible_integer_paths_are_pruned():
     oracle = Oracle()
-    x, y = oracle.unknown("x"), oracle.unknown("y")
+    x, y = oracle.symbol("x"), oracle.symbol("y")
     # nothing lies between x and x + 1
     assert list(paths(lambda _: (x < y, y < x + 1), oracle)) == [
         (True, False),
@@ -78,9 +76,9 @@ def test_what_integers_cannot_do_is_no_path():
     ]
 
 
-def test_an_assumption_cuts_paths_off():
+def test_assumptions_prune_paths():
     oracle = Oracle()
-    x = oracle.unknown("x")
+    x = oracle.symbol("x")
 
     def run(oracle):
         oracle.at_most(1, x)
@@ -88,35 +86,35 @@ def test_an_assumption_cuts_paths_off():
 
     assert list(paths(run, oracle)) == [(True, True), (True, False)]
 
-    def nowhere(oracle):
+    def contradictory(oracle):
         oracle.at_most(x, 0)
         oracle.at_most(1, x)
         return True
 
-    assert list(paths(nowhere, Oracle())) == []
+    assert list(paths(contradictory, Oracle())) == []
     with pytest.raises(Infeasible):
         Oracle().assume(False)
 
 
-def test_real_functions_run_on_unknown_integers():
+def test_spec_function_runs_on_symbolic_integers():
     oracle = Oracle()
-    one, other = (Timestamp(oracle.unknown(f"{n}.t"), oracle.unknown(f"{n}.h")) for n in "ab")
-    found = {}
-    for answer in paths(lambda _: fresher(one, other), oracle):
-        a, b = concrete((one, other), oracle.solution())
-        assert fresher(a, b) is answer
-        found.setdefault(answer, 0)
-        found[answer] += 1
-    assert found == {True: 2, False: 2}
+    first, second = (Timestamp(oracle.symbol(f"{n}.t"), oracle.symbol(f"{n}.h")) for n in "ab")
+    seen = {}
+    for outcome in paths(lambda _: fresher(first, second), oracle):
+        a, b = concrete((first, second), oracle.solution())
+        assert fresher(a, b) is outcome
+        seen.setdefault(outcome, 0)
+        seen[outcome] += 1
+    assert seen == {True: 2, False: 2}
 
 
-def test_what_nobody_looks_at_is_not_chosen():
+def test_unread_lazy_value_does_not_branch():
     oracle = Oracle()
 
-    def run(look):
+    def run(is_read):
         def body(oracle):
             numbers = Lazy(oracle, [(1,), (1, 2), ()])
-            return len(numbers) if look else id(numbers) > 0
+            return len(numbers) if is_read else id(numbers) > 0
 
         return body
 
@@ -124,7 +122,7 @@ def test_what_nobody_looks_at_is_not_chosen():
     assert list(paths(run(False), Oracle())) == [True]
 
 
-def test_a_lazy_is_what_it_is_wherever_it_is_looked_at():
+def test_lazy_value_is_consistent_across_reads():
     oracle = Oracle()
 
     def body(oracle):
@@ -144,22 +142,22 @@ def test_a_lazy_is_what_it_is_wherever_it_is_looked_at():
     ]
 
 
-def test_concrete_goes_into_messages():
+def test_concrete_substitutes_inside_messages():
     oracle = Oracle()
     message = Bmig(
-        (Stamped("s1", oracle.unknown("t"), 2 * 1),), Lazy(oracle, [()]), oracle.unknown("h") + 1
+        (Stamped("s1", oracle.symbol("t"), 2 * 1),), Lazy(oracle, [()]), oracle.symbol("h") + 1
     )
     assert concrete(message, {"t": 4, "h": 0}) == Bmig((Stamped("s1", 4, 2),), (), 1)
-    assert str(oracle.unknown("t") - 1) == "t + -1"
-    assert isinstance(3 - oracle.unknown("t"), Integer)
+    assert str(oracle.symbol("t") - 1) == "t + -1"
+    assert isinstance(3 - oracle.symbol("t"), SymbolicInt)
 
 
-def test_the_time_may_be_up():
+def test_expired_deadline_raises_undecided():
     with pytest.raises(Undecided, match="out of time"):
         list(paths(lambda oracle: oracle.choose(2), Oracle(deadline=0.0)))
 
 
-def test_a_function_that_is_not_pure_is_found_out():
+def test_impure_function_is_detected():
     sizes = iter([2, 3, 4])
     with pytest.raises(Undecided, match="not pure"):
         list(paths(lambda oracle: oracle.choose(next(sizes)), Oracle()))

@@ -75,7 +75,8 @@ def compare(candidate: Case) -> dict[str, Any]:
     counted = brute_force.burnside_count(candidate.bounds.sizes[0], candidate.bounds)
     sign, seconds = "=" if enumerated == counted else "≠", time.monotonic() - between
     print(
-        f"{candidate.bounds}: {enumerated:,} {sign} {counted:,}; {between - start:.1f} s, {seconds:.1f} s",
+        f"{candidate.bounds}: {enumerated:,} {sign} {counted:,};"
+        f" {between - start:.1f} s, {seconds:.1f} s",
         flush=True,
     )
     return {"enumerated": enumerated, "counted": counted}

@@ -54,7 +54,7 @@ QTYPE Q[NB*NS];
 QTYPE rec[NS];
 byte nb[NB]    = { NB_START };
 byte done;              /* bit mask of the events that are published */
-byte at[NMOVERS];       /* of each broker that moves: 0 where it was, 1 its link has fallen, 2 where it goes */
+byte at[NMOVERS];       /* per migrating broker: 0 not moved, 1 link down, 2 migrated */
 
 /* constants */
 hidden byte SRC[NSMALL+NLARGE] = { SRC_TABLE };
@@ -214,7 +214,7 @@ inline react() {
 	fi
 }
 
-/* what was under way from v to u when their link fell is back at v: events are queued, the rest is gone */
+/* messages in flight from v to u return to v when the link goes down: events are queued, others dropped */
 inline returned() {
 	kind = kh>>5;
 	if

@@ -51,7 +51,8 @@ def compile_verifier(model: str, folder: Path) -> Path:
         process = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
         if process.returncode:
             raise SpinError(
-                f"{' '.join(command)}: {(process.stdout + process.stderr).strip() or process.returncode}"
+                f"{' '.join(command)}:"
+                f" {(process.stdout + process.stderr).strip() or process.returncode}"
             )
     return folder / "pan"
 

@@ -2,8 +2,8 @@
 #define ALL 255
 
 byte worker[8]; /* 0 works, 1 is prepared, 2 has committed, 3 has aborted */
-byte decided, prepared, said; /* the coordinator; whose word it has taken; who has sent one */
-bool commit, abort; /* it has told all workers */
+byte decided, prepared, said; /* the coordinator's decision; votes received; votes sent */
+bool commit, abort; /* the decision has been broadcast */
 
 #define WORKER(r) \
  :: d_step { worker[r] == 0 -> worker[r] = 1; said = said | (1 << r) } \

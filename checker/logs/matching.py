@@ -218,7 +218,8 @@ class Matcher:
                     return f"the log of {node} stops before this step"
                 continue  # a truncated log allows any continuation
             if line is None:
-                return f"the log of {node} has ended, but the model expects {format_event(expected.line)}"
+                event = format_event(expected.line)
+                return f"the log of {node} has ended, but the model expects {event}"
             for key, value in expected.line.items():
                 if not self.matches(line.data.get(key), value):
                     return Mismatch(node, f"the model expects {format_event(expected.line)}")
@@ -295,7 +296,8 @@ class Matcher:
             except AttributeError:
                 return f"the model's node has no field {name}"
             if not self.matches(value, modelled):
-                return f"{node} has {name} = {format_json(value)}, but the model has {format_json(modelled)}"
+                actual, expected = format_json(value), format_json(modelled)
+                return f"{node} has {name} = {actual}, but the model has {expected}"
         return None
 
     def advance(self, cursor: Cursor, match: Match) -> None:

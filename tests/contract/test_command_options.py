@@ -218,7 +218,7 @@ FORMS = [
         "run MODEL --times 1 --tasks",
         refused="peers",
         reaches={
-            f"{COMMAND}.run.play": "set times seed spread fault for logs tasks",
+            f"{COMMAND}.run.execute_runs": "set times seed spread fault for logs tasks",
             NODES: PROTOCOL,
             "roamcheck.app.report.JsonLines": "json",
         },
@@ -307,7 +307,8 @@ def disable_blocking(monkeypatch):
         f"{COMMAND}.explore.Thread", lambda target, daemon: Mock(start=target.__self__.server_close)
     )
     monkeypatch.setattr(
-        f"{COMMAND}.serve.live", AsyncMock(side_effect=lambda _, socket, *rest: socket.close())
+        f"{COMMAND}.serve.serve_forever",
+        AsyncMock(side_effect=lambda _, socket, *rest: socket.close()),
     )
     monkeypatch.setattr(f"{COMMAND}.run.start", lambda nodes: dict.fromkeys(nodes, "a process"))
 

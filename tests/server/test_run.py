@@ -56,9 +56,8 @@ def test_runs_of_bundled_scenarios_conform_to_the_model(protocol: str, tmp_path:
     for name in WITHOUT_FREE_MOVES[::4]:
         if "peers" not in name:
             for record, validation in run_model(name, tmp_path / name, protocol=protocol):
-                assert (name, record.is_quiescent, validation.verdict, validation.explanation.mismatches) == (
-                    name, True, Conformance.RUN, (),
-                )  # fmt: skip
+                assert validation.explanation.mismatches == (), name
+                assert (record.is_quiescent, validation.verdict) == (True, Conformance.RUN), name
 
 
 @pytest.mark.parametrize("example", ["cafe", "paxos", "phone", "home_agent"])

@@ -170,10 +170,10 @@ def print_proofs(proofs: Sequence[Any], seconds: float) -> None:
     from roamcheck.checker.pubsub.proofs.prover import (
         ALL_STRENGTHENINGS,
         ARROW,
-        EXCEPTED,
+        EXCLUSIONS,
         format_counterexample,
     )
-    from roamcheck.checker.pubsub.proofs.universe import SAYS
+    from roamcheck.checker.pubsub.proofs.universe import SCOPE
 
     rows = [
         [
@@ -206,7 +206,7 @@ def print_proofs(proofs: Sequence[Any], seconds: float) -> None:
         report.say("nothing to prove: no such property is asked there")
         return
     report.say(f"{seconds:.1f} s in all\n\nproved: for runs of any length, from every state")
-    for name, scope in {local: (*SAYS, LINK_ASSUMPTION), **link_scopes}.items():
+    for name, scope in {local: (*SCOPE, LINK_ASSUMPTION), **link_scopes}.items():
         if name and (name == local or name in attempted):
             report.say(f"of this universe, {name}:")
             for line in scope:
@@ -215,13 +215,13 @@ def print_proofs(proofs: Sequence[Any], seconds: float) -> None:
         report.say(f"{name} is strengthened by:")
         for line in ALL_STRENGTHENINGS[name]:
             report.say(f"  {line}")
-        if name in EXCEPTED:
-            report.say(f"  and says nothing of {EXCEPTED[name]}")
+        if name in EXCLUSIONS:
+            report.say(f"  and says nothing of {EXCLUSIONS[name]}")
     for p in proofs:
         for example in p.counterexamples:
             report.say(
                 f"\n{p.protocol}, {p.property}: a reaction that does not preserve"
-                f" {'it' if example.own else 'what strengthens it'}"
+                f" {'it' if example.violates_property else 'what strengthens it'}"
             )
             for line in format_counterexample(example):
                 report.say(line)
@@ -231,7 +231,7 @@ def verdict_details(proof: Any) -> str:
     """Return the explanation that is shown next to a verdict."""
     from roamcheck.checker.pubsub.proofs.witness import Witness
 
-    parts = [proof.why] if proof.why else []
+    parts = [proof.reason] if proof.reason else []
     if isinstance(proof.reached, Witness):
         radio = "" if proof.reached.radio == "reliable" else f", radio = {proof.reached.radio}"
         parts.append(f"{proof.reached.scenario}, {proof.reached.length} steps{radio}")
@@ -239,9 +239,9 @@ def verdict_details(proof: Any) -> str:
         parts.append(str(proof.reached))
     if proof.unproved_assumptions:
         parts.append(f"while {', '.join(proof.unproved_assumptions)} holds, which is not proved")
-    if proof.shared:
+    if proof.reused_from:
         parts.append(
-            f"the paths of {proof.shared}: the same functions, and no reading that differs is"
+            f"the paths of {proof.reused_from}: the same functions, and no reading that differs is"
             " asked for"
         )
     return "; ".join(parts)

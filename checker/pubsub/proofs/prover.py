@@ -48,7 +48,10 @@ ALL_STRENGTHENINGS = {
     ARROW: arrow_links.STRENGTHENING,
     NO_HOP_CYCLE: next_hops.STRENGTHENING,
 }
-EXCEPTED = {MONOTONE: "a volatile crash, which is to empty T_i", NO_HOP_CYCLE: next_hops.EXCLUSIONS}
+EXCLUSIONS = {
+    MONOTONE: "a volatile crash, which is to empty T_i",
+    NO_HOP_CYCLE: next_hops.EXCLUSIONS,
+}
 # Proved in one pass, over unconstrained integers. timestamp-bound needs its own hypothesis.
 STRUCTURAL_PROPERTIES = (WELL_FORMED, ONE_NEXT_HOP, MONOTONE)
 
@@ -383,7 +386,7 @@ def as_record(proof: Proof) -> dict[str, Any]:
         "verdict": proof.verdict,
         "why": proof.reason,
         "strengthening": list(ALL_STRENGTHENINGS[proof.property]),
-        "except": EXCEPTED.get(proof.property),
+        "except": EXCLUSIONS.get(proof.property),
         "rests_on": list(proof.unproved_assumptions),
         "paths": proof.paths,
         "reactions": dict(proof.reactions),

@@ -70,7 +70,7 @@ def lazy_choice(oracle: Oracle, choices: Sequence[Any]) -> Any:
     return Lazy(oracle, choices)
 
 
-SAYS = (
+SCOPE = (
     (
         "3 brokers, the one looked at with 2 possible neighbours; steps up to renaming brokers and"
         " subscribers"

@@ -53,18 +53,18 @@ def universe(protocol="mft-pubsub", readings="printed", bounded=False, **assumpt
     )
 
 
-def restricted_to(result, *actions):
+def restricted_to(source, *actions):
     """Return a copy of the universe with only the given steps."""
-    result = Universe(
-        result.protocol, result.readings, result.assumptions, result.algorithms, result.bounded
+    source = Universe(
+        source.protocol, source.readings, source.assumptions, source.algorithms, source.bounded
     )
-    result.__dict__["local_steps"] = tuple(
+    source.__dict__["local_steps"] = tuple(
         local
-        for local in result.local_steps
+        for local in source.local_steps
         if local.step.action in actions or str(local.step) in actions
     )
-    assert result.local_steps
-    return result
+    assert source.local_steps
+    return source
 
 
 # ---- symbolic and concrete execution agree -------------------------------------------------------
@@ -97,7 +97,7 @@ def test_symbolic_step_with_pinned_variables_matches_concrete_step(protocol, rea
     u = universe(protocol, readings)
     local = data.draw(st.sampled_from(u.local_steps))
     overlays, oracle = u.overlays_for(local.step), HypothesisOracle(data)
-    frame = u.frame(local, oracle, overlays) if overlays else None
+    frame = u.step_input(local, oracle, overlays) if overlays else None
     if frame is None:
         return
     context = StepContext(((slot, frame.values[slot]) for slot in frame.reads), frame.head)
@@ -116,7 +116,7 @@ def test_symbolic_step_with_pinned_variables_matches_concrete_step(protocol, rea
 
 
 def concrete_input(u, local, oracle, overlay):
-    frame = u.frame(local, oracle, (overlay,))
+    frame = u.step_input(local, oracle, (overlay,))
     return (
         None
         if frame is None
@@ -337,7 +337,7 @@ def test_symbolic_and_concrete_violations_agree():
                 ((slot, values[slot]) for slot in frame.reads), concrete(frame.head, solution)
             )
             assert local.step.act(context) is None
-            change = induction.StepEffect(u.places, local.step, values, context)
+            change = induction.StepEffect(u.slot_map, local.step, values, context)
             assert [name for name, _ in step_violations(change, (TIMESTAMP_BOUND,))] == [
                 name for name, _ in violations
             ]

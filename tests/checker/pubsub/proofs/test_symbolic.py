@@ -81,14 +81,14 @@ def test_assumptions_prune_paths():
     x = oracle.symbol("x")
 
     def run(oracle):
-        oracle.at_most(1, x)
+        oracle.assume_at_most(1, x)
         return x > 0, x == 1
 
     assert list(paths(run, oracle)) == [(True, True), (True, False)]
 
     def contradictory(oracle):
-        oracle.at_most(x, 0)
-        oracle.at_most(1, x)
+        oracle.assume_at_most(x, 0)
+        oracle.assume_at_most(1, x)
         return True
 
     assert list(paths(contradictory, Oracle())) == []

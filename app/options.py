@@ -185,7 +185,7 @@ CONFIG_OPTIONS = (
         "--repeats",
         type=click.IntRange(0, 1000),
         metavar="N",
-        help="How many premature retransmissions acknowledged links may make (default: the file's).",
+        help="Premature retransmissions allowed on acknowledged links (default: the file's).",
     ),
     click.option(
         "--periods",

@@ -29,6 +29,11 @@ class Counterexample:
     violation: Violation
 
     @property
+    def breach(self) -> Violation:
+        """The former name of `violation`, which the pytest fixture exposed."""
+        return self.violation
+
+    @property
     def length(self) -> int:
         """The number of steps; for a lasso, the stem plus one pass through the cycle."""
         return len(self.steps)
@@ -87,6 +92,7 @@ class Unreachable:
 
 
 Verdict = Holds | HoldsWithin | Violated | Unknown | NotApplicable | Reachable | Unreachable
+Shown, Never = Reachable, Unreachable  # former names, which the pytest fixture exposed
 # A simulation was cut off before quiescence. No trace can demonstrate this violation.
 NOT_QUIESCENT = Violation("it has not come to rest")
 

@@ -4,9 +4,12 @@ import json
 from importlib import import_module
 
 import pytest
+from phone import Phone
 
+from roamcheck import Network, Tell
 from roamcheck.app.cli import main
 from roamcheck.checker.pubsub.coverage.ablations import EDITS
+from roamcheck.checker.verdict import Never, Shown
 from roamcheck.model import interface
 from roamcheck.model.interface import (
     Disabled,
@@ -159,3 +162,21 @@ def test_fixture_checks_a_hand_written_model(roamcheck, engine):
         roamcheck.model(adder(3), engine=engine).holds()
     claim = roamcheck.model(adder(2), engine=engine).violated("small", within=4)
     assert "sum: 2 → 3" in claim.story("small")
+
+
+def test_fixture_results_keep_their_former_names(roamcheck):
+    def silent(phone):
+        return phone.rang == 0
+
+    def rings(phone):
+        return phone.rang == 1
+
+    def rings_twice(phone):
+        return phone.rang == 2
+
+    moves, goals = [Tell("phone", "call")], [rings, rings_twice]
+    checked = roamcheck(Network({"phone": Phone()}, [], moves, always=[silent], sometimes=goals))
+    assert checked.counterexample("silent").breach.conjunct == "silent"
+    assert isinstance(checked.verdicts["rings"], Shown)
+    assert checked.verdicts["rings"].run.length == 1
+    assert checked.verdicts["rings_twice"] == Never()

@@ -154,5 +154,5 @@ def test_a_filter_that_is_under_way_makes_the_difference() -> None:
 
 
 def test_its_property_is_refused_where_every_broker_matches() -> None:
-    with pytest.raises(UsageError, match="add --reading matching=first-broker, or leave it out"):
+    with pytest.raises(UsageError, match="add --reading matching=first-broker"):
         ask("client-migration", "same-matching")

@@ -48,6 +48,17 @@ COMMANDS = {  # name -> (module, attribute, summary)
 }
 
 
+class StderrHandler(logging.Handler):
+    """Logs to the current `sys.stderr`, which a progress line replaces while it is shown."""
+
+    def emit(self, record: logging.LogRecord) -> None:
+        print_message(record.getMessage())
+
+
+def print_message(text: str) -> None:
+    print("roamcheck:", escape_controls(text, keep="\n\t"), file=sys.stderr)
+
+
 def main() -> None:
     """Run the command line. Any error becomes one line on standard error and an exit code."""
     install_signal_handlers()
@@ -56,9 +67,7 @@ def main() -> None:
         cast(TextIO, stdout),
         cast(TextIO, GuardedStream(sys.stderr, is_optional=True)),
     )
-    handler = logging.StreamHandler()
-    handler.setFormatter(logging.Formatter("roamcheck: %(message)s"))
-    logging.getLogger("roamcheck").addHandler(handler)
+    logging.getLogger("roamcheck").addHandler(StderrHandler())
     logging.getLogger().addHandler(logging.NullHandler())  # keeps Py4J's log off standard error
     try:
         try:
@@ -98,7 +107,7 @@ def main() -> None:
 
 def exit_with(code: ExitCode, text: str) -> NoReturn:
     """Print `text` on standard error and exit with `code`."""
-    print("roamcheck:", escape_controls(text, keep="\n\t"), file=sys.stderr)
+    print_message(text)
     sys.exit(code)
 
 

@@ -9,11 +9,10 @@ import os
 import shutil
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, redirect_stdout
+from contextlib import AbstractContextManager, ExitStack, contextmanager, redirect_stdout
 from pathlib import Path
-from textwrap import fill
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -22,15 +21,13 @@ from roamcheck.checker.engines.system_memory import resident
 from roamcheck.checker.files import require_writable_file, write_text
 from roamcheck.checker.jsonlines import encode_line
 from roamcheck.checker.stats import Stats
-from roamcheck.checker.text import escape_controls, format_table
+from roamcheck.checker.text import escape_controls, format_table, wrap_words
 from roamcheck.checker.verdict import (
     Progress,
 )
 from roamcheck.spec.properties import PROPERTIES
 
 if TYPE_CHECKING:
-    from rich.console import Console
-
     from roamcheck.checker.pubsub.coverage.causes import Cause
     from roamcheck.checker.pubsub.enumeration.batch import BatchSummary
 
@@ -43,18 +40,6 @@ COLOURS = {
 }
 
 
-def out() -> Console:
-    """Standard output; as wide as the text needs when it is not a terminal."""
-    from rich.console import Console  # takes a while to load, and is not needed for JSON
-
-    return Console(
-        width=None if sys.stdout.isatty() else PIPE_WIDTH,
-        highlight=False,
-        emoji=False,
-        soft_wrap=True,
-    )
-
-
 def say(text: str, *, flush: bool = False) -> None:
     """Print `text` on standard output, with control characters escaped."""
     print(escape_controls(text, keep="\n\t"), flush=flush)
@@ -65,12 +50,12 @@ def warn(text: str) -> None:
     print("roamcheck:", escape_controls(text, keep="\n\t"), file=sys.stderr)
 
 
-def as_json(value: Any) -> str:
+def as_json(value: object) -> str:
     """Return `value` as one line of JSON."""
     return encode_line(value)
 
 
-def redirect_model_output() -> AbstractContextManager[Any]:
+def redirect_model_output() -> AbstractContextManager[object]:
     """Send the model's `print` output to standard error, so that it cannot corrupt the results."""
     return redirect_stdout(sys.stderr)
 
@@ -97,7 +82,7 @@ class JsonLines:
         """Whether JSON goes to standard output, so that no text may be printed there."""
         return self.target == "-"
 
-    def add(self, record: Any) -> None:
+    def add(self, record: object) -> None:
         """Append `record` as one line."""
         if self.target == "-":
             say(as_json(record), flush=True)
@@ -125,19 +110,24 @@ def status(label: str = "") -> Iterator[Callable[[str], None]]:
     if not sys.stderr.isatty() and not os.environ.get("FORCE_COLOR"):
         yield lambda _: None
         return
-    from rich.console import Console
+    from rich.console import Console  # slow to import
+    from rich.live import Live
+    from rich.spinner import Spinner
     from rich.text import Text
 
     start_time = monotonic()
-    with Console(stderr=True, emoji=False).status("") as line:
-        line.stop()
+    spinner, console = Spinner("dots"), Console(stderr=True, emoji=False)
+    # Live moves other output above the line. It must leave a piped standard output alone.
+    line = Live(spinner, console=console, transient=True, redirect_stdout=sys.stdout.isatty())
+    with ExitStack() as stack:
+        stack.callback(line.stop)
 
         def show(text: str) -> None:
             seconds = monotonic() - start_time
             if seconds >= 2:
                 line.start()
                 prefix = f"{label}: " if label else ""
-                line.update(Text(escape_controls(f"{prefix}{text}, {seconds:,.0f} s")))
+                spinner.update(text=Text(escape_controls(f"{prefix}{text}, {seconds:,.0f} s")))
 
         yield show
 
@@ -148,26 +138,19 @@ def progress(label: str) -> Iterator[Callable[[Progress], None]]:
     with status(label) as show:
 
         def observe(snapshot: Progress) -> None:
-            seconds, memory = (
-                max(snapshot.seconds, 0.001),
-                resident() >> 20,
-            )
-            learnt = (
-                f", {snapshot.values:,} local values, {snapshot.answers:,} table entries"
-                if snapshot.values
-                else ""
-            )
-            left = (
-                f"; perhaps {snapshot.expected:,} states,"
-                f" {(snapshot.expected / snapshot.states - 1) * seconds:,.0f} s more"
-                if snapshot.expected
-                else ""
-            )
-            show(
-                f"{snapshot.states:,} states, {snapshot.transitions:,} transitions,"
-                f" {snapshot.states / seconds:,.0f} states/s, frontier {snapshot.frontier:,}, depth"
-                f" {snapshot.depth}, {memory:,.0f} MiB{learnt}{left}"
-            )
+            seconds, states = max(snapshot.seconds, 0.001), snapshot.states
+            parts = [
+                f"{states:,} states",
+                f"{states / seconds:,.0f} states/s",
+                f"depth {snapshot.depth}",
+                f"{resident() >> 20:,} MiB",
+            ]
+            if snapshot.frontier > 0:  # an engine may report none between two levels
+                parts.append(f"frontier {snapshot.frontier:,}")
+            if snapshot.expected and snapshot.expected > states:
+                remaining = (snapshot.expected / states - 1) * seconds
+                parts.append(f"estimated {snapshot.expected:,} states ({remaining:,.0f} s left)")
+            show(", ".join(parts))
 
         yield observe
 
@@ -178,8 +161,8 @@ def counting(noun: str, expected: float) -> Iterator[Callable[[int], None]]:
     with status() as show:
         start_time = monotonic()
         yield lambda done: show(
-            f"{done:,}, {done / (monotonic() - start_time):,.0f} a second; of perhaps {expected:,.0f}"
-            f" {noun} at most"
+            f"{done:,} of about {expected:,.0f} {noun},"
+            f" {done / max(monotonic() - start_time, 0.001):,.0f}/s"
         )
 
 
@@ -189,15 +172,13 @@ def print_enumeration_summary(
     """Print the violations per property, and the smallest scenario for each distinct cause."""
     from roamcheck.checker.pubsub.coverage.line_tags import describe
 
-    console, extent = out(), "all" if complete else "the first"
-    console.print(
-        f"{extent} {totals.scenarios:,} scenarios, {totals.violating:,} violate what was promised"
-        f" ({totals.violating / totals.scenarios:.1%}), {totals.states:,} states, {seconds:.1f} s"
+    extent = "all" if complete else "the first"
+    prose(
+        f"{extent} {totals.scenarios:,} scenarios, {totals.violating:,} violate a required"
+        f" property ({totals.violating / totals.scenarios:.1%}), {totals.states:,} states, {seconds:.1f} s"
     )
     if totals.unfired:
-        console.print(
-            f"[yellow]{totals.unfired:,} of them have a move that fires in no run[/yellow]"
-        )
+        prose(f"{totals.unfired:,} of them have a move that never fires")
     promised = {name: PROPERTIES[name].required for name in totals.violated}
     rows = sorted(totals.violated.items(), key=lambda item: (not promised[item[0]], -item[1]))
     if not rows:
@@ -215,9 +196,9 @@ def print_enumeration_summary(
     )
     causes = totals.ranked_causes()
     if causes:
-        console.print(
-            f"\n{len(causes):,} distinct causes (property, conjunct, printed lines passed); the"
-            f" commonest {min(len(causes), MAX_CAUSES_SHOWN)}:"
+        prose(
+            f"\n{len(causes):,} distinct causes (property, failed condition, lines executed);"
+            f" the {min(len(causes), MAX_CAUSES_SHOWN)} most frequent:"
         )
         table(
             ("property", "scenarios", "steps", "smallest example", "lines"),
@@ -240,12 +221,18 @@ def width() -> int:
 
 
 def paragraphs(lines: Iterable[str]) -> None:
-    """Print lines of prose; on a terminal, wrap them between words."""
+    """Print lines of prose; on a terminal, wrap them between words with a hanging indent."""
     for line in map(escape_controls, lines):
-        wrapped = fill(
-            line, width(), subsequent_indent="  ", break_on_hyphens=False, break_long_words=False
-        )
-        say(wrapped if sys.stdout.isatty() else line)
+        content = (
+            line.lstrip(" 0123456789") if line.startswith(" ") else line
+        )  # after a step number
+        indent = " " * (len(line) - len(content) + 2)
+        say("\n".join(wrap_words(line, width(), indent)) if sys.stdout.isatty() else line)
+
+
+def prose(text: str) -> None:
+    """Print a text of one or more lines, wrapped as by `paragraphs`."""
+    paragraphs(text.split("\n"))
 
 
 def property_table(
@@ -268,23 +255,23 @@ def property_table(
 def print_search_stats(stats: Stats) -> None:
     """Print the search rate, the transitions per action, and what makes the state space large."""
     rate = stats.states / stats.seconds if stats.seconds else 0
-    out().print(
+    prose(
         f"rate {rate:,.0f} states/s; transitions by action: "
-        + ", ".join(f"{escape(a)} {n:,}" for a, n in stats.transitions_by_action.items())
+        + ", ".join(f"{action} {n:,}" for action, n in stats.transitions_by_action.items())
     )
     if stats.growth is not None:
-        out().print(
-            "local values by slot: "
+        prose(
+            "distinct values by slot: "
             + format_largest(stats.growth.values)
-            + "; reactions worked out by step: "
+            + "; evaluations by step: "
             + format_largest(stats.growth.evaluations)
         )
         states = stats.states
         grows = [name for name, n in stats.growth.values.items() if 10 * n > states > 1_000]
         for name in grows[:1]:
-            out().print(
-                f"{escape(name)} has new values as long as there are new states: what looks at it"
-                " is worked out each time, which is slow"
+            prose(
+                f"{name} takes so many values that the steps that read it cannot be memoized,"
+                " which slows the search"
             )
 
 
@@ -292,30 +279,12 @@ def format_largest(counts: Mapping[str, int], limit: int = 8) -> str:
     """Return the `limit` largest non-zero counts as text."""
     ordered = sorted(counts.items(), key=lambda item: -item[1])
     omitted = len([number for _, number in ordered[limit:] if number])
-    return escape(", ".join(f"{name} {number:,}" for name, number in ordered[:limit] if number)) + (
+    return (", ".join(f"{name} {number:,}" for name, number in ordered[:limit] if number)) + (
         f" and {omitted} more" if omitted else ""
     )
 
 
 def table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
-    """A plain table."""
-    print_table(columns, ([escape(cell) for cell in row] for row in rows))
-
-
-def print_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
-    """A table whose cells have markup."""
-    from rich.table import Table
-
-    shown = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
-    for column in columns:
-        shown.add_column("\n".join(map(escape, column.split("\n"))), overflow="fold")
-    for row in rows:
-        shown.add_row(*row)
-    out().print(shown)
-
-
-def escape(text: str) -> str:
-    """Text in which rich finds no markup."""
-    from rich.markup import escape
-
-    return escape(escape_controls(text))
+    """Print a table that fits the terminal. Missing cells at the end of a row are left empty."""
+    padded = [[*row, *[""] * (len(columns) - len(row))] for row in rows]
+    property_table(columns, padded, ())

@@ -78,7 +78,7 @@ def test_check_enumerate_reports_causes_and_saves_replayable_traces(tmp_path: Pa
     )
     assert process.returncode == 1, process.stderr
     assert "distinct causes" in process.stdout
-    assert "fires in no run" not in process.stdout
+    assert "never fires" not in process.stdout
     traces = sorted((tmp_path / "traces").iterdir())
     assert traces
     assert roamcheck("replay", str(traces[0])).returncode == 0

@@ -17,6 +17,7 @@ from .html import html_details, html_table
 from .stats import Stats
 from .system import System
 from .text import format_table
+from .traces.display import display_text
 from .traces.trace import Trace
 from .verdict import (
     Holds,
@@ -46,6 +47,16 @@ COLUMNS = ("property", "verdict", "length", "details")
 
 def property_name(name: PropertyName) -> str:
     return name if isinstance(name, str) else function_label(name)
+
+
+def describe_failure(trace: Trace) -> str:
+    """Return a counterexample's violation in words that cannot be read as a success."""
+    violation = trace.violation
+    if violation is None:
+        return ""
+    is_condition = not violation.describes_failure and trace.property != NO_EXCEPTION
+    values = "".join(f"; {name} = {value}" for name, value in violation.values)
+    return "not true: " * is_condition + display_text(violation.conjunct) + values
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,6 +112,8 @@ class PropertyResult:
         """Return the verdict, the trace's length and the details, as a table shows them."""
         length = "" if self.trace is None else str(self.trace.length)
         reason = f"but {self.reason}" if self.ok and self.reason else self.reason
+        if self.failed and self.trace is not None:
+            reason = describe_failure(self.trace)
         return (
             DISPLAYED.get(self.status, self.status) + " (bounded)" * self.bounded,
             length,

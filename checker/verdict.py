@@ -41,7 +41,9 @@ class Counterexample:
 
 def nontermination(cycle: Iterable[Step]) -> Violation:
     """Return the violation for an execution that repeats `cycle` forever. Traces store its text."""
-    return Violation("a run goes on for ever", (("turn", ", ".join(map(str, cycle))),))
+    return Violation(
+        "a run goes on for ever", (("turn", ", ".join(map(str, cycle))),), describes_failure=True
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +96,7 @@ class Unreachable:
 Verdict = Holds | HoldsWithin | Violated | Unknown | NotApplicable | Reachable | Unreachable
 Shown, Never = Reachable, Unreachable  # former names, which the pytest fixture exposed
 # A simulation was cut off before quiescence. No trace can demonstrate this violation.
-NOT_QUIESCENT = Violation("it has not come to rest")
+NOT_QUIESCENT = Violation("it has not come to rest", describes_failure=True)
 
 
 def path_of(verdict: Verdict) -> Counterexample | None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 
 @dataclass(frozen=True, slots=True)
@@ -11,6 +11,8 @@ class Violation:
 
     conjunct: str
     values: tuple[tuple[str, str], ...] = ()
+    # True if `conjunct` says what went wrong, not what should hold. Only affects the display.
+    describes_failure: bool = field(default=False, compare=False, repr=False)
 
     def __str__(self) -> str:
         return self.conjunct + "".join(f"; {name} = {text}" for name, text in self.values)

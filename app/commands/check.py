@@ -34,7 +34,6 @@ from roamcheck.checker.options import ENGINES, EngineOptions
 from roamcheck.checker.pubsub.costs import require_countable_messages
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.result import Result
-from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.interface import StepKind
 from roamcheck.model.scenario import WORLDS
@@ -157,7 +156,7 @@ def check(
         targets, given, partial(check_target, reporter, options, engine_options)
     )
     if opens:
-        open_shortest(reporter.folder)
+        open_printed_trace(reporter)
     sys.exit(code)
 
 
@@ -288,14 +287,12 @@ def print_counts(result: Result) -> None:
     )
 
 
-def open_shortest(folder: TraceFolder | None) -> None:
-    """Show the shortest of the saved traces in the browser."""
+def open_printed_trace(reporter: Reporter) -> None:
+    """Open the most relevant saved trace, which the terminal also shows, in the browser."""
     from .replay import open_page
 
-    if folder is None or not folder.written:
+    if not reporter.saved:
         report.warn("note: --open: there is no counterexample file to open")
         return
-    path, trace = min(
-        folder.written.items(), key=lambda item: (item[1].is_witness, item[1].length, item[0].name)
-    )
+    _, path, trace = min(reporter.saved, key=lambda saved: saved.priority)
     open_page(trace, path)

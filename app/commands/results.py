@@ -2,22 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+import shlex
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from roamcheck.app import report
 from roamcheck.app.options import refuse, refuse_target, warn_unused
 from roamcheck.checker.exit_code import ExitCode, worst
 from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.files import FileError, require_writable_folder
+from roamcheck.checker.filenames import safe_stem
+from roamcheck.checker.files import FileError, exists, require_writable_folder
 from roamcheck.checker.loader import takes_params
 from roamcheck.checker.result import COLUMNS, Result
 from roamcheck.checker.traces.folder import TraceFolder
+from roamcheck.checker.traces.trace import Trace
 from roamcheck.spec.errors import RoamcheckError
 
 DEFAULT_FOLDER = "roamcheck-traces"
 TRACES_SHOWN = {"none": 0, "shortest": 1, "all": None}
+
+
+class SavedTrace(NamedTuple):
+    priority: tuple[int, ...]  # `--open` shows the lowest
+    path: Path
+    trace: Trace
 
 
 class Reporter:
@@ -28,6 +38,7 @@ class Reporter:
         self.folder: TraceFolder | None = None
         self.codes: list[ExitCode] = []
         self.has_printed = False
+        self.saved: list[SavedTrace] = []
         if self.lines.quiet and tell != "none":
             warn_unused(["tell"], "with --json -")
         if traces is None and self.lines.quiet:
@@ -73,6 +84,10 @@ class Reporter:
             paths = save_traces(result, self.folder, f"{system.world}." * name_world)
         except FileError as error:
             self.codes.append(refuse(error))
+        is_secondary = name_world and system.world != "real"  # its traces are not printed
+        for name, path in paths.items():
+            priority = is_secondary, *trace_priority(result, name)
+            self.saved.append(SavedTrace(priority, path, result.traces[name]))
         self.lines.add({**result.to_json(paths), **(extra or {})})
         for disagreement in result.disagreements:
             report.warn(f"error: {system.name}: {disagreement}")
@@ -90,7 +105,17 @@ class Reporter:
     def print_result(self, result: Result, paths: Mapping[str, Path]) -> None:
         self.print_heading(result.system.heading())
         report.property_table(COLUMNS, result.rows(), [paths.get(name) for name in result])
-        report.paragraphs(result.footer())
+        report.paragraphs([*result.footer(), *self.stale_trace_notes(result)])
+
+    def stale_trace_notes(self, result: Result) -> Iterator[str]:
+        """Point out old counterexamples of properties that now hold. They are never deleted."""
+        stem = result.system.trace_stem
+        if self.folder is None or stem is None:
+            return
+        for name, prop in result.properties.items():
+            path = self.folder.path / (safe_stem(f"{stem}.{name}") + ".jsonl")
+            if prop.status == "holds" and exists(str(path)):
+                yield f"note: {name} holds here; {path} is from an earlier check"
 
     def print_worlds(self, real: Result, ideal: Result, paths: Mapping[str, Path]) -> None:
         """Print the verdicts in the two worlds side by side."""
@@ -106,15 +131,20 @@ class Reporter:
             report.paragraphs(f"{result.system.world}: {line}" for line in result.footer())
 
     def print_traces(self, result: Result) -> None:
-        """Print the most relevant trace, or all of them. An exception comes first."""
-        traces = result.traces
+        """Print the most relevant trace, or all of them."""
+        traces, model = result.traces, result.system.required_target
+        for name in sorted(traces, key=partial(trace_priority, result))[: TRACES_SHOWN[self.tell]]:
+            report.prose(f"\n{name}: {result[name].caption()}\n{traces[name]}")
+            for saved in self.saved:
+                if model is not None and saved.trace is traces[name]:
+                    command = ["roamcheck", "replay", str(saved.path), "--model", model]
+                    report.say(f"to replay it:\n  {shlex.join(command)}")
 
-        def priority(name: str) -> tuple[int, ...]:
-            prop = result[name]
-            return name != NO_EXCEPTION, prop.ok, not prop.required, traces[name].length
 
-        for name in sorted(traces, key=priority)[: TRACES_SHOWN[self.tell]]:
-            report.say(f"\n{name}: {result[name].caption()}\n{traces[name]}")
+def trace_priority(result: Result, name: str) -> tuple[int, ...]:
+    """Return a sort key: an exception first, then required violations, each shortest first."""
+    prop = result[name]
+    return name != NO_EXCEPTION, prop.ok, not prop.required, result.traces[name].length
 
 
 def save_traces(result: Result, folder: TraceFolder | None, infix: str = "") -> dict[str, Path]:

@@ -196,5 +196,7 @@ def finite_counterexample(
     state = state_after(model, *path)
     violations = (p.check(tuple(state[slot] for slot in p.reads)) for p in predicates)
     return Counterexample(
-        *path, None, next(filter(None, violations), Violation("the run ends here"))
+        *path,
+        None,
+        next(filter(None, violations), Violation("the run ends here", describes_failure=True)),
     )

@@ -154,7 +154,7 @@ def finite_violations(
         return "the execution cannot end in the last state: a move or a fair step remains"
     if kind is PropertyKind.LEADS_TO:
         unmet = has_unmet_premise(space, prop, states, len(states) - 1)
-        return [Violation("the run ends here")] if unmet else []
+        return [Violation("the run ends here", describes_failure=True)] if unmet else []
     violations = space.failing(prop, last)
     if kind is PropertyKind.STABILIZATION and (
         len(states) < 2 or space.failing(prop, states[-2]) == violations

@@ -274,7 +274,7 @@ def evaluate(
     node_texts = [
         (bindings[name], stable_str(node)) for name, node in arguments.items() if name != "net"
     ]
-    return Violation(result or description(func), tuple(node_texts))
+    return Violation(result or description(func), tuple(node_texts), describes_failure=bool(result))
 
 
 @lru_cache(256)

@@ -22,30 +22,50 @@ from roamcheck.spec.errors import (
 )
 
 SIGPIPE_EXIT_CODE = 128 + 13  # what a shell reports for a process killed by SIGPIPE
-COMMANDS = {  # name -> (module, attribute, summary)
-    "check": ("check", "check", "Explore every state and give a verdict for each property."),
-    "evaluate": ("evaluate", "evaluate", "Run the papers' evaluation again, beside theirs."),
-    "explore": ("explore", "explore", "Choose the next step in the browser."),
-    "list": (
-        "lists",
-        "list_command",
-        "List protocols, properties, readings, assumptions, scenarios or mutants.",
-    ),
-    "prove": ("prove", "prove", "Prove local properties for runs of any length."),
-    "replay": (
-        "replay",
-        "replay_command",
-        "Re-execute a trace step by step and show what changed.",
-    ),
-    "report": ("sweep_report", "sweep_report", "Say what a sweep found."),
-    "run": ("run", "run", "Run the nodes as processes, over sockets."),
-    "scenarios": ("scenarios", "scenarios_group", "List, show, validate or enumerate scenarios."),
-    "search": ("search", "search", "Search single runs, where exploring takes too long."),
-    "serve": ("serve", "serve", "Run one node, so that several machines can take part."),
-    "simulate": ("simulate", "simulate", "Say how often it goes wrong, run by run in time."),
-    "sweep": ("sweep", "sweep", "Ask many scenarios under many protocols, readings and radios."),
-    "validate": ("validate", "validate", "Say whether logs are a run of the model."),
+SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary)
+    "Check your protocol": {
+        "init": ("init", "init", "Write a commented starter model."),
+        "check": ("check", "check", "Explore every state and give a verdict for each property."),
+        "replay": (
+            "replay",
+            "replay_command",
+            "Re-execute a saved trace and show what each step changes.",
+        ),
+        "explore": ("explore", "explore", "Step through a model in the browser."),
+        "search": ("search", "search", "Sample executions of a model that is too large to check."),
+        "simulate": (
+            "simulate",
+            "simulate",
+            "Estimate how often each property fails under random delays.",
+        ),
+        "sweep": ("sweep", "sweep", "Check many combinations of parameters or scenarios."),
+    },
+    "Run it over sockets": {
+        "run": ("run", "run", "Run the nodes as processes that communicate over TCP."),
+        "serve": ("serve", "serve", "Run one node, for a run on several machines."),
+        "validate": ("validate", "validate", "Check that logs are an execution of the model."),
+    },
+    "Study the bundled publish/subscribe protocols": {
+        "list": (
+            "lists",
+            "list_command",
+            "List protocols, properties, readings, scenarios and more.",
+        ),
+        "scenarios": (
+            "scenarios",
+            "scenarios_group",
+            "List, show, validate or enumerate scenarios.",
+        ),
+        "prove": ("prove", "prove", "Prove invariants by induction, with Z3."),
+        "report": ("sweep_report", "sweep_report", "Summarize the results of a scenario sweep."),
+        "evaluate": (
+            "evaluate",
+            "evaluate",
+            "Repeat the papers' simulations and compare the results.",
+        ),
+    },
 }
+COMMANDS = {name: entry for section in SECTIONS.values() for name, entry in section.items()}
 
 
 class StderrHandler(logging.Handler):
@@ -145,14 +165,18 @@ class LazyGroup(click.Group):
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """List the commands without importing them."""
-        with formatter.section("Commands"):
-            formatter.write_dl([(name, summary) for name, (_, _, summary) in COMMANDS.items()])
+        width = max(map(len, COMMANDS))
+        for heading, section in SECTIONS.items():
+            with formatter.section(heading):
+                formatter.write_dl(
+                    [(name.ljust(width), entry[2]) for name, entry in section.items()]
+                )
 
 
 @click.group(
     cls=LazyGroup,
     context_settings={"help_option_names": ["-h", "--help"]},
-    epilog="Example: roamcheck check child-above-parent",
+    epilog="Example: roamcheck init && roamcheck check protocol.py",
 )
 @click.version_option(__version__, prog_name="roamcheck")
 def commands() -> None:

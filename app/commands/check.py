@@ -44,9 +44,38 @@ from .enumerate import CLIENT_SIZES, check_all, enumeration_options, reject_enum
 from .results import Reporter
 
 SINGLE_MODEL_OPTIONS = ("checkpoint", "max_memory", "debug", "counts", "cost", "first", "given")
+HELP_SECTIONS = {
+    "Model": "--set --property --world --losses",
+    "Output": "--tell --open --traces --json --counts --help",
+    "Search limits": "--first --max-states --max-depth --max-memory --checkpoint --resume",
+    "Engine": "--engine --workers --no-reduction --fingerprint-bits --debug",
+    "Published protocols (TOML scenarios only)": (
+        "--protocol --readings --reading --in-flight --bounce --client-links --radio --notice"
+        " --repeats --periods --mutant --cost"
+    ),
+    "Spark (--engine spark; TOML scenarios only)": "--master --conf --partitions",
+    "Generated scenarios (instead of a MODEL)": (
+        "--enumerate --brokers --components --subscribers --publishers --filters --events --moves"
+        " --overlay --kinds --leaders --unordered --where --at-most --yes"
+    ),
+}
 
 
-@click.command(epilog="Example: roamcheck check figure-1b --protocol modular --json -")
+class CheckCommand(click.Command):
+    """Groups the options in `--help` by `HELP_SECTIONS`."""
+
+    def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        records = {
+            max(param.opts, key=len): record
+            for param in self.get_params(context)
+            if isinstance(param, click.Option) and (record := param.get_help_record(context))
+        }
+        for title, flags in HELP_SECTIONS.items():
+            with formatter.section(title):
+                formatter.write_dl([records[flag] for flag in flags.split()], col_max=20)
+
+
+@click.command(cls=CheckCommand, epilog="Example: roamcheck check protocol.py --losses 2 --open")
 @click.argument("targets", nargs=-1, metavar="MODEL…")
 @world_option(BOTH_WORLDS)
 @config_options

@@ -265,6 +265,7 @@ FORMS = [
     Form("scenarios show MODEL"),
     Form("scenarios validate MODEL"),
     Form("list protocols"),
+    Form("init model.py"),
 ]
 SLOW_OPTIONS = ("checkpoint", "resume", "enumerate", "generate", "database", "no-targets")
 

@@ -1,0 +1,101 @@
+"""`roamcheck init`: write a starter model."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+
+import click
+
+from roamcheck.app import report
+from roamcheck.checker.files import FileError
+from roamcheck.spec.errors import UsageError
+from roamcheck.spec.filters import printable
+
+STARTER_MODEL = '''\
+"""A client retries a request over a lossy link until the server acknowledges it.
+
+Run `roamcheck check` on this file. Add `--set deduplicate=false` to get a counterexample.
+"""
+
+from dataclasses import dataclass, replace
+
+from roamcheck import Network
+
+
+# A node is a frozen dataclass. A handler returns the node's next state, optionally with a
+# list of (destination, message) pairs to send.
+@dataclass(frozen=True)
+class Client:
+    done: bool = False
+
+    def timers(self):
+        # The running timers, as {name: seconds}. A timer named after a neighbour fires only
+        # while no message is in flight between the two, which keeps the state space finite.
+        return {} if self.done else {"server": 1}
+
+    def timeout(self, name):
+        return self, [("server", "request")]
+
+    def receive(self, sender, message):
+        return replace(self, done=True)
+
+
+@dataclass(frozen=True)
+class Server:
+    deduplicate: bool
+    executed: int = 0
+
+    def receive(self, sender, message):
+        if self.deduplicate and self.executed:
+            return self, [(sender, "ack")]
+        return replace(self, executed=self.executed + 1), [(sender, "ack")]
+
+
+# A property's parameters name the nodes that it reads.
+def at_most_once(server):
+    """the request is executed at most once"""
+    return server.executed <= 1
+
+
+def completes(client):
+    """the client gets an acknowledgement"""
+    return client.done
+
+
+# `--set NAME=VALUE` sets this function's parameters.
+def protocol(deduplicate=True):
+    return Network(
+        nodes={"client": Client(), "server": Server(deduplicate)},
+        links=[("client", "server")],
+        moves=[],  # environment events, such as roamcheck.Tell, LinkDown or Crash
+        losses=1,  # how many messages may be lost
+        early=1,  # how often a timer may fire although a message is in flight
+        always=[at_most_once],  # invariants (safety)
+        at_last=[completes],  # eventually always true (liveness)
+    )
+'''
+
+
+@click.command(epilog="Example: roamcheck init election.py")
+@click.argument("file", default="protocol.py")
+def init(file: str) -> None:
+    """Write a commented starter model to FILE (default: protocol.py).
+
+    An existing file is never overwritten.
+    """
+    if not file.endswith(".py"):
+        raise UsageError(f"{printable(file)}: expected a file name that ends in .py")
+    try:
+        with Path(file).open("x", encoding="utf-8") as stream:
+            stream.write(STARTER_MODEL)
+    except FileExistsError:
+        raise FileError(f"{printable(file)}: already exists; name another file") from None
+    except OSError as error:
+        raise FileError(
+            f"{printable(file)}: cannot be written: {error.strerror}; name a file in an existing,"
+            " writable folder"
+        ) from None
+    command = f"roamcheck check {shlex.quote(file)}"
+    report.say(f"wrote {file}; check it, then introduce a bug and read the counterexample:")
+    report.say(f"  {command}\n  {command} --set deduplicate=false")

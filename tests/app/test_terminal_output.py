@@ -1,0 +1,91 @@
+"""The layout of tables, traces, progress lines and help, on a terminal and in a pipe."""
+
+import logging
+import re
+from itertools import count
+
+import click
+import pytest
+from phone import Phone
+
+from roamcheck import Network, Tell, check
+from roamcheck.app import report
+from roamcheck.app.commands import check as check_command
+from roamcheck.app.commands import lists
+from roamcheck.app.output import GuardedStream
+from support.commands import roamcheck
+
+
+@pytest.fixture
+def terminal(monkeypatch):
+    monkeypatch.setattr(GuardedStream, "isatty", lambda _: True, raising=False)
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setenv("NO_COLOR", "1")
+
+
+def test_demo_fits_80_columns_with_unbroken_paths(terminal, tmp_path):
+    output = roamcheck("check", "child-above-parent", cwd=tmp_path).stdout
+    assert max(map(len, output.splitlines())) <= 80
+    paths = {str(path.relative_to(tmp_path)) for path in tmp_path.rglob("*.jsonl")}
+    assert paths
+    assert paths <= {*output.split()}
+
+
+@pytest.mark.parametrize("topic", ["protocols", "properties", "assumptions", "scenarios"])
+def test_list_fits_80_columns_with_unbroken_names(terminal, topic):
+    output = roamcheck("list", topic).stdout
+    assert max(map(len, output.splitlines())) <= 80
+    assert {row["name"] for row in lists.LISTS[topic]()} <= {*output.split()}
+
+
+@pytest.mark.parametrize("command", ["list properties", "check child-above-parent --world both"])
+def test_piped_output_has_no_trailing_spaces(command, tmp_path):
+    output = roamcheck(*command.split(), cwd=tmp_path).stdout
+    assert "routing-converged" in output
+    assert " \n" not in output
+
+
+@pytest.mark.parametrize(
+    ("returned", "details"), [(False, "not true: the phone is silent;"), ("it rang", "it rang;")]
+)
+def test_violated_row_describes_the_failure(returned, details):
+    def silent(phone):
+        """the phone is silent"""
+        return phone.rang == 0 or returned
+
+    result = check(Network({"phone": Phone()}, [], [Tell("phone", "call")], always=[silent]))
+    assert result[silent].cells()[2].startswith(details)
+
+
+@pytest.mark.parametrize("world", ["real", "both"])
+def test_open_shows_the_trace_that_is_printed(world, monkeypatch, tmp_path):
+    urls = []
+    monkeypatch.setattr("webbrowser.open", lambda url: urls.append(url) or True)
+    result = roamcheck("check", "child-above-parent", "--open", "--world", world, cwd=tmp_path)
+    [printed] = re.findall(r"(?m)^(\S+): a shortest counterexample", result.stdout)
+    [url] = urls
+    assert url.endswith(f"{'.real' * (world == 'both')}.{printed}.html")
+
+
+def test_progress_line_is_erased_before_a_note_and_leaves_piped_output_alone(monkeypatch):
+    def work(**options):
+        with report.status() as show:
+            show("working")
+            logging.getLogger("roamcheck").warning("note: one")
+            logging.getLogger("roamcheck").warning("note: two")
+            report.say("result")
+
+    monkeypatch.setenv("FORCE_COLOR", "1")
+    monkeypatch.setenv("TERM", "xterm")
+    monkeypatch.setattr(report, "monotonic", count(0, 5).__next__)
+    monkeypatch.setattr(check_command.check, "callback", work)
+    result = roamcheck("check")
+    assert "\r\x1b[2Kroamcheck: note: two\n" in result.stderr
+    assert result.stdout == "result\n"
+
+
+def test_check_help_lists_every_visible_option_once_with_model_options_first():
+    listed = re.findall(r"(?m)^  (--[\w-]+)", roamcheck("check", "--help").stdout)
+    options = [param for param in check_command.check.params if isinstance(param, click.Option)]
+    assert sorted(listed) == sorted(option.opts[0] for option in options if not option.hidden)
+    assert listed[0] == "--set"

@@ -79,7 +79,7 @@ def explore(
         max_memory=max_memory,
         checkpoint=checkpoint,
         debug=debug,
-        whole=COMPILE_THRESHOLD if known < COMPILE_THRESHOLD else 0,
+        reduction_threshold=COMPILE_THRESHOLD if known < COMPILE_THRESHOLD else 0,
     )
     found = with_diagnosis(found, grows) if may_diverge else found
     return replace(found, seconds=monotonic() - began)

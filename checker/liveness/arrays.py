@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from roamcheck.checker.engines.compiled import scc as trimming
-from roamcheck.checker.engines.compiled.predicates import alike, failing
+from roamcheck.checker.engines.compiled.predicates import failing_rows, group_rows
 from roamcheck.model.interface import Model, Predicate, step_input
 
 from .fairness import Fairness
@@ -54,7 +54,7 @@ class ArrayGraph(ExploredGraph):
         return np.array(by_step, bool)[self.step]
 
     def failing(self, predicate: Predicate) -> Mask:
-        return self.mask(failing(self.values, self.rows, predicate))
+        return self.mask(failing_rows(self.values, self.rows, predicate))
 
     def members(self, states: Mask) -> Sequence[int]:
         return np.flatnonzero(states).tolist()
@@ -75,7 +75,7 @@ class ArrayGraph(ExploredGraph):
         for step, slots in self.fairness.dynamic.items():
             chosen = edges[steps == step]
             rows = self.rows[self.source[chosen]]
-            first, which = alike(rows, [*slots])
+            first, which = group_rows(rows, [*slots])
             vectors = (tuple(self.values[n] for n in row) for row in rows[first].tolist())
             classes = [
                 self.fairness.dynamic_class(step, step_input(self.model.steps[step], v))

@@ -166,14 +166,14 @@ def test_every_engine_agrees_with_the_table(keys, engine):
     ("keys", "engine"), list(cases("compiled", min_states=MULTI_BATCH_STATES)), indirect=["engine"]
 )
 def test_parallel_small_batches_agree_with_the_table(monkeypatch, keys, engine):
-    monkeypatch.setattr(memory, "BATCH", MULTI_BATCH_STATES // 8)
-    monkeypatch.setattr(workers, "FEW", MULTI_BATCH_STATES // 32)  # split every batch
+    monkeypatch.setattr(memory, "BATCH_ROWS", MULTI_BATCH_STATES // 8)
+    monkeypatch.setattr(workers, "MIN_PARALLEL_ROWS", MULTI_BATCH_STATES // 32)  # split every batch
     assert_agreement(keys, engine=engine, reduce=False, workers=2)
 
 
 @pytest.mark.parametrize(("keys", "engine"), list(cases("compiled")), indirect=["engine"])
 def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, keys, engine):
-    monkeypatch.setattr(heuristic, "MOST", 2)  # always reduce
+    monkeypatch.setattr(heuristic, "MAX_FULLY_EXPANDED_RATIO", 2)  # always reduce
     for key in keys:
         result = check(load_row(key), engine=engine)
         reduced, row = row_of(result), TABLE[key]

@@ -115,7 +115,7 @@ def test_small_search_needs_no_files(limit, tmp_path):
 
 @pytest.mark.parametrize("detected", ["by Python", "by the system"])
 def test_compiled_engine_returns_partial_results_when_out_of_memory(detected, monkeypatch):
-    grow = store.Part.grow
+    grow = store.Shard.grow
 
     def fail(part):
         if detected == "by Python" and part.count > 600:
@@ -123,7 +123,7 @@ def test_compiled_engine_returns_partial_results_when_out_of_memory(detected, mo
         grow(part)
         monkeypatch.setattr(memory, "available", lambda: 0 if detected == "by the system" else 1e12)
 
-    monkeypatch.setattr(store.Part, "grow", fail)
+    monkeypatch.setattr(store.Shard, "grow", fail)
     result = compiled.explore(ideal_config(load_scenario("peers-c")).model())
     assert result.stopped == f"{system_memory.OUT_OF_MEMORY}: --max-memory SIZE goes on in files"
     assert result.counts.states > 1000

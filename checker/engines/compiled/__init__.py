@@ -1,8 +1,18 @@
-"""Exploration by table look-up.
+"""Breadth-first search with memoized transitions, Numba kernels and hash compaction.
 
-The values of a slot are numbered, a state is a row of numbers, and a step is looked up by the
-numbers that it depends on; the pure functions of the model run once per distinct combination.
-`tables` holds what they answered, `kernels`, `visited` and `trimming` the compiled loops, `store`
-what is kept of the states, `stubborn` what may be left out, `search` the breadth-first search that
-binds them.
+The model's pure functions run once per distinct input. Their results go into `tables.py`, from
+which `kernels/` computes successors for a whole batch of states. The visited set stores only
+fingerprints; other states are rebuilt from their BFS parents when needed. `engine.py` is the entry
+point and `search.py` the main loop.
+
+Terms used in this package:
+
+* row: a state vector, holding the id of each slot's interned value.
+* case: a step together with one of its footprints.
+* reaction: the memoized effect of a case on one combination of inputs.
+* candidate: an enabled step of a row, with its successor's fingerprint.
+* check: a memoized predicate. A bundle combines checks that read the same slots.
+* node: a node of the lookup trie (`lookup.py`), not of the modelled network.
+* busy: a slot with pending work. A state without busy slots is quiescent.
+* commit: deduplicate a batch's candidates, then store and check the new states.
 """

@@ -1,116 +1,127 @@
-"""What the steps of a batch lead to, before it is known which of it is new;
-and what its pieces note while that is found out.
-"""
+"""Buffers for the successors of a batch, before they are looked up in the visited set."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any
 
 import numpy as np
 
+from .kernels.arrays import I64, U8, U32
 from .kernels.expand import aligned_zeros
-from .store import Chunk, Distant
+from .store import Chunk, SpilledChunk
 
-EACH = 8  # candidates of a row that there is room for at first, on the average
-MISSES = 1 << 12
+INITIAL_CANDIDATES_PER_ROW = 8
+MAX_MISSES = 1 << 12
 
 
 class Candidates:
-    """Room for the candidates of a batch, `each` for each of its rows, and `more` for each share of
-    them.
+    """The candidates of a batch, with capacity for `per_row` per row plus `per_range` per range.
 
-    Those of row r are the places start[r]…start[r] + size[r] - 1, in the order of the steps.
+    Row r has size[r] candidates from index start[r] on, in step order.
     """
 
-    def __init__(self, rows: int, places: int, width: int, each: int = EACH, more: int = 0) -> None:
-        self.rows, self.each, self.more = rows, each, more
-        self.prints, self.step, self.reaction = (
-            np.empty((places, width), np.uint64),
-            np.empty(places, np.uint16),
-            np.empty(places, np.int32),
+    def __init__(
+        self,
+        rows: int,
+        capacity: int,
+        width: int,
+        per_row: int = INITIAL_CANDIDATES_PER_ROW,
+        per_range: int = 0,
+    ) -> None:
+        self.rows, self.per_row, self.per_range = rows, per_row, per_range
+        self.fingerprints, self.step, self.reaction = (
+            np.empty((capacity, width), np.uint64),
+            np.empty(capacity, np.uint16),
+            np.empty(capacity, np.int32),
         )
-        # What they lead to: its number, or if `late` that in `final`, by rank in the order of the
-        # rows, for one that is new.
-        self.target, self.final, self.place, self.new, self.origin = (
-            np.empty(places, np.uint32) for _ in range(5)
+        # `target` is each successor's state id. If `is_provisional`, the ids of new states must be
+        # translated through `final_ids`.
+        self.target, self.final_ids, self.position, self.new, self.origin = (
+            np.empty(capacity, np.uint32) for _ in range(5)
         )
-        self.late = False
+        self.is_provisional = False
         self.start, self.size = np.empty(rows, np.uint32), np.zeros(rows, np.uint16)
-        self.moves = np.zeros(rows, np.uint8)  # what changes something in a row
+        self.enabled_flags = np.zeros(rows, np.uint8)  # the union of each row's step flags
 
-    def room_for(self, rows: int, shares: int, each: int, more: int) -> Candidates:
-        """These, or others with enough room."""
-        each, rows, there = max(each, self.each), max(rows, self.rows), len(self.final)
-        if rows > self.rows or each * rows + shares * more > there:
+    def with_capacity(self, rows: int, ranges: int, per_row: int, per_range: int) -> Candidates:
+        """Return this buffer if it is large enough, otherwise a new, empty one."""
+        per_row, rows, allocated = (
+            max(per_row, self.per_row),
+            max(rows, self.rows),
+            len(self.final_ids),
+        )
+        if rows > self.rows or per_row * rows + ranges * per_range > allocated:
             return Candidates(
-                rows, max(each * rows + shares * more, there), self.prints.shape[1], each, more
+                rows,
+                max(per_row * rows + ranges * per_range, allocated),
+                self.fingerprints.shape[1],
+                per_row,
+                per_range,
             )
-        self.each, self.more = each, more
+        self.per_row, self.per_range = per_row, per_range
         return self
 
-    def begin(self, share: int, row: int) -> int:
-        """The place at which those of a share begin, if its first row is this
-        one; before it those of the share before end.
-        """
-        return self.each * row + self.more * share
+    def range_offset(self, range_index: int, row: int) -> int:
+        """Return the index of the first candidate of the range of rows that starts at `row`."""
+        return self.per_row * row + self.per_range * range_index
 
-    def cut(self, row: int, step: int) -> None:
-        """Drop what comes after the candidate of this row and step."""
+    def truncate(self, row: int, step: int) -> None:
+        """Drop all candidates after the given row and step."""
         self.size[row + 1 :] = 0
-        at = int(self.start[row])
-        self.size[row] = np.count_nonzero(self.step[at : at + int(self.size[row])] <= step)
+        index = int(self.start[row])
+        self.size[row] = np.count_nonzero(self.step[index : index + int(self.size[row])] <= step)
 
     @property
-    def numbers(self) -> Any:
-        """The numbers of the new states, if `late`."""
-        return self.final if self.late else self.final[:0]
+    def id_translation(self) -> U32:
+        """The final ids of the new states by candidate rank; empty if `target` is final."""
+        return self.final_ids if self.is_provisional else self.final_ids[:0]
 
-    def fired(self, rows: int, steps: int) -> Any:
-        """How often each step is there."""
+    def count_by_step(self, rows: int, steps: int) -> I64:
+        """Return the number of candidates of each step in the first `rows` rows."""
         return np.bincount(self.step[self.by_row(rows)[1]].astype(np.int64), minlength=steps)
 
-    def by_row(self, rows: int) -> tuple[Any, Any]:
-        """All of so many rows, one row after the other: the row and the place of each."""
+    def by_row(self, rows: int) -> tuple[I64, I64]:
+        """Return the row and buffer index of each candidate of the first `rows` rows."""
         size = self.size[:rows].astype(np.int64)
-        at = np.repeat(
+        index = np.repeat(
             self.start[:rows].astype(np.int64) - np.cumsum(size) + size, size
         ) + np.arange(size.sum())
-        return np.repeat(np.arange(rows), size), at
+        return np.repeat(np.arange(rows), size), index
 
 
-class Notes:
-    """What a piece of a batch notes: keys that have no answer, and the
-    answers to those that were looked up last.
-    """
+class LookupCache:
+    """One task's most recent lookups, and the keys that it found missing from the tables."""
 
     def __init__(self, keys: int) -> None:
-        self.misses, self.seen = np.zeros((MISSES, 3), np.int64), np.zeros(4 * MISSES, np.int64)
-        self.keys, self.answers = aligned_zeros((keys,), np.int64), aligned_zeros((keys,), np.int64)
+        self.misses, self.seen = (
+            np.zeros((MAX_MISSES, 3), np.int64),
+            np.zeros(4 * MAX_MISSES, np.int64),
+        )
+        self.keys, self.results = aligned_zeros((keys,), np.int64), aligned_zeros((keys,), np.int64)
         self.keys.fill(-1)
-        self._asked: Any = None
+        self._tables: object = None
 
-    def begin(self, tables: Any) -> None:
-        """Look-ups go to these tables from now on: what was answered by others is forgotten."""
-        if self._asked is not tables:
-            self._asked = tables
+    def bind(self, tables: object) -> None:
+        """Clear the cached lookups if `tables` is not the snapshot they came from."""
+        if self._tables is not tables:
+            self._tables = tables
             self.keys.fill(-1)
 
-    def missed(self, count: int) -> Any:
-        """What was missed, [count, 3]; then, nothing is."""
+    def take_misses(self, count: int) -> I64:
+        """Return the misses as (row, step or check, key), and reset the list."""
         self.seen.fill(0)
         return self.misses[:count].copy()
 
 
 @dataclass(slots=True)
-class Expanded:
-    """A batch whose candidates are known, and not yet which of them are new."""
+class ExpandedBatch:
+    """A batch whose candidates have been computed but not yet committed."""
 
     batch: Chunk
-    full: Any  # [row] U8: whether all that is enabled was fired
+    full: U8  # [row] whether it was fully expanded
     candidates: Candidates
-    fired: Any  # [step] I64: how often
-    fired_by: Any  # [share, step] I64
+    fired: I64  # [step] transition counts
+    fired_by_range: I64  # [range, step]
     failed: tuple[int, int] | None
-    children: list[Chunk | Distant]  # where the new states go
-    deepens: bool  # it is the first of its level
+    children: list[Chunk | SpilledChunk]  # the frontier that receives the new states
+    starts_level: bool

@@ -1,10 +1,9 @@
-"""A checkpoint: a folder from which a search goes on after its process has ended, however it ended.
+"""Checkpoints, from which a search resumes however its process ended.
 
-It holds what cannot be worked out again at once: from which state, and by which step, each state
-was found, where steps lead that may lie on a cycle, and a manifest of how far the search had come.
-The manifest is written last, by renaming, once for each level; what the other files hold beyond it
-is ignored.  All the rest is fired anew, a fraction of the work since each state is reached by one
-step alone, and compared by fingerprint.
+A checkpoint stores each state's parent and incoming step, the edges that may lie on a cycle, and a
+manifest. The manifest is replaced atomically after each BFS level; log entries beyond it are
+ignored. Resuming rebuilds the states along the BFS tree, which takes one step per state, and
+verifies their combined fingerprint.
 """
 
 from __future__ import annotations
@@ -20,34 +19,41 @@ import numpy as np
 from roamcheck.checker.verdict import Progress
 from roamcheck.model import formats
 
-from .expand import Expanding
+from .expand import BatchExpander
+from .kernels.arrays import Integers
 from .manifest import CheckpointError, Manifest
-from .reconstruct import Unfireable, children, chunk, initial_rows, rebuild
-from .store import Chunk, Distant, StoreError, named, told
+from .reconstruct import (
+    ReconstructionError,
+    chunk_from_rows,
+    initial_rows,
+    rebuild,
+    rebuild_children,
+)
+from .store import Chunk, SpilledChunk, StoreError, as_store_error, open_log_file
 
-OFTEN = 1.0  # seconds between two times that the disk is waited for
+SYNC_INTERVAL = 1.0  # minimum seconds between two fsync calls
 
 
 class Checkpoint(Manifest):
-    """The folder of a search: its logs, and a manifest."""
+    """A folder with the logs and the manifest of a compiled search."""
 
-    form = formats.CHECKPOINT
+    format_name = formats.CHECKPOINT
 
     def __init__(self, folder: Path, about: Mapping[str, Any], resume: bool = False) -> None:
         super().__init__(folder, about, resume)
         self._synced = 0.0
 
-    # ---- begin -----------------------------------------------------------------------------------
+    # ---- resuming --------------------------------------------------------------------------------
 
-    def open(self, search: Expanding, observe: Callable[[Progress], None] | None) -> bool:
-        """Take the search to where it was, if there is something to resume; the answer says so.
+    def open(self, search: BatchExpander, observe: Callable[[Progress], None] | None) -> bool:
+        """Attach the log files, and return whether saved progress was restored.
 
         Raises CheckpointError.
         """
         manifest = self.begin()
         try:
             for name, log in search.logs.items():
-                log.file = named(self.folder / f"{name}.bin", new=manifest is None)
+                log.file = open_log_file(self.folder / f"{name}.bin", new=manifest is None)
         except StoreError as error:
             raise CheckpointError(f"{error}; begin anew in another folder") from None
         if manifest is not None:
@@ -56,28 +62,32 @@ class Checkpoint(Manifest):
 
     def _restore(
         self,
-        search: Expanding,
+        search: BatchExpander,
         manifest: dict[str, Any],
         observe: Callable[[Progress], None] | None,
     ) -> None:
         for name, log in search.logs.items():
             length, checksum = manifest["logs"][name]
             try:
-                sound = log.restore(length, checksum)
+                is_intact = log.restore(length, checksum)
             except StoreError:
-                sound = False
-            if not sound:
+                is_intact = False
+            if not is_intact:
                 raise CheckpointError(
                     f"{self.folder / f'{name}.bin'}: damaged; begin anew in another folder"
                 )
-        search.initial, search.levels, search.told = manifest["initial"], manifest["levels"], False
-        search.besides = [
+        search.initial, search.levels, search.has_edge_reactions = (
+            manifest["initial"],
+            manifest["levels"],
+            False,
+        )
+        search.reexpanded = [
             (np.array(source, np.int64), np.array(target, np.int64))
             for source, target in manifest["besides"]
         ]
         try:
-            refire(search, manifest["states"], observe)
-        except Unfireable:
+            restore_states(search, manifest["states"], observe)
+        except ReconstructionError:
             search.digest = -1
         if search.digest != int(manifest["digest"], 16):
             raise CheckpointError(
@@ -88,98 +98,106 @@ class Checkpoint(Manifest):
             manifest["quiescent"],
             np.array(manifest["fired"], np.int64),
         )
-        if search.resting is not None:
-            search.resting.states, search.resting.found = manifest["at rest"]
-            search.resting.expanded, search.resting.bounded = manifest["extent"]
-        for of, hit in manifest["found"]:
-            search.found[of] = (hit[0], hit[1])
-            search.active[of] = 0
+        if search.quiescence is not None:
+            search.quiescence.states, search.quiescence.violations = manifest["at rest"]
+            search.quiescence.expanded, search.quiescence.bounded = manifest["extent"]
+        for prop, hit in manifest["found"]:
+            search.violations[prop] = (hit[0], hit[1])
+            search.active[prop] = 0
 
-    # ---- go on -----------------------------------------------------------------------------------
+    # ---- saving ----------------------------------------------------------------------------------
 
-    def save(self, search: Expanding) -> None:
-        """Write how far the search has come; called between two levels.  Raises StoreError."""
+    def save(self, search: BatchExpander) -> None:
+        """Flush the logs and write the manifest, between two BFS levels. Raises StoreError."""
         now = monotonic()
-        wait, self._synced = (
-            now - self._synced > OFTEN,
-            now if now - self._synced > OFTEN else self._synced,
+        should_sync, self._synced = (
+            now - self._synced > SYNC_INTERVAL,
+            now if now - self._synced > SYNC_INTERVAL else self._synced,
         )
         for log in search.logs.values():
             log.flush()
-            if wait and log.file is not None:
-                with told(str(self.folder)):
+            if should_sync and log.file is not None:
+                with as_store_error(str(self.folder)):
                     os.fsync(log.file.fileno())
-        at_rest = search.resting
+        quiescence = search.quiescence
         body = {
             "states": search.states,
             "quiescent": search.quiescent,
             "levels": search.levels,
             "initial": search.initial,
             "fired": search.fired.tolist(),
-            "found": sorted(search.found.items()),
-            "extent": search.resting and (search.resting.expanded, search.resting.bounded),
-            "at rest": None if at_rest is None else [at_rest.states, at_rest.found],
-            "besides": [(source.tolist(), target.tolist()) for source, target in search.besides],
+            "found": sorted(search.violations.items()),
+            "extent": search.quiescence and (search.quiescence.expanded, search.quiescence.bounded),
+            "at rest": None if quiescence is None else [quiescence.states, quiescence.violations],
+            "besides": [(source.tolist(), target.tolist()) for source, target in search.reexpanded],
             "logs": {name: (len(log), log.checksum) for name, log in search.logs.items()},
             "digest": f"{search.digest:016x}",
         }
-        self.write(body, wait)
+        self.write(body, should_sync)
 
 
-def refire(search: Expanding, states: int, observe: Callable[[Progress], None] | None) -> None:
-    """Find the states anew by the steps that are known, and leave the last
-    level as the frontier.  Raises Unfireable.
-    """
-    first = chunk(search, initial_rows(search))
-    add(search, first)
-    level: list[Chunk | Distant] = [first]
+def restore_states(
+    search: BatchExpander, states: int, observe: Callable[[Progress], None] | None
+) -> None:
+    """Rebuild the visited set and the frontier from the logs. Raises ReconstructionError."""
+    first = chunk_from_rows(search, initial_rows(search))
+    mark_visited(search, first)
+    level: list[Chunk | SpilledChunk] = [first]
     for depth in range(1, len(search.levels)):
         lo, hi = (
             search.levels[depth],
             search.levels[depth + 1] if depth + 1 < len(search.levels) else states,
         )
         before, search.frontier = level, []
-        # of states that were explored again
+        # This level holds the successors of states re-expanded for the cycle proviso.
         if lo < hi and int(search.parent.read(lo, lo + 1)[0]) < search.levels[depth - 1]:
-            numbers = np.unique(search.parent.read(lo, hi))
-            descend(search, rebuild(search, numbers), numbers, lo, hi)
+            parent_ids = np.unique(search.parent.read(lo, hi))
+            restore_children(search, rebuild(search, parent_ids), parent_ids, lo, hi)
         else:
             while before:
-                some = before.pop(0).fetch()
-                numbers = np.arange(some.first, some.first + len(some), dtype=np.uint32)
-                end = lo + int(np.searchsorted(search.parent.read(lo, hi), some.first + len(some)))
-                descend(search, some, numbers, lo, end)
+                parents = before.pop(0).fetch()
+                parent_ids = np.arange(parents.first, parents.first + len(parents), dtype=np.uint32)
+                end = lo + int(
+                    np.searchsorted(search.parent.read(lo, hi), parents.first + len(parents))
+                )
+                restore_children(search, parents, parent_ids, lo, end)
                 lo = end
                 if observe is not None:
                     observe(search.progress(states - search.states, monotonic()))
         if lo < hi and not before and search.states < hi:
-            raise Unfireable
+            raise ReconstructionError
         level = search.frontier
     search.frontier = level
 
 
-def descend(search: Expanding, parents: Chunk, numbers: Any, lo: int, hi: int) -> None:
-    """The states lo…hi-1, all of which were found from those with these numbers."""
-    for at in range(lo, hi, search.memory.batch):
-        end = min(at + search.memory.batch, hi)
-        found = children(
+def restore_children(
+    search: BatchExpander, parents: Chunk, parent_ids: Integers, lo: int, hi: int
+) -> None:
+    """Rebuild the states [lo, hi) from `parents`, and add them to the frontier."""
+    for start in range(lo, hi, search.memory.batch):
+        end = min(start + search.memory.batch, hi)
+        states = rebuild_children(
             search,
             parents,
-            np.searchsorted(numbers, search.parent.read(at, end)),
-            search.arrival.read(at, end),
+            np.searchsorted(parent_ids, search.parent.read(start, end)),
+            search.arrival.read(start, end),
         )
-        found.first = at
-        add(search, found)
-        search.frontier.append(found)
-        search.memory.relieve(search)
+        states.first = start
+        mark_visited(search, states)
+        search.frontier.append(states)
+        search.memory.enforce_limit(search)
 
 
-def add(search: Expanding, found: Chunk) -> None:
-    """Put states into the visited set, which has none of them yet.  Raises Unfireable."""
-    n = len(found)
-    c = search.room_for(n, 1, 1)
-    c.prints[:n], c.start[:n], c.size[:n] = found.prints, np.arange(n), 1
-    if search.visited.insert(c, n, search.shares(n), search.states) < n:
-        raise Unfireable
-    search.take_note(found.prints)
+def mark_visited(search: BatchExpander, states: Chunk) -> None:
+    """Insert states into the visited set. Raises ReconstructionError on a duplicate."""
+    n = len(states)
+    candidates = search.reserve_candidates(n, 1, 1)
+    candidates.fingerprints[:n], candidates.start[:n], candidates.size[:n] = (
+        states.fingerprints,
+        np.arange(n),
+        1,
+    )
+    if search.visited.insert(candidates, n, search.split(n), search.states) < n:
+        raise ReconstructionError
+    search.update_digest(states.fingerprints)
     search.states += n

@@ -1,4 +1,4 @@
-"""Lists that grow at their ends, for Python, and arrays of the same, for the compiled loops."""
+"""Growable Python lists that are mirrored in NumPy arrays for the kernels."""
 
 from __future__ import annotations
 
@@ -7,33 +7,36 @@ from itertools import chain
 from typing import Any
 
 import numpy as np
+from numpy.typing import DTypeLike, NDArray
 
-ENOUGH = 1024
+INITIAL_CAPACITY = 1024
 
 
-def flat(tuples: Sequence[tuple[int, ...]], width: int, dtype: Any) -> Any:
-    """[n, width]: an array of tuples that are `width` long each; numpy
-    itself takes twice as long for it.
-    """
+def tuples_to_array(
+    tuples: Sequence[tuple[int, ...]], width: int, dtype: DTypeLike
+) -> NDArray[Any]:
+    """Convert tuples of length `width` to a 2-D array, twice as fast as `np.array`."""
     return np.fromiter(chain.from_iterable(tuples), dtype, width * len(tuples)).reshape(-1, width)
 
 
 class Column:
-    """A list that grows at its end, and an array of the same for the kernels."""
+    """A growable list with a lazily synchronized array copy."""
 
-    def __init__(self, dtype: Any, width: int | None = None) -> None:
+    def __init__(self, dtype: DTypeLike, width: int | None = None) -> None:
         self.width = 1 if width is None else width
         self.items: list[Any] = []  # numbers, or tuples of them
-        self._array = np.zeros(ENOUGH if width is None else (ENOUGH, width), dtype)
-        self._done = 0  # so many are in the array
+        self._array = np.zeros(
+            INITIAL_CAPACITY if width is None else (INITIAL_CAPACITY, width), dtype
+        )
+        self._synced = 0  # the number of items already copied to the array
 
     def append(self, value: Any) -> int:
-        """Its index."""
+        """Append a value and return its index."""
         self.items.append(value)
         return len(self.items) - 1
 
     def extend(self, values: Sequence[Any]) -> tuple[int, int]:
-        """The range of their indices."""
+        """Append values and return the start and end of their indices."""
         start = len(self.items)
         self.items.extend(values)
         return start, len(self.items)
@@ -43,19 +46,21 @@ class Column:
 
     def __setitem__(self, index: int, value: Any) -> None:
         self.items[index] = value
-        if index < self._done:
+        if index < self._synced:
             self._array[index] = value
 
     @property
-    def array(self) -> Any:
-        """With some room at its end."""
-        if self._done < len(self.items):
+    def array(self) -> NDArray[Any]:
+        """The items as an array, followed by unused capacity."""
+        if self._synced < len(self.items):
             while len(self.items) > len(self._array):
                 self._array = np.concatenate([self._array, np.zeros_like(self._array)])
-            new = self.items[self._done :]
+            new = self.items[self._synced :]
             if self.width > 1:
-                self._array[self._done : len(self.items)] = flat(new, self.width, self._array.dtype)
+                self._array[self._synced : len(self.items)] = tuples_to_array(
+                    new, self.width, self._array.dtype
+                )
             else:
-                self._array[self._done : len(self.items)] = new
-            self._done = len(self.items)
+                self._array[self._synced : len(self.items)] = new
+            self._synced = len(self.items)
         return self._array

@@ -1,6 +1,6 @@
-"""What a batch leads to: its new states, and the breaches among them.
+"""Build the new states of a batch and check the safety properties on them.
 
-Each piece of the new states is written and asked at once, while its rows are in a cache.
+Each block of states is checked right after it is written, while it is still in the CPU cache.
 """
 
 from __future__ import annotations
@@ -14,201 +14,219 @@ import numpy as np
 from roamcheck.model.interface import PropertyKind
 
 from .candidates import Candidates
-from .expand import Expanding
+from .expand import BatchExpander
 from .kernels import predicates
-from .predicates import failing
+from .kernels.arrays import U8, U16, U32
+from .predicates import failing_rows
 from .store import Chunk
 
 
 @dataclass(slots=True)
-class New:
-    """The new states, of which the first `kept` count."""
+class NewStates:
+    """The new states of a batch. Only the first `kept` are added to the search."""
 
     states: Chunk
-    suspect: Any  # [state] U8: a property of a single slot is breached, perhaps
-    parents: Any  # [state] U32
-    arrivals: Any  # [state] U16: the steps
+    may_violate: U8  # [state] whether it may violate a single-slot invariant
+    parents: U32  # [state]
+    arrivals: U16  # [state] the incoming step
     kept: int
-    quiescent: int = 0  # of those that count
-    breached: bool = False  # the last one that counts ends the search
+    quiescent: int = 0  # among the kept states
+    stops_at_violation: bool = False  # the last kept state ends the search
 
     @property
-    def ends(self) -> bool:
-        """The search ends here."""
-        return self.breached or self.kept < len(self.states)
+    def ends_search(self) -> bool:
+        """Whether a violation or the state limit ends the search in this batch."""
+        return self.stops_at_violation or self.kept < len(self.states)
 
 
-def settle(
-    search: Expanding,
+def build_new_states(
+    search: BatchExpander,
     batch: Chunk,
-    c: Candidates,
+    candidates: Candidates,
     count: int,
-    beside: Sequence[Callable[[], None]] = (),
-) -> New:
-    """The so many new states that the candidates of a batch lead to.
+    side_tasks: Sequence[Callable[[], None]] = (),
+) -> NewStates:
+    """Build and check the `count` new states among a batch's candidates.
 
-    What is to be done `beside` is shared alike.
+    `side_tasks` run on the same worker threads in the meantime.
     """
-    tables, kind = search.tables, np.promote_types(search.row_type(), batch.rows.dtype)
-    rows, prints = (
-        np.empty((count, batch.rows.shape[1]), kind),
+    tables, dtype = search.tables, np.promote_types(search.row_type(), batch.rows.dtype)
+    rows, fingerprints = (
+        np.empty((count, batch.rows.shape[1]), dtype),
         np.empty((count, tables.width), np.uint64),
     )
-    states = Chunk(rows, prints, np.empty(count, np.uint16), search.states)
+    states = Chunk(rows, fingerprints, np.empty(count, np.uint16), search.states)
     parents, arrivals, kept = (
-        search.parent.space(count),
-        search.arrival.space(count),
+        search.parent.reserve(count),
+        search.arrival.reserve(count),
         min(count, search.max_states - search.states),
     )
-    new, before = (
-        New(states, np.empty(count, np.uint8), parents, arrivals, kept),
-        batch.rows.astype(kind, copy=False),
+    new, parent_rows = (
+        NewStates(states, np.empty(count, np.uint8), parents, arrivals, kept),
+        batch.rows.astype(dtype, copy=False),
     )
-    asking = Asking(search, c, new)
-    done = asking.round(
+    checker = SafetyChecker(search, candidates, new)
+    results = checker.run_pass(
         predicates.materialise_and_check,
         lambda lo, hi: (
-            before,
+            parent_rows,
             batch.busy,
-            c.new,
-            c.origin,
+            candidates.new,
+            candidates.origin,
             lo,
             hi,
             kept,
-            c.prints,
-            c.step,
-            c.reaction,
+            candidates.fingerprints,
+            candidates.step,
+            candidates.reaction,
             batch.first,
             rows,
-            prints,
+            fingerprints,
             states.busy,
             parents,
             arrivals,
-            new.suspect,
+            new.may_violate,
         ),
-        beside,
+        side_tasks,
     )
-    asking.finish()
-    new.quiescent = sum(quiet for _, _, quiet in done)
-    if new.ends:
+    checker.finish()
+    new.quiescent = sum(quiescent for _, _, quiescent in results)
+    if new.ends_search:
         new.quiescent = int(np.count_nonzero(states.busy[: new.kept] == 0))
     return new
 
 
-class Asking:
-    """Asks new states what a breach could have come up in, until there are answers for all."""
+class SafetyChecker:
+    """Checks new states by table lookup, evaluating and retrying until no lookup misses."""
 
-    def __init__(self, search: Expanding, c: Candidates, new: New) -> None:
-        asked, self.ranges = search.tables.asked_of, search.shares(len(new.states))
-        self.search, self.c, self.new, every = search, c, new, search.numbers(len(new.states))
-        self.todo = [every[: hi - lo] for lo, hi in self.ranges]  # of each piece
-        quiet = np.array([*asked[PropertyKind.QUIESCENT], *asked[PropertyKind.RUN]], np.int32)
-        # of each property the first: the state and the check
-        self.breaches = [np.full((len(search.active), 2), -1, np.int64) for _ in self.ranges]
-        self.asked = search.tables.spent, quiet, len(asked[PropertyKind.QUIESCENT]), search.active
+    def __init__(self, search: BatchExpander, candidates: Candidates, new: NewStates) -> None:
+        checks, self.ranges = search.tables.checks_by_kind, search.split(len(new.states))
+        self.search, self.candidates, self.new, indices = (
+            search,
+            candidates,
+            new,
+            search.index_range(len(new.states)),
+        )
+        self.todo = [indices[: hi - lo] for lo, hi in self.ranges]  # unchecked states, per range
+        quiescent_checks = np.array(
+            [*checks[PropertyKind.QUIESCENT], *checks[PropertyKind.RUN]], np.int32
+        )
+        # Per range and property: the first violating state and check.
+        self.violations = [np.full((len(search.active), 2), -1, np.int64) for _ in self.ranges]
+        self.check_arguments = (
+            search.tables.budget_check,
+            quiescent_checks,
+            len(checks[PropertyKind.QUIESCENT]),
+            search.active,
+        )
 
-    def round(
+    def run_pass(
         self,
-        ask: Callable[..., Any],
-        given: Callable[[int, int], tuple[Any, ...]],
-        beside: Sequence[Callable[[], None]] = (),
+        kernel: Callable[..., Any],
+        range_arguments: Callable[[int, int], tuple[Any, ...]],
+        side_tasks: Sequence[Callable[[], None]] = (),
     ) -> list[Any]:
-        """Ask all pieces at once, and learn what has no answer; `given` tells what a piece
-        is given besides.  Answers what each of them answers.
-        """
-        search, t = self.search, self.search.tables.arrays(self.search.view)
-        left = [w for w, some in enumerate(self.todo) if len(some)]
-        again, notes, told = (
-            [np.empty(len(self.todo[w]), np.uint32) for w in left],
-            [search.settling[w] for w in left],
+        """Run `kernel` on all unfinished ranges, memoize the misses, and return its results."""
+        search, arrays = self.search, self.search.tables.arrays(self.search.view)
+        pending = [task_id for task_id, indices in enumerate(self.todo) if len(indices)]
+        retries, caches, resolved = (
+            [np.empty(len(self.todo[task_id]), np.uint32) for task_id in pending],
+            [search.check_caches[task_id] for task_id in pending],
             set[int](),
         )
-        for note in notes:
-            note.begin(t)
+        for cache in caches:
+            cache.bind(arrays)
 
-        def learn(k: int, answer: Any) -> None:
-            if k < len(left) and answer[1]:
-                misses = notes[k].missed(answer[1])
+        def resolve_misses(k: int, result: Any) -> None:
+            if k < len(pending) and result[1]:
+                misses = caches[k].take_misses(result[1])
                 for (_, check, key), row in zip(
                     misses.tolist(), self.new.states.rows[misses[:, 0]].tolist(), strict=True
                 ):
-                    if key not in told:
-                        told.add(key)
-                        search.tables.learn_check(row, check)
+                    if key not in resolved:
+                        resolved.add(key)
+                        search.tables.memoize_check(row, check)
 
-        pieces = [
+        calls = [
             (
-                ask,
-                t,
-                *given(*self.ranges[w]),
-                self.todo[w],
-                *self.asked,
-                self.breaches[w],
-                note.misses,
-                note.seen,
-                some,
-                note.keys,
-                note.answers,
+                kernel,
+                arrays,
+                *range_arguments(*self.ranges[task_id]),
+                self.todo[task_id],
+                *self.check_arguments,
+                self.violations[task_id],
+                cache.misses,
+                cache.seen,
+                indices,
+                cache.keys,
+                cache.results,
             )
-            for w, some, note in zip(left, again, notes, strict=True)
+            for task_id, indices, cache in zip(pending, retries, caches, strict=True)
         ]
-        together = len(pieces) > 1 or len(beside) > 1  # otherwise it is not worth a second thread
-        done = search.each(_call, [*pieces, *((task,) for task in beside if together)], learn)[
-            : len(left)
-        ]
-        for task in () if together else beside:
+        is_parallel = len(calls) > 1 or len(side_tasks) > 1  # else not worth a second thread
+        results = search.starmap(
+            _call, [*calls, *((task,) for task in side_tasks if is_parallel)], resolve_misses
+        )[: len(pending)]
+        for task in () if is_parallel else side_tasks:
             task()
-        for w, some, (unfinished, *_) in zip(left, again, done, strict=True):
-            self.todo[w] = some[:unfinished]
-        return done
+        for task_id, indices, (unfinished, *_) in zip(pending, retries, results, strict=True):
+            self.todo[task_id] = indices[:unfinished]
+        return results
 
     def finish(self) -> None:
-        """Ask what is left again, and keep the first breach of each property: `new`
-        is cut behind the one that ends the search.
-        """
-        states, c = self.new.states, self.c
-        while any(len(some) for some in self.todo):
-            self.round(
+        """Complete the checks, record violations, and cut `new` after one that ends the search."""
+        states, candidates = self.new.states, self.candidates
+        while any(len(indices) for indices in self.todo):
+            self.run_pass(
                 predicates.check_states,
-                lambda lo, _: (states.rows, states.busy, self.new.suspect, c.new, c.reaction, lo),
+                lambda lo, _: (
+                    states.rows,
+                    states.busy,
+                    self.new.may_violate,
+                    candidates.new,
+                    candidates.reaction,
+                    lo,
+                ),
             )
-        if (last := self._note(self._ask_by_place())) is not None:
-            self.new.kept, self.new.breached = last + 1, True
+        if (last := self._record_violations(self._check_lazy_predicates())) is not None:
+            self.new.kept, self.new.stops_at_violation = last + 1, True
 
-    def _ask_by_place(self) -> dict[int, tuple[int, int]]:
-        """Ask what may look at everything: of each property that is breached the first state and
-        the check.
-        """
-        search, found = self.search, dict[int, tuple[int, int]]()
+    def _check_lazy_predicates(self) -> dict[int, tuple[int, int]]:
+        """Evaluate the unmemoized predicates; return each property's first (state, check) hit."""
+        search, violations = self.search, dict[int, tuple[int, int]]()
         rows = self.new.states.rows[: self.new.kept]
-        for check, of, predicate in search.tables.by_place:
-            if search.active[of]:
-                wrong = failing(search.tables.values, rows, predicate, first=True)
-                if len(wrong):
-                    found[of] = min(found.get(of, (len(rows), 0)), (int(wrong[0]), check))
-        return found
+        for check, prop, predicate in search.tables.lazy_checks:
+            if search.active[prop]:
+                failing_indices = failing_rows(search.tables.values, rows, predicate, first=True)
+                if len(failing_indices):
+                    violations[prop] = min(
+                        violations.get(prop, (len(rows), 0)), (int(failing_indices[0]), check)
+                    )
+        return violations
 
-    def _note(self, besides: dict[int, tuple[int, int]]) -> int | None:
-        """Keep the first breach of each property, which may be one of those `besides`; with
-        `first`, those up to the first one that decides, which is answered.
+    def _record_violations(self, lazy_violations: dict[int, tuple[int, int]]) -> int | None:
+        """Record the first violation of each property.
+
+        With `search.first`, stop at the first violation of a required property and return its index
+        in the batch.
         """
-        search, new = self.search, {}
-        for of in range(len(search.model.properties)):
-            hits = [tuple(breach[of].tolist()) for breach in self.breaches if breach[of, 0] >= 0]
-            if of in besides:
-                hits.append(besides[of])
+        search, earliest = self.search, {}
+        for prop in range(len(search.model.properties)):
+            hits = [tuple(table[prop].tolist()) for table in self.violations if table[prop, 0] >= 0]
+            if prop in lazy_violations:
+                hits.append(lazy_violations[prop])
             if hits:
-                new[of] = min(hits)
-        decisive = (
-            [hit for of, hit in new.items() if search.model.properties[of].required]
+                earliest[prop] = min(hits)
+        stopping = (
+            [hit for prop, hit in earliest.items() if search.model.properties[prop].required]
             if search.first
             else []
         )
-        for of, hit in new.items():
-            if not decisive or hit <= min(decisive):
-                search.found[of] = (search.states + hit[0], hit[1])
-                search.active[of] = 0
-        return min(decisive)[0] if decisive else None
+        for prop, hit in earliest.items():
+            if not stopping or hit <= min(stopping):
+                search.violations[prop] = (search.states + hit[0], hit[1])
+                search.active[prop] = 0
+        return min(stopping)[0] if stopping else None
 
 
 def _call(task: Callable[..., Any], *arguments: Any) -> Any:

@@ -1,36 +1,38 @@
-"""Steps that lead beyond a bound of the model: they are taken, and nobody looks where they lead."""
+"""Apply the state constraint: a step that leaves it is counted, but its target is dropped."""
 
 from __future__ import annotations
 
-from typing import Any
-
 import numpy as np
 
-from .expand import Expanding
-from .predicates import failing
-from .reconstruct import written
+from .expand import BatchExpander
+from .kernels.arrays import Integers, StateVectors
+from .predicates import failing_rows
+from .reconstruct import materialise_candidates
 from .store import Chunk
 
 
-def turn_back(search: Expanding, batch: Chunk) -> None:
-    """Have the candidates of a batch that lead beyond a bound lead back to where they come from, so
-    that nothing new is found by them.
-    """
-    c, tables = search.candidates, search.tables
-    origin, places = (column.astype(np.uint32) for column in c.by_row(len(batch)))
-    near = tables.nears.array[c.reaction[places]] > 0
-    origin, places = origin[near], places[near]
-    for lo in range(0, len(places), search.memory.batch):
-        rows, at = origin[lo : lo + search.memory.batch], places[lo : lo + search.memory.batch]
-        out = beyond(search, written(search, batch, rows, at).rows)
-        if len(out) and search.resting is not None:
-            search.resting.bounded = True
-        c.prints[at[out]] = batch.prints[rows[out]]
+def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
+    """Turn candidates that violate the state constraint into self-loops, so they add no state."""
+    candidates, tables = search.candidates, search.tables
+    origin, indices = (column.astype(np.uint32) for column in candidates.by_row(len(batch)))
+    may_leave = tables.affects_constraint.array[candidates.reaction[indices]] > 0
+    origin, indices = origin[may_leave], indices[may_leave]
+    for lo in range(0, len(indices), search.memory.batch):
+        rows, selected = (
+            origin[lo : lo + search.memory.batch],
+            indices[lo : lo + search.memory.batch],
+        )
+        outside = violating_rows(search, materialise_candidates(search, batch, rows, selected).rows)
+        if len(outside) and search.quiescence is not None:
+            search.quiescence.bounded = True
+        candidates.fingerprints[selected[outside]] = batch.fingerprints[rows[outside]]
 
 
-def beyond(search: Expanding, rows: Any) -> Any:
-    """Which of these states are beyond a bound; who is beyond one is not asked of the next."""
-    left = np.arange(len(rows))
-    for bound in search.model.constraints:
-        left = np.delete(left, failing(search.tables.values, rows[left], bound))
-    return np.delete(np.arange(len(rows)), left)
+def violating_rows(search: BatchExpander, rows: StateVectors) -> Integers:
+    """Return the indices of the rows that violate a constraint, evaluating with short-circuit."""
+    remaining = np.arange(len(rows))
+    for constraint in search.model.constraints:
+        remaining = np.delete(
+            remaining, failing_rows(search.tables.values, rows[remaining], constraint)
+        )
+    return np.delete(np.arange(len(rows)), remaining)

@@ -1,8 +1,7 @@
-"""Keys by content: 128 bits for each value of each slot, the same in every process and in whatever
-order values turn up.
+"""Zobrist hashing with keys derived from the content of each slot value.
 
-A state's fingerprint is the exclusive or of the keys of its values, so a step changes it in the
-slots that it touches and nowhere else.
+Keys have 128 bits and do not depend on the process or on discovery order. A state's fingerprint is
+the XOR of its values' keys, so a step updates it only for the slots that it changes.
 """
 
 from __future__ import annotations

@@ -1,211 +1,208 @@
-"""Which edges may lie on a cycle, told from the tables alone.
+"""Rule out edges that cannot lie on a cycle, using only the memo tables.
 
-Round a cycle, each slot comes back to the value that it had.  So a step that takes a slot from
-one value to another lies on a cycle only if other steps of cycles lead back, one value after the
-other.  What reactions change is in the tables, and is little: of all reactions, those are struck
-off, again and again, that leave a strongly connected component of the values of some slot.  Most
-often nothing is left, and there are no cycles; otherwise the few edges of the few reactions that
-are left are all that have to be looked at.
+Around a cycle, every slot returns to its old value. A reaction can therefore be on a cycle only if
+each of its changes stays within one SCC of that slot's value graph. Reactions that fail this test
+are removed until a fixed point is reached. Usually none remains, which proves the state graph
+acyclic. Otherwise only the edges of the remaining reactions need to be searched.
 """
 
 # mypy: disable-error-code="assignment,no-any-return,return-value"
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
 from . import scc
+from .kernels.arrays import I64, U8, U16, U32, Integers, Mask
 from .kernels.expand import APPENDS, CHANGES, TAKES
 from .kernels.graph import write_selected_edges
 from .kernels.visited import UNKNOWN_REACTION
-from .state_graph import Explored
+from .state_graph import StateGraph
 from .tables import Tables
 
-MOST = 1 << 22  # edges that are taken out of the others
-BITS = 32  # of a value in a key, and what masks them
-VALUE = (1 << BITS) - 1
+MAX_EDGES = 1 << 22  # with more candidate edges, the whole graph is trimmed instead
+VALUE_BITS = 32  # in a lookup key
+VALUE_MASK = (1 << VALUE_BITS) - 1
 
 
-class Changes(NamedTuple):
-    """What each of some owners does to slots: of each slot that it
-    changes, the ways in which it may.
-    """
+class SlotChanges(NamedTuple):
+    """The slot changes of some reactions (`owner`), each with its possible value transitions."""
 
-    owner: Any  # [change] I64
-    change: Any  # [way] I64
-    source: Any  # [way] I64: the value before
-    target: Any  # [way] I64: the value after
+    owner: I64  # [change]
+    change: I64  # [transition]
+    source: I64  # [transition] the value before
+    target: I64  # [transition] the value after
 
 
-class Edges(NamedTuple):
-    """In the order of the states that they lead from; and the
-    reactions that they are of, or UNTOLD.
-    """
+class ReactionEdges(NamedTuple):
+    """Edges sorted by source, each labelled with its reaction or UNKNOWN_REACTION."""
 
-    source: Any  # U32
-    target: Any  # U32
-    reaction: Any  # U16
+    source: U32
+    target: U32
+    reaction: U16
 
 
-def may_return(changes: Changes, owners: int, values: int) -> Any:
-    """Of each owner, whether all that it changes may be changed back
-    by others of which the same is true.
-    """
-    owner, (change, source, target), returns, left = (
+def reversible_owners(changes: SlotChanges, owners: int, values: int) -> Mask:
+    """Return the largest set of owners whose changes can all be undone within that set."""
+    owner, (change, source, target), reversible, remaining = (
         changes.owner,
         changes[1:],
         np.ones(owners, bool),
         -1,
     )
-    order = np.argsort(source, kind="stable")  # as `components` wants them
+    order = np.argsort(source, kind="stable")  # `components` needs sorted sources
     change, source, target = change[order], source[order], target[order]
-    while left != (left := int(np.count_nonzero(returns))):
-        here = returns[owner[change]]
-        component = scc.components(source[here], target[here], values)
-        can = np.zeros(len(owner), bool)
-        can[change[here][component[source[here]] == component[target[here]]]] = True
-        returns[owner[~can]] = False
-    return returns
+    while remaining != (remaining := int(np.count_nonzero(reversible))):
+        active = reversible[owner[change]]
+        component = scc.components(source[active], target[active], values)
+        is_undone = np.zeros(len(owner), bool)
+        is_undone[change[active][component[source[active]] == component[target[active]]]] = True
+        reversible[owner[~is_undone]] = False
+    return reversible
 
 
-def changes_of(tables: Tables, asked: Any) -> Changes:
-    """What the reactions of the steps that are asked do to slots."""
+def slot_changes(tables: Tables, is_relevant: Mask) -> SlotChanges:
+    """Return the slot changes of all reactions of the relevant steps."""
     owner: list[int] = []
-    written: list[tuple[int, int, int]] = []  # a change, and the value before and after
-    # a change, and the node at which what becomes of a value is looked up
+    written: list[tuple[int, int, int]] = []  # change, old value, new value
+    # change, trie node that maps old values to new ones
     looked_up: list[tuple[int, int]] = []
-    taken: list[tuple[int, int]] = []  # a change, and the word that it takes
-    both: list[tuple[int, int, int]] = []  # a change, the word that it takes, and the node
-    for reaction, (step, word, old) in tables.operands.items():
-        if not asked[step]:
+    taken: list[tuple[int, int]] = []  # change, received message
+    both: list[tuple[int, int, int]] = []  # change, received message, trie node
+    for reaction, (step, message, old) in tables.operands.items():
+        if not is_relevant[step]:
             continue
         columns = tables.reactions[reaction]
-        mouth = columns[TAKES]
+        channel = columns[TAKES]
         for slot, number in tables.change.items[columns[CHANGES] : columns[CHANGES + 1]]:
             written.append((len(owner), old[slot], number))
             owner.append(reaction)
-            mouth = -1 if slot == mouth else mouth
+            channel = -1 if slot == channel else channel
         for slot, node in tables.appended.items[columns[APPENDS] : columns[APPENDS + 1]]:
-            if slot == mouth:
-                both.append((len(owner), word, node))
-                mouth = -1
+            if slot == channel:
+                both.append((len(owner), message, node))
+                channel = -1
             else:
                 looked_up.append((len(owner), node))
             owner.append(reaction)
-        if mouth >= 0:
-            taken.append((len(owner), word))
+        if channel >= 0:
+            taken.append((len(owner), message))
             owner.append(reaction)
-    answers, head, rest = (
-        tables.lookup.answers,
+    entries, head, tail = (
+        tables.lookup.entries,
         tables.head.array[: len(tables.values)],
-        tables.rest.array,
+        tables.tail.array,
     )
-    keys = np.fromiter(answers, np.int64, len(answers))
+    keys = np.fromiter(entries, np.int64, len(entries))
     order, by_head = np.argsort(keys), np.argsort(head, kind="stable")
-    keys, leads_to = keys[order], np.fromiter(answers.values(), np.int64, len(answers))[order]
-    heads, ways = head[by_head], [np.array(written, np.int64).reshape(-1, 3).T]
+    keys, leads_to = keys[order], np.fromiter(entries.values(), np.int64, len(entries))[order]
+    heads, transitions = head[by_head], [np.array(written, np.int64).reshape(-1, 3).T]
     change, nodes = np.array(looked_up, np.int64).reshape(-1, 2).T
-    of, at = within(keys, nodes << BITS, nodes + 1 << BITS)
-    ways.append(np.array([change[of], keys[at] & VALUE, leads_to[at]]))
-    change, words = np.array(taken, np.int64).reshape(-1, 2).T
-    of, at = within(heads, words, words + 1)
-    ways.append(np.array([change[of], by_head[at], rest[by_head[at]]]))
-    for number, word, node in both:
-        ways += [
-            np.array([[number], [value], [answers.get(node << BITS | int(rest[value]), -1)]])
-            for value in by_head[slice(*np.searchsorted(heads, [word, word + 1]))].tolist()
+    match, index = indices_in_ranges(keys, nodes << VALUE_BITS, nodes + 1 << VALUE_BITS)
+    transitions.append(np.array([change[match], keys[index] & VALUE_MASK, leads_to[index]]))
+    change, messages = np.array(taken, np.int64).reshape(-1, 2).T
+    match, index = indices_in_ranges(heads, messages, messages + 1)
+    transitions.append(np.array([change[match], by_head[index], tail[by_head[index]]]))
+    for number, message, node in both:
+        transitions += [
+            np.array([[number], [value], [entries.get(node << VALUE_BITS | int(tail[value]), -1)]])
+            for value in by_head[slice(*np.searchsorted(heads, [message, message + 1]))].tolist()
         ]
-    change, source, target = np.concatenate(ways, axis=1)
-    return Changes(
+    change, source, target = np.concatenate(transitions, axis=1)
+    return SlotChanges(
         np.array(owner, np.int64), change[target >= 0], source[target >= 0], target[target >= 0]
     )
 
 
-def within(ordered: Any, least: Any, beyond: Any) -> tuple[Any, Any]:
-    """All places of numbers that are in order that lie in one of some ranges, from
-    least[i] up to beyond[i]: the i and the place of each.
-    """
-    lo = np.searchsorted(ordered, least)
-    many = np.searchsorted(ordered, beyond) - lo
-    return np.repeat(np.arange(len(lo)), many), np.arange(many.sum()) + np.repeat(
-        lo - np.cumsum(many) + many, many
+def indices_in_ranges(
+    ordered: Integers, lower: Integers, upper: Integers
+) -> tuple[Integers, Integers]:
+    """Return all pairs (i, j) with lower[i] <= ordered[j] < upper[i], as two arrays."""
+    lo = np.searchsorted(ordered, lower)
+    counts = np.searchsorted(ordered, upper) - lo
+    return np.repeat(np.arange(len(lo)), counts), np.arange(counts.sum()) + np.repeat(
+        lo - np.cumsum(counts) + counts, counts
     )
 
 
-def cyclic(search: Explored, alive: Any) -> scc.Cyclic:
-    """Of the states that are alive, those that lie on a cycle of such states, in order.
-
-    `alive` is used up.
-    """
-    edges = returning(search)
+def cyclic_states(search: StateGraph, alive: U8) -> scc.CyclicStates:
+    """Return the states on cycles of the subgraph induced by `alive`, which is overwritten."""
+    edges = candidate_edges(search)
     if edges is None:
         return scc.on_cycles(search.graph(), alive)
-    source, target = search.fired_again()
-    return scc.cyclic(
+    source, target = search.extra_edges()
+    return scc.on_cycles_of_edges(
         np.concatenate([edges.source, source]), np.concatenate([edges.target, target]), alive
     )
 
 
-def returning(search: Explored) -> Edges | None:
-    """The edges that may lie on a cycle, but those of states that were explored again;
-    None if the tables do not tell, or if there are too many.
+def candidate_edges(search: StateGraph) -> ReactionEdges | None:
+    """Return the edges that may lie on a cycle, excluding those of re-expanded states.
+
+    Returns None if the edges' reactions are unknown or more than MAX_EDGES edges remain.
     """
-    if not search.told:
+    if not search.has_edge_reactions:
         return None
     tables = search.tables
-    known = len(tables.reactions.items), tables.answers
-    if search.returns is None or search.returns[0] != known:
-        search.returns = known, reactions_that_return(search)
-    returns = search.returns[1]
+    table_size = len(tables.reactions.items), tables.entry_count
+    if search.reversible_cache is None or search.reversible_cache[0] != table_size:
+        search.reversible_cache = table_size, reversible_reactions(search)
+    reversible = search.reversible_cache[1]
     wanted = np.zeros(UNKNOWN_REACTION + 1, np.uint8)
-    wanted[: len(returns)] = returns[: UNKNOWN_REACTION + 1]
-    wanted[UNKNOWN_REACTION] = returns[UNKNOWN_REACTION:].any()
-    found = [Edges(np.empty(0, np.uint32), np.empty(0, np.uint32), np.empty(0, np.uint16))]
+    wanted[: len(reversible)] = reversible[: UNKNOWN_REACTION + 1]
+    wanted[UNKNOWN_REACTION] = reversible[UNKNOWN_REACTION:].any()
+    selected = [
+        ReactionEdges(np.empty(0, np.uint32), np.empty(0, np.uint32), np.empty(0, np.uint16))
+    ]
     blocks = iter(search.extents() if wanted.any() else ())
-    while some := [extent for _, extent in zip(range(search.threads.most), blocks, strict=False)]:
-        found += search.each(
-            pick,
+    while group := [
+        extent for _, extent in zip(range(search.threads.max_tasks), blocks, strict=False)
+    ]:
+        selected += search.starmap(
+            select_edges,
             [
                 (
                     first,
                     search.degree.read(first, last),
                     search.edges.read(lo, hi),
-                    search.reacted.read(lo, hi),
+                    search.edge_reactions.read(lo, hi),
                     wanted,
                 )
-                for first, last, lo, hi in some
+                for first, last, lo, hi in group
             ],
         )
-        if sum(len(edges.source) for edges in found) > MOST:
+        if sum(len(edges.source) for edges in selected) > MAX_EDGES:
             return None
-    return Edges(*(np.concatenate(column) for column in zip(*found, strict=True)))
+    return ReactionEdges(*(np.concatenate(column) for column in zip(*selected, strict=True)))
 
 
-def reactions_that_return(search: Explored) -> Any:
-    """By reaction: it may lie on a cycle, and its step is one that is asked for."""
+def reversible_reactions(search: StateGraph) -> Mask:
+    """Return a mask of the reactions that may lie on a cycle of recorded edges."""
     tables = search.tables
-    asked = (
+    is_relevant = (
         np.ones(len(search.model.steps), bool)
         if search.reduction is not None
-        else tables.owed.array > 0
+        else tables.is_protocol.array > 0
     )
-    returns = may_return(changes_of(tables, asked), len(tables.reactions.items), len(tables.values))
-    of_others = np.ones(len(returns), bool)
-    of_others[[reaction for reaction, (step, _, _) in tables.operands.items() if asked[step]]] = (
-        False
+    reversible = reversible_owners(
+        slot_changes(tables, is_relevant), len(tables.reactions.items), len(tables.values)
     )
-    returns[of_others] = False
-    return returns
+    is_irrelevant = np.ones(len(reversible), bool)
+    is_irrelevant[
+        [reaction for reaction, (step, _, _) in tables.operands.items() if is_relevant[step]]
+    ] = False
+    reversible[is_irrelevant] = False
+    return reversible
 
 
-def pick(first: int, degree: Any, edges: Any, reaction: Any, wanted: Any) -> Edges:
-    """Of the edges of the states from `first` on, those of reactions that are wanted."""
-    room = (
+def select_edges(first: int, degree: U16, edges: U32, reaction: U16, wanted: U8) -> ReactionEdges:
+    """Return the edges with a `wanted` reaction, for the block of states starting at `first`."""
+    buffers = (
         np.empty(len(edges), np.uint32),
         np.empty(len(edges), np.uint32),
         np.empty(len(edges), np.uint16),
     )
-    found = write_selected_edges(first, degree, edges, reaction, wanted, *room)
-    return Edges(*(column[:found].copy() for column in room))
+    count = write_selected_edges(first, degree, edges, reaction, wanted, *buffers)
+    return ReactionEdges(*(column[:count].copy() for column in buffers))

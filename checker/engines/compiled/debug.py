@@ -1,8 +1,7 @@
-"""Debug mode: every step is also fired by definition in every state, and what the tables say is
-held against it; so are the promises of the steps.
+"""Debug mode: validate the memo tables and reduction hints against `fire` in every state.
 
-A table is wrong where a step is no pure function of what it declares.  Promises (`within`,
-`narrows`, `for_good`) would mislead a reduction.
+The tables are wrong if a step is not a pure function of its declared footprint. A wrong hint would
+make partial-order reduction unsound.
 """
 
 from __future__ import annotations
@@ -12,64 +11,65 @@ from typing import Any
 from roamcheck.model.interface import Disabled, Footprint, FootprintError, Model, State, Step, fire
 from roamcheck.spec.identity import is_same
 
-from .expand import Expanding
+from .expand import BatchExpander
 from .store import Chunk
 
 
-def compare(search: Expanding, batch: Chunk) -> tuple[int, int, FootprintError] | None:
-    """The first row and step of a batch, which has been expanded, whose step
-    does what it does not declare; and what that is.
-    """
-    c, tables = search.candidates, search.tables
+def validate_batch(search: BatchExpander, batch: Chunk) -> tuple[int, int, FootprintError] | None:
+    """Return the first row, step and error where an expanded batch contradicts a declaration."""
+    candidates, tables = search.candidates, search.tables
     for r in range(len(batch)):
         state = tables.state(batch.rows[r].tolist())
-        at = int(c.start[r])
-        told = {int(c.step[j]): tuple(c.prints[j].tolist()) for j in range(at, at + int(c.size[r]))}
-        for s, step in enumerate(search.model.steps):
-            wrong = differs(search, step, state, told.get(s)) or breaks_promise(
+        start = int(candidates.start[r])
+        memoized = {
+            int(candidates.step[j]): tuple(candidates.fingerprints[j].tolist())
+            for j in range(start, start + int(candidates.size[r]))
+        }
+        for index, step in enumerate(search.model.steps):
+            problem = table_mismatch(search, step, state, memoized.get(index)) or hint_violation(
                 search.model, step, state
             )
-            if wrong is not None:
-                return r, s, FootprintError(wrong)
+            if problem is not None:
+                return r, index, FootprintError(problem)
     return None
 
 
-def differs(
-    search: Expanding, step: Step, state: State, told: tuple[int, ...] | None
+def table_mismatch(
+    search: BatchExpander, step: Step, state: State, memoized: tuple[int, ...] | None
 ) -> str | None:
-    """How the step differs from what the tables say: the fingerprint of the state
-    that it leads to, or None if it is disabled.
+    """Describe how firing `step` contradicts the tables, or return None.
+
+    `memoized` is the successor's fingerprint according to the tables, or None for a disabled step.
     """
     try:
         after = fire(search.model, step, state)
-        again = fire(search.model, step, state)
-    # the tables say so too, or what raises here was worked out for other values of what is not
-    # declared
+        repeated = fire(search.model, step, state)
+    # Either the tables have no successor too, or the step depends on an undeclared input.
     except Exception:
         return (
             None
-            if told is None
+            if memoized is None
             else f"{step} raises here, and does not elsewhere where it reads the same"
         )
-    if isinstance(after, Disabled) != isinstance(again, Disabled) or (
-        not isinstance(after, Disabled) and after != again
+    if isinstance(after, Disabled) != isinstance(repeated, Disabled) or (
+        not isinstance(after, Disabled) and after != repeated
     ):
         return f"{step} does one thing and then another in the same state: it is not pure"
     if isinstance(after, Disabled):
         return (
             None
-            if told is None
+            if memoized is None
             else (
                 f"{step} is disabled here, not elsewhere where it reads the same: it looks at what"
                 " it does not declare"
             )
         )
-    if told is None:
+    if memoized is None:
         return (
             f"{step} is enabled here, and disabled elsewhere where it reads the same: a wrong"
             " footprint"
         )
-    if search.print_of(after) != told:
+    if search.fingerprint(after) != memoized:
         return (
             f"{step} does another thing elsewhere where it reads the same: it looks at what it does"
             " not declare"
@@ -77,52 +77,52 @@ def differs(
     return None
 
 
-def breaks_promise(model: Model, step: Step, state: State) -> str | None:
-    """Which promise the step does not keep in this state, or right after it."""
+def hint_violation(model: Model, step: Step, state: State) -> str | None:
+    """Describe a reduction hint that firing `step` in `state` violates, or return None."""
     after = fire_or_none(model, step, state)
     if after is None:
         return None
-    key, promised = (step.action, step.arguments), model.hints
-    if key in promised.dynamic_footprints:
-        slot, narrower = promised.dynamic_footprints[key]
-        footprint = narrower(state[slot])
-        if isinstance(footprint, Disabled) or not lies_within(footprint, step.footprint):
+    key, hints = (step.action, step.arguments), model.hints
+    if key in hints.dynamic_footprints:
+        slot, select_footprint = hints.dynamic_footprints[key]
+        footprint = select_footprint(state[slot])
+        if isinstance(footprint, Disabled) or not is_contained(footprint, step.footprint):
             return (
                 f"{step} touches more than it declares while {model.layout.slots[slot].name} is so"
             )
-    if key in promised.append_bounds:
-        slot, narrows = promised.append_bounds[key]
+    if key in hints.append_bounds:
+        slot, append_bound = hints.append_bounds[key]
         written = {*step.footprint.reads, step.footprint.takes}
-        more = {*step.footprint.appends} - written - narrows(state[slot])
-        if any(not is_same(state[slot], after[slot]) for slot in more):
+        forbidden = {*step.footprint.appends} - written - append_bound(state[slot])
+        if any(not is_same(state[slot], after[slot]) for slot in forbidden):
             return f"{step} sends to a slot to which it promises not to in this state"
     for other in model.steps:
-        refused = refusal(model, other, state)
+        disabled = disabled_reason(model, other, state)
         if (
-            refused is not None
-            and refused.permanent
+            disabled is not None
+            and disabled.permanent
             and fire_or_none(model, other, after) is not None
         ):
             return (
-                f"{other} is disabled for good before {step} and enabled after it: {refused.guard}"
+                f"{other} is disabled for good before {step} and enabled after it: {disabled.guard}"
             )
     return None
 
 
-def lies_within(footprint: Footprint, most: Footprint) -> bool:
-    """Whatever is taken or read may be read, and whatever is appended to may be appended to."""
+def is_contained(footprint: Footprint, outer: Footprint) -> bool:
+    """Return whether `outer` permits every read, receive and append of `footprint`."""
     touched = {*footprint.reads, *(() if footprint.takes is None else (footprint.takes,))}
-    return touched <= {*most.reads, most.takes} and set(footprint.appends) <= set(most.appends)
+    return touched <= {*outer.reads, outer.takes} and set(footprint.appends) <= set(outer.appends)
 
 
-def refusal(model: Model, step: Step, state: State) -> Disabled | None:
-    """Why the step is disabled."""
+def disabled_reason(model: Model, step: Step, state: State) -> Disabled | None:
+    """Return why the step is disabled, or None if it is enabled."""
     after: Any = fire(model, step, state)
     return after if isinstance(after, Disabled) else None
 
 
 def fire_or_none(model: Model, step: Step, state: State) -> State | None:
-    """The next state, if there is one."""
+    """Return the successor, or None if the step is disabled or raises."""
     try:
         after = fire(model, step, state)
     except Exception:

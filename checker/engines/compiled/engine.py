@@ -1,4 +1,4 @@
-"""The tabled engine: the same answers as the reference explorer, by look-up."""
+"""Entry point of the compiled engine, whose results match the reference explorer's."""
 
 from __future__ import annotations
 
@@ -28,13 +28,13 @@ from .checkpoint import Checkpoint
 from .kernels.jit import is_cache_complete
 from .liveness import check_expanded, has_liveness
 from .memory import NO_MEMORY
-from .quiescence import Resting
-from .reduction.heuristic import pays
-from .reduction.proviso import run
+from .quiescence import QuiescenceChecker
+from .reduction.heuristic import is_reduction_worthwhile
+from .reduction.proviso import run_to_completion
 from .reduction.shortest_paths import shorten
-from .search import CompiledSearch, Enough
+from .search import CompiledSearch, StopSearch
 from .store import StoreError
-from .termination import Cycles, judge_cycles, no_cycles
+from .termination import Cycles, check_termination, no_cycles
 from .warmup import load
 
 
@@ -51,27 +51,25 @@ def explore(
     max_memory: int | None = None,
     checkpoint: Checkpoint | None = None,
     debug: bool = False,
-    whole: int = 0,
+    reduction_threshold: int = 0,
 ) -> Exploration:
-    """Explore `model` and give a verdict on each of its properties, as
-    `roamcheck.checker.engines.reference.explore` does.
+    """Explore `model` and return a verdict for each property, like `reference.explore`.
 
-    `wide` fingerprints have 128 bits.  `reduce` leaves out states that no verdict needs; a run
-    that goes on for ever, or one to the breach of a property of every state, may then not be the
-    shortest: the result says which.  None is left out where there are fewer than `whole`.  Beyond
-    `max_memory` bytes the search goes on in files.  `debug` holds every step to its footprint and
-    its promises.  Raises EngineSetupError.
+    `wide` selects 128-bit fingerprints. `reduce` allows partial-order reduction on models with at
+    least `reduction_threshold` states; the result then lists the lassos and invariant
+    counterexamples that may not be shortest. Beyond `max_memory` bytes, data spills to disk.
+    `debug` validates every step against its footprint and hints. Raises EngineSetupError.
     """
     if not is_cache_complete():
         load()
-    asked = model if model.declares_quiescence else in_every_state(model)
-    # what is left out might be the only way there within a bound
+    safety_model = model if model.declares_quiescence else invariants_only(model)
+    # Under a state constraint, a pruned interleaving could be the only one that stays inside it.
     reduce = (
         reduce and not model.constraints and (model.declares_quiescence or not has_liveness(model))
     )
-    new = partial(
+    make_search = partial(
         CompiledSearch,
-        asked,
+        safety_model,
         max_states,
         max_depth,
         first,
@@ -81,89 +79,89 @@ def explore(
         checkpoint=checkpoint,
         debug=debug,
     )
-    search = new(reduce=reduce and debug)
-    search.resting = None if model.declares_quiescence else Resting(model)
+    search = make_search(reduce=reduce and debug)
+    search.quiescence = None if model.declares_quiescence else QuiescenceChecker(model)
     complete = interrupted = False
     cycles, stopped = no_cycles(), None
     try:
-        # until the end of a batch, so that what is known fits together
-        with uncollected(), defer_interrupts(), search.threads.in_turns():
+        # Interrupts wait for the end of a batch, so that the partial result is consistent.
+        with gc_disabled(), defer_interrupts(), search.threads.fast_switching():
             is_exhausted = False
-            with suppress(Enough):
-                tries = reduce and not debug
-                if tries and whole and checkpoint is None:
-                    search.begin(observe)
-                    search.run(observe, whole)
-                    tries = bool(search.frontier)
-                if tries:
-                    tried = CompiledSearch(
-                        asked, None, None, False, workers, wide, reduce, known=search
+            with suppress(StopSearch):
+                should_try_reduction = reduce and not debug
+                if should_try_reduction and reduction_threshold and checkpoint is None:
+                    search.initialize(observe)
+                    search.run(observe, reduction_threshold)
+                    should_try_reduction = bool(search.frontier)
+                if should_try_reduction:
+                    trial = CompiledSearch(
+                        safety_model, None, None, False, workers, wide, reduce, previous=search
                     )
-                    if pays(tried):
-                        search = new(reduce=True, known=tried)
-                        search.resting = None if model.declares_quiescence else Resting(model)
-                run(search, observe)
+                    if is_reduction_worthwhile(trial):
+                        search = make_search(reduce=True, known=trial)
+                        search.quiescence = (
+                            None if model.declares_quiescence else QuiescenceChecker(model)
+                        )
+                run_to_completion(search, observe)
                 is_exhausted = True
             cycles = check_cycles(search, model, is_exhausted)
         complete = is_exhausted
     except StoreError as error:
         stopped = str(error)
     except MemoryError:
-        search.visited.parts.clear()  # so that there is some for the result
+        search.visited.shards.clear()  # free memory for building the result
         stopped = NO_MEMORY
     except KeyboardInterrupt:
         interrupted = True
-    return result(search, model, cycles, complete, interrupted, stopped)
+    return build_result(search, model, cycles, complete, interrupted, stopped)
 
 
 def check_cycles(search: CompiledSearch, model: Model, is_exhausted: bool) -> Cycles:
     """Check liveness on the whole graph, or on the part that a network's search expanded."""
-    resting = search.resting
+    quiescence = search.quiescence
     if not is_exhausted:
-        if resting is None or search.failed is not None or not has_liveness(model):
+        if quiescence is None or search.failed is not None or not has_liveness(model):
             return no_cycles()
-        if search.first and (search.found or resting.found):
+        if search.first and (search.violations or quiescence.violations):
             return no_cycles()
-    search.memory.make_room(search)
-    if resting is None:
-        return judge_cycles(search)
-    count = search.states if is_exhausted else resting.expanded
+    search.memory.spill_all(search)
+    if quiescence is None:
+        return check_termination(search)
+    count = search.states if is_exhausted else quiescence.expanded
     return Cycles(0, 0, check_expanded(search, model, count, is_bounded(search)))
 
 
 def is_bounded(search: CompiledSearch) -> bool:
     """Return whether the state constraint has pruned a step or an initial state."""
-    pruned_step = search.resting is not None and search.resting.bounded
+    pruned_step = search.quiescence is not None and search.quiescence.bounded
     return pruned_step or not all(
         map(search.model.satisfies_constraints, search.model.initial_states)
     )
 
 
-def in_every_state(model: Model) -> Model:
-    """The model, asked what is asked of states as they are found; the rest is judged afterwards."""
-    asked = tuple(
-        replace(of, kind=PropertyKind.EVERY_STATE, violation_persists=False)
-        for of in model.properties
-        if of.kind in (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
+def invariants_only(model: Model) -> Model:
+    """Return the model with only the properties that are checked when a state is discovered."""
+    invariants = tuple(
+        replace(prop, kind=PropertyKind.EVERY_STATE, violation_persists=False)
+        for prop in model.properties
+        if prop.kind in (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
     )
-    return replace(model, properties=asked, idle=model.hints.seems_idle)
+    return replace(model, properties=invariants, idle=model.hints.seems_idle)
 
 
 @contextmanager
-def uncollected() -> Iterator[None]:
-    """Without looking for cyclic garbage: tables are many small objects that all stay,
-    and looking through them takes longer than to fill them.
-    """
-    was = gc.isenabled()
+def gc_disabled() -> Iterator[None]:
+    """Disable the cyclic garbage collector: scanning the tables costs more than filling them."""
+    was_enabled = gc.isenabled()
     gc.disable()
     try:
         yield
     finally:
-        if was:
+        if was_enabled:
             gc.enable()
 
 
-def result(
+def build_result(
     search: CompiledSearch,
     model: Model,
     cycles: Cycles,
@@ -171,27 +169,30 @@ def result(
     interrupted: bool,
     stopped: str | None,
 ) -> Exploration:
-    """What is known now."""
+    """Return the counts and verdicts of a finished or stopped search."""
     failed = None if search.failed is None else search.failure()
-    resting, liveness = search.resting, cycles.liveness
-    quiescent = search.quiescent if resting is None else resting.states
+    quiescence, liveness = search.quiescence, cycles.liveness
+    quiescent = search.quiescent if quiescence is None else quiescence.states
     counts = Counts(
         search.states,
         int(search.fired.sum()),
-        search.farthest(),
+        search.deepest_level(),
         quiescent,
         cycles.unfair,
         cycles.waiting,
     )
-    found = {search.model.properties[of].name: search.counterexample(of) for of in search.found}
-    found.update(() if resting is None else resting.counterexamples(search.path))
-    longer = liveness.merge_into(found)
+    counterexamples = {
+        search.model.properties[prop].name: search.counterexample(prop)
+        for prop in search.violations
+    }
+    counterexamples.update(() if quiescence is None else quiescence.counterexamples(search.path))
+    not_shortest = liveness.merge_into(counterexamples)
     if search.reduction is not None and (failed is not None or interrupted):
-        longer = frozenset(found)
+        not_shortest = frozenset(counterexamples)
     elif search.reduction is not None:
-        shortest, unproved = shorten(search, found)
-        longer |= unproved
-        found.update(shortest)
+        shortest, unproved = shorten(search, counterexamples)
+        not_shortest |= unproved
+        counterexamples.update(shortest)
 
     unfired = tuple(np.flatnonzero(search.fired == 0).tolist())
     bound, seconds = (
@@ -203,12 +204,12 @@ def result(
         count_by_action(model, search.fired.tolist()),
         decide_verdicts(
             model,
-            found,
+            counterexamples,
             counts,
             complete,
             failed,
             bool(reductions),
-            BASIC_KINDS if resting is None else NETWORK_KINDS,
+            BASIC_KINDS if quiescence is None else NETWORK_KINDS,
             liveness.vacuous,
             liveness.has_fair_execution,
         ),
@@ -225,28 +226,25 @@ def result(
         stopped,
         bound,
         reductions,
-        longer,
+        not_shortest,
         growth(search),
         is_bounded(search),
     )
 
 
 def collision_bound(states: int, bits: int) -> float:
-    """How probable it is at most that two of so many states share a
-    fingerprint: pairs over fingerprints.
-    """
+    """Return the birthday bound on the probability that two states share a fingerprint."""
     return min(1.0, states * (states - 1) * 2.0 ** -(bits + 1))
 
 
 def growth(search: CompiledSearch) -> Growth:
-    """Where the states come from."""
+    """Return the number of distinct values per slot and of evaluations per step."""
     tables, model = search.tables, search.model
     values = {
-        spec.name: len(numbers)
-        for spec, numbers in zip(model.layout.slots, tables.numbers, strict=True)
+        spec.name: len(ids) for spec, ids in zip(model.layout.slots, tables.value_ids, strict=True)
     }
     return Growth(
         values,
         {str(step): times for step, times in zip(model.steps, tables.evaluated, strict=True)},
-        tables.answers,
+        tables.entry_count,
     )

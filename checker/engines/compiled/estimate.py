@@ -1,4 +1,4 @@
-"""A guess at how many states there are in all, from the sizes of the levels that are complete."""
+"""Estimate the size of the state space from the sizes of the completed BFS levels."""
 
 from __future__ import annotations
 
@@ -6,28 +6,31 @@ from collections.abc import Sequence
 from itertools import pairwise
 from math import exp, log
 
-WINDOW = 8  # levels that the guess looks back on
-FARTHEST = 10_000  # levels that it looks ahead
+FITTED_LEVELS = 8
+MAX_PROJECTED_LEVELS = 10_000
 
 
-def expected(sizes: Sequence[int]) -> int | None:
-    """Levels grow ever more slowly and then shrink ever faster: by how much a level outgrows the
-    one before falls about as a straight line.
+def estimate_total_states(sizes: Sequence[int]) -> int | None:
+    """Extrapolate the total by a least-squares line through the levels' log growth rates.
 
-    None while there is no telling: few levels, or growth that does not slow down.
+    Returns None if there are too few levels or the growth is not slowing down.
     """
-    recent = sizes[-WINDOW - 1 :]
-    if len(recent) <= WINDOW or min(recent) <= 0:
+    recent = sizes[-FITTED_LEVELS - 1 :]
+    if len(recent) <= FITTED_LEVELS or min(recent) <= 0:
         return None
     growth = [log(after / before) for before, after in pairwise(recent)]
-    middle, mean = (WINDOW - 1) / 2, sum(growth) / WINDOW
+    middle, mean = (FITTED_LEVELS - 1) / 2, sum(growth) / FITTED_LEVELS
     slope = sum((i - middle) * (g - mean) for i, g in enumerate(growth)) / sum(
-        (i - middle) ** 2 for i in range(WINDOW)
+        (i - middle) ** 2 for i in range(FITTED_LEVELS)
     )
     if slope >= 0:
         return None
-    total, size, rate = float(sum(sizes)), float(recent[-1]), mean + slope * (WINDOW - middle)
-    for _ in range(FARTHEST):
+    total, size, rate = (
+        float(sum(sizes)),
+        float(recent[-1]),
+        mean + slope * (FITTED_LEVELS - middle),
+    )
+    for _ in range(MAX_PROJECTED_LEVELS):
         size *= exp(min(rate, 50.0))
         rate += slope
         if size < 1:

@@ -1,29 +1,28 @@
-"""Firing the steps of many states at once: what they lead to, by the tables and the loops."""
+"""Expand batches of states with the kernels, filling the memo tables on each miss."""
 
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 
 from roamcheck.model.interface import Model
 
-from .candidates import Candidates, Notes
+from .candidates import Candidates, LookupCache
 from .kernels import expand as kernels
-from .memory import Memory
-from .state_graph import Explored
+from .kernels.arrays import I64, U8, U16, U32
+from .memory import MemoryManager
+from .state_graph import StateGraph
 from .store import Chunk
-from .workers import FEW, QUICK
+from .workers import MIN_PARALLEL_CHEAP_ROWS, MIN_PARALLEL_ROWS
 
 NO_STEPS = np.empty(0, np.uint16)
-# numbers have 32 bits, and a batch needs some more than it has states
 MEMORY_CHECK_INTERVAL = 256  # evaluated steps
-MOST_STATES = (1 << 32) - (1 << 28)
+MAX_STATES = (1 << 32) - (1 << 28)  # 32-bit ids, minus a batch's provisional ids
 
 
-class Expanding(Explored):
-    """What is known, and what it takes to find out more."""
+class BatchExpander(StateGraph):
+    """A state graph with the buffers needed to compute successors."""
 
     def __init__(
         self,
@@ -33,151 +32,174 @@ class Expanding(Explored):
         reduce: bool,
         folder: Path | None,
         max_memory: int | None,
-        known: Explored | None = None,
+        previous: StateGraph | None = None,
     ) -> None:
-        super().__init__(model, workers, wide, reduce, folder, known)
-        self.max_states, self.first = MOST_STATES, False  # where it ends
+        super().__init__(model, workers, wide, reduce, folder, previous)
+        self.max_states, self.first = MAX_STATES, False  # stop conditions
         # Searches that share their interned values also share the limit on them.
-        shared = known.memory if isinstance(known, Expanding) and known.memory.limit else None
-        self.memory: Memory = shared or Memory(max_memory, workers)
+        shared = (
+            previous.memory
+            if isinstance(previous, BatchExpander) and previous.memory.limit
+            else None
+        )
+        self.memory: MemoryManager = shared or MemoryManager(max_memory, workers)
         self.candidates = Candidates(1 << 9, 1 << 12, self.width)
-        self.fired_by = np.zeros((1, len(model.steps)), np.int64)  # of each share of the last batch
-        self.view = 0  # of the tables: that of the thread that settles
-        pieces, sets = range(self.threads.most), self.tables.blocks.width
-        self.notes = [Notes(kernels.CACHED_KEYS_PER_STEP * len(model.steps)) for _ in pieces]
-        self.scratch = [
-            kernels.make_scratch(notes.keys, notes.answers, sets) for notes in self.notes
+        self.fired_by_range = np.zeros((1, len(model.steps)), np.int64)  # for the last batch
+        self.view = 0  # the view of the tables that the committing thread uses
+        tasks, mask_words = range(self.threads.max_tasks), self.tables.disabled_steps.width
+        self.step_caches = [
+            LookupCache(kernels.CACHED_KEYS_PER_STEP * len(model.steps)) for _ in tasks
         ]
-        self._numbers = np.arange(FEW, dtype=np.uint32)
-        # [piece, step]: how often it fires
+        self.scratch = [
+            kernels.make_scratch(cache.keys, cache.results, mask_words)
+            for cache in self.step_caches
+        ]
+        self._indices = np.arange(MIN_PARALLEL_ROWS, dtype=np.uint32)
+        # [task, step] transition counts, padded to whole cache lines
         self.tally = kernels.aligned_zeros(
             (
-                len(pieces),
+                len(tasks),
                 -(-len(model.steps) // kernels.CACHE_LINE_WORDS) * kernels.CACHE_LINE_WORDS,
             ),
             np.int64,
         )
-        self.settling = [Notes(len(self.tables.looks.items)) for _ in pieces]
+        self.check_caches = [LookupCache(len(self.tables.check_slots.items)) for _ in tasks]
 
-    def expand(self, batch: Chunk, full: Any, only: Any = NO_STEPS) -> Any:
-        """Candidates of all rows, of the steps `only` if it is given; how often each step fired."""
+    def expand(self, batch: Chunk, full: U8, only_step: U16 = NO_STEPS) -> I64:
+        """Fill `self.candidates` for a batch, and return the number of transitions per step.
+
+        If `only_step` is given, row r fires only_step[r] alone. Rows marked in `full` are exempt
+        from partial-order reduction.
+        """
         rows, steps = len(batch.rows), len(self.model.steps)
-        # as where steps lead is written
-        ranges = self.shares(rows, QUICK) if len(only) else self.shares(rows)
-        c, every = self.room_for(rows, len(ranges)), self.numbers(rows)
+        # A full expansion must use the same ranges as `CompiledSearch.edge_writers`.
+        ranges = self.split(rows, MIN_PARALLEL_CHEAP_ROWS) if len(only_step) else self.split(rows)
+        candidates, all_rows = self.reserve_candidates(rows, len(ranges)), self.index_range(rows)
         todo, ends = (
-            [every[lo:hi] for lo, hi in ranges],
-            [c.begin(w, lo) for w, (lo, _) in enumerate(ranges)],
+            [all_rows[lo:hi] for lo, hi in ranges],
+            [candidates.range_offset(task, lo) for task, (lo, _) in enumerate(ranges)],
         )
         fired = self.tally[: len(ranges), :steps]
         fired[:] = 0
         failures: list[int] = []
-        while any(len(some) for some in todo):
-            t, p = (
+        while any(len(indices) for indices in todo):
+            arrays, stubborn = (
                 self.tables.arrays(),
                 None if self.reduction is None else self.reduction.arrays,
             )
-            busy = [w for w, some in enumerate(todo) if len(some)]
-            again = [np.empty(len(todo[w]), np.uint32) for w in busy]
-            for w in busy:
-                self.notes[w].begin(t)
-            told: set[int] = set()
+            pending = [task for task, indices in enumerate(todo) if len(indices)]
+            retries = [np.empty(len(todo[task]), np.uint32) for task in pending]
+            for task in pending:
+                self.step_caches[task].bind(arrays)
+            resolved: set[int] = set()
 
-            def learn(
+            def on_result(
                 k: int,
-                answer: tuple[int, int, int, int],
-                busy: list[int] = busy,
-                told: set[int] = told,
+                result: tuple[int, int, int, int],
+                pending: list[int] = pending,
+                resolved: set[int] = resolved,
             ) -> None:
-                if answer[2]:
-                    self.learn(batch, self.notes[busy[k]].missed(answer[2]).tolist(), told)
+                if result[2]:
+                    self.resolve_misses(
+                        batch,
+                        self.step_caches[pending[k]].take_misses(result[2]).tolist(),
+                        resolved,
+                    )
 
-            done = self.each(
+            results = self.starmap(
                 kernels.expand,
                 [
                     (
-                        t,
-                        p,
+                        arrays,
+                        stubborn,
                         full,
                         batch.rows,
-                        batch.prints,
+                        batch.fingerprints,
                         batch.busy,
-                        only,
-                        todo[w],
-                        ends[w],
-                        c.prints[: c.begin(w + 1, ranges[w][1])],
-                        c.step,
-                        c.reaction,
-                        c.start,
-                        c.size,
-                        c.moves,
-                        fired[w],
-                        self.notes[w].misses,
-                        self.notes[w].seen,
-                        left,
-                        self.scratch[w],
+                        only_step,
+                        todo[task],
+                        ends[task],
+                        candidates.fingerprints[
+                            : candidates.range_offset(task + 1, ranges[task][1])
+                        ],
+                        candidates.step,
+                        candidates.reaction,
+                        candidates.start,
+                        candidates.size,
+                        candidates.enabled_flags,
+                        fired[task],
+                        self.step_caches[task].misses,
+                        self.step_caches[task].seen,
+                        retry,
+                        self.scratch[task],
                     )
-                    for w, left in zip(busy, again, strict=True)
+                    for task, retry in zip(pending, retries, strict=True)
                 ],
-                learn if self.reduction is None else None,
+                on_result if self.reduction is None else None,
             )
-            learnt = False
-            for k, (w, left, (end, unfinished, missed, failed)) in enumerate(
-                zip(busy, again, done, strict=True)
+            had_misses = False
+            for k, (task, retry, (end, unfinished, missed, failed)) in enumerate(
+                zip(pending, retries, results, strict=True)
             ):
                 if self.reduction is not None:
-                    learn(k, done[k])
-                todo[w], ends[w], learnt = left[:unfinished], end, learnt or missed > 0
+                    on_result(k, results[k])
+                todo[task], ends[task], had_misses = (
+                    retry[:unfinished],
+                    end,
+                    had_misses or missed > 0,
+                )
                 failures.extend([failed] if failed >= 0 else [])
-            if not learnt and any(len(some) for some in todo):
-                c = self.room_for(rows, len(ranges), 2 * c.each)
+            if not had_misses and any(len(indices) for indices in todo):
+                candidates = self.reserve_candidates(rows, len(ranges), 2 * candidates.per_row)
                 todo, ends = (
-                    [every[lo:hi] for lo, hi in ranges],
-                    [c.begin(w, lo) for w, (lo, _) in enumerate(ranges)],
+                    [all_rows[lo:hi] for lo, hi in ranges],
+                    [candidates.range_offset(task, lo) for task, (lo, _) in enumerate(ranges)],
                 )
                 fired[:] = 0
-        if failures:  # what was enabled before it counts, and then the search ends
+        if failures:  # count the transitions before the failed step; the search ends there
             row, step = divmod(min(failures), steps)
             self.failed = (batch.first + row, step)
-            c.cut(row, step)
-            return c.fired(rows, steps)
-        self.fired_by = fired.copy()
-        return self.fired_by.sum(axis=0)
+            candidates.truncate(row, step)
+            return candidates.count_by_step(rows, steps)
+        self.fired_by_range = fired.copy()
+        return self.fired_by_range.sum(axis=0)
 
-    def learn(self, batch: Chunk, misses: list[list[int]], told: set[int]) -> None:
-        """Evaluate what was missing: a row, a step and the key that had no answer;
-        `told` are the keys that have one by now.
-        """
+    def resolve_misses(self, batch: Chunk, misses: list[list[int]], resolved: set[int]) -> None:
+        """Evaluate and memoize each missed (row, step, key) whose key is not yet in `resolved`."""
         rows = batch.rows[[r for r, _, _ in misses]].tolist()
-        for (r, s, key), row in zip(misses, rows, strict=True):
-            if key in told:
+        for (r, step, key), row in zip(misses, rows, strict=True):
+            if key in resolved:
                 continue
-            told.add(key)
-            if not len(told) % MEMORY_CHECK_INTERVAL:  # one batch may intern many large values
-                self.memory.require_room()
-            if s < len(self.model.steps):
-                self.tables.learn_step(row, s)
+            resolved.add(key)
+            if not len(resolved) % MEMORY_CHECK_INTERVAL:  # one batch may intern many large values
+                self.memory.require_available()
+            if step < len(self.model.steps):
+                self.tables.memoize_step(row, step)
             elif self.reduction is not None:
-                number = int(batch.rows[r, self.reduction.slot])
-                self.reduction.learn(number, self.tables.values[number])
+                value_id = int(batch.rows[r, self.reduction.slot])
+                self.reduction.add_variant(value_id, self.tables.values[value_id])
 
-    def numbers(self, n: int) -> Any:
-        """0…n-1; not to be written to."""
-        numbers = self._numbers  # another thread may put others there
-        if n > len(numbers):
-            self._numbers = numbers = np.arange(2 * n, dtype=np.uint32)
-        return numbers[:n]
+    def index_range(self, n: int) -> U32:
+        """Return a shared `arange(n)`, which the caller must not modify."""
+        indices = self._indices  # another thread may replace the attribute
+        if n > len(indices):
+            self._indices = indices = np.arange(2 * n, dtype=np.uint32)
+        return indices[:n]
 
-    def spans(self, n: int) -> list[tuple[int, int]]:
-        """The places of the candidates of n rows."""
-        c = self.candidates
-        begin = [c.begin(w, first) for w, (first, _) in enumerate(self.shares(n))]
+    def candidate_spans(self, n: int) -> list[tuple[int, int]]:
+        """Return the index ranges that the candidates of a batch of n rows occupy."""
+        candidates = self.candidates
+        starts = [
+            candidates.range_offset(task, first) for task, (first, _) in enumerate(self.split(n))
+        ]
         return [
-            (at, at + int(c.size[first:last].sum()))
-            for at, (first, last) in zip(begin, self.shares(n), strict=True)
+            (start, start + int(candidates.size[first:last].sum()))
+            for start, (first, last) in zip(starts, self.split(n), strict=True)
         ]
 
-    def room_for(self, rows: int, shares: int, each: int = 0) -> Candidates:
-        """Room for the candidates of so many rows."""
-        self.candidates = self.candidates.room_for(rows, shares, each, len(self.model.steps))
+    def reserve_candidates(self, rows: int, ranges: int, per_row: int = 0) -> Candidates:
+        """Grow the candidate buffer for a batch if necessary, and return it."""
+        self.candidates = self.candidates.with_capacity(
+            rows, ranges, per_row, len(self.model.steps)
+        )
         return self.candidates

@@ -8,8 +8,8 @@ from roamcheck.checker.liveness.arrays import ArrayGraph
 from roamcheck.checker.liveness.properties import LIVENESS, LivenessResult, check_liveness
 from roamcheck.model.interface import Model
 
-from .expand import Expanding
-from .reconstruct import look_up, rebuild
+from .expand import BatchExpander
+from .reconstruct import look_up_targets, rebuild
 
 
 def has_liveness(model: Model) -> bool:
@@ -17,7 +17,7 @@ def has_liveness(model: Model) -> bool:
 
 
 def check_expanded(
-    search: Expanding, model: Model, count: int, is_constrained: bool
+    search: BatchExpander, model: Model, count: int, is_constrained: bool
 ) -> LivenessResult:
     """Check liveness on the first `count` states, whose edges are found by expanding them again."""
     if not has_liveness(model) or not count:
@@ -27,9 +27,9 @@ def check_expanded(
     for first in range(0, count, search.memory.batch):
         batch = states.part(first, first + search.memory.batch)
         search.expand(batch, np.ones(len(batch), np.uint8))
-        row, at = search.candidates.by_row(len(batch))
-        source, step = (row + first).astype(np.int32), search.candidates.step[at]
-        target = look_up(search, len(batch))[at].astype(np.int64)
+        row, indices = search.candidates.by_row(len(batch))
+        source, step = (row + first).astype(np.int32), search.candidates.step[indices]
+        target = look_up_targets(search, len(batch))[indices].astype(np.int64)
         target = np.where(target < count, target, -1).astype(np.int32)
         kept = (source != target) | ~needs_effect[step]
         parts.append((source[kept], target[kept], step[kept]))

@@ -1,4 +1,4 @@
-"""The look-up table: what was learnt, for Python and for the compiled loops."""
+"""A trie of memoized results, stored as a dict for Python and a hash table for the kernels."""
 
 from __future__ import annotations
 
@@ -7,86 +7,85 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from .column import ENOUGH, Column
+from .column import INITIAL_CAPACITY, Column
 from .kernels.expand import TableArrays, store_entries
 
 
-class View:
-    """The answers as an array for kernels that run at the same time: what is added for
-    some others must not meet these at their look-ups.
+class LookupView:
+    """A kernel-side copy of the trie.
+
+    Expansion and commit run concurrently, so each has a copy that is updated only between its own
+    kernel calls.
     """
 
     def __init__(self) -> None:
-        self.asked = np.zeros((ENOUGH, 2), np.int64)
-        self.shift = np.uint64(64 - (ENOUGH.bit_length() - 1))
-        self.given = 0  # so many of the new answers are there
+        self.table = np.zeros((INITIAL_CAPACITY, 2), np.int64)
+        self.shift = np.uint64(64 - (INITIAL_CAPACITY.bit_length() - 1))
+        self.synced = 0  # how much of the trie's pending list has been copied
         self.size: tuple[int, ...] = ()
-        self.arrays: TableArrays | None = None  # of tables of this size
+        self.arrays: TableArrays | None = None  # cached while the tables have this `size`
 
-    def give(self, answers: array[int], known: int) -> None:
-        """Add the answers that are new here, each behind its key; with them, so many are known."""
-        places = len(self.asked)
-        while 2 * known >= places:
-            places *= 2
-        if places > len(self.asked):
-            asked = np.zeros((places, 2), np.int64)
-            self.shift = np.uint64(64 - (places.bit_length() - 1))
-            store_entries(self.asked, asked, self.shift)
-            self.asked = asked
+    def update(self, entries: array[int], total: int) -> None:
+        """Insert the unseen (key, result) pairs of `entries`, resizing for `total` entries."""
+        capacity = len(self.table)
+        while 2 * total >= capacity:
+            capacity *= 2
+        if capacity > len(self.table):
+            table = np.zeros((capacity, 2), np.int64)
+            self.shift = np.uint64(64 - (capacity.bit_length() - 1))
+            store_entries(self.table, table, self.shift)
+            self.table = table
         store_entries(
-            np.frombuffer(answers, np.int64)[self.given :].reshape(-1, 2), self.asked, self.shift
+            np.frombuffer(entries, np.int64)[self.synced :].reshape(-1, 2), self.table, self.shift
         )
-        self.given = len(answers)
+        self.synced = len(entries)
 
 
-class LookUp:
-    """Answers by node and value.
-
-    An answer may be the node at which to go on with another value.
-    """
+class LookupTrie:
+    """Maps (node, value id) to a child node or, at the end of a path, to a result."""
 
     def __init__(self, views: int) -> None:
-        self.answers: dict[int, int] = {}  # node << 32 | value: the answer
-        self.views = [View() for _ in range(views)]
+        self.entries: dict[int, int] = {}  # keyed by node << 32 | value
+        self.views = [LookupView() for _ in range(views)]
         self.holds = Column(np.uint64)  # by node
         self.holds.append(0)
-        self._new = array("q")  # answers that some view has not been given yet, each behind its key
+        self._new = array("q")  # flat (key, result) pairs that some view still lacks
 
-    def node(self) -> int:
-        """A new node: a place at which values are looked up."""
+    def new_node(self) -> int:
+        """Allocate a trie node and return its id."""
         return self.holds.append(0)
 
-    def known(self, node: int, value: int) -> int | None:
-        """An answer, if there is one."""
-        return self.answers.get(node << 32 | value)
+    def get(self, node: int, value: int) -> int | None:
+        """Return the entry for `value` at `node`, or None."""
+        return self.entries.get(node << 32 | value)
 
-    def put(self, node: int, value: int, answer: int) -> int:
-        """Store an answer."""
+    def put(self, node: int, value: int, result: int) -> int:
+        """Store `result` for `value` at `node`, and return it."""
         key = node << 32 | value
-        self.answers[key] = answer
+        self.entries[key] = result
         self._new.append(key)
-        self._new.append(answer)
-        return answer
+        self._new.append(result)
+        return result
 
     def walk(self, node: int, values: Sequence[int]) -> int:
-        """The node that these values lead to, made where it is not there."""
-        answers, new, nodes = self.answers, self._new, self.holds.items
+        """Follow `values` from `node`, creating missing nodes; return the last node."""
+        entries, new, nodes = self.entries, self._new, self.holds.items
         for value in values:
             key = node << 32 | value
-            found = answers.get(key)
-            if found is None:
-                found = answers[key] = len(nodes)
+            child = entries.get(key)
+            if child is None:
+                child = entries[key] = len(nodes)
                 nodes.append(0)
                 new.append(key)
-                new.append(found)
-            node = found
+                new.append(child)
+            node = child
         return node
 
-    def give(self, view: View) -> None:
-        """Let a view have all answers."""
-        if view.given < len(self._new):
-            view.give(self._new, len(self.answers))
-            if all(other.given == len(self._new) for other in self.views):
+    def sync(self, view: LookupView) -> None:
+        """Bring a view up to date, and drop the pending entries once all views have them."""
+        if view.synced < len(self._new):
+            view.update(self._new, len(self.entries))
+            if all(other.synced == len(self._new) for other in self.views):
                 self._new = array("q")
                 for other in self.views:
-                    other.given = 0
+                    other.synced = 0

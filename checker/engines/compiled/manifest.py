@@ -1,4 +1,4 @@
-"""The manifest of a checkpoint: what its search is about, and how far it has come."""
+"""The manifest of a checkpoint: the inputs of its search and the progress made."""
 
 from __future__ import annotations
 
@@ -16,41 +16,36 @@ from roamcheck.spec.errors import (
     EngineSetupError,
 )
 
-from .store import StoreError, told
+from .store import StoreError, as_store_error
 
 MANIFEST = "checkpoint.json"
 FOLDERS = ("frontier", "visited", "tables")  # of the Spark engine
 
 
 class CheckpointError(EngineSetupError):
-    """A folder that cannot serve; one line."""
+    """The checkpoint folder is unwritable, damaged or from a different search."""
 
 
 class Manifest:
-    """The folder of a search, and what the search in it is about: values that JSON can hold, by a
-    name that says what they are.
-    """
+    """Reads and writes a checkpoint's manifest. `about` holds the search's inputs as JSON."""
 
-    form = ""  # and its version: other searches cannot go on from it
-    whose = "this version"
+    format_name = ""  # includes the version; other formats cannot be resumed
+    owner_description = "this version"
 
     def __init__(self, folder: Path, about: Mapping[str, Any], resume: bool = False) -> None:
         self.folder, self.about, self.resume = folder, json.loads(json.dumps(about)), resume
 
     def prepare(self) -> None:
-        """Make the folder ready to be written to.  Raises StoreError."""
+        """Create the folder and verify that it is writable. Raises OSError or StoreError."""
         self.folder.mkdir(parents=True, exist_ok=True)
         (probe := self.folder / f".{MANIFEST}.new").write_bytes(b"")
         probe.unlink()
 
     def begin(self) -> dict[str, Any] | None:
-        """How far the search in the folder had come, if there is one to resume.
-
-        Raises CheckpointError.
-        """
+        """Prepare the folder and return the saved progress, if any. Raises CheckpointError."""
         try:
             progress = self.load()
-            with told(str(self.folder)):
+            with as_store_error(str(self.folder)):
                 self.prepare()
         except StoreError as error:
             raise CheckpointError(f"{error}; name a folder that can be written to") from None
@@ -67,9 +62,9 @@ class Manifest:
         try:
             marker, body = read_checkpoint(path)
             stored = body["about"]
-            if marker != self.form and stored.get("version") == self.about.get("version"):
+            if marker != self.format_name and stored.get("version") == self.about.get("version"):
                 raise CheckpointError(
-                    f"{path}: not a checkpoint of {self.whose}: {self.form!r} is needed"
+                    f"{path}: not a checkpoint of {self.owner_description}: {self.format_name!r} is needed"
                 )
             logs = [
                 file.name for file in self.folder.glob("*.bin") if file.stem in body.get("logs", ())
@@ -83,37 +78,33 @@ class Manifest:
         return body if is_reusable else None
 
     def write(self, body: Mapping[str, Any], durable: bool) -> None:
-        """In place of the one before, whole or not at all; `durable` waits for the disk.
-
-        Raises StoreError.
-        """
+        """Replace the manifest atomically, with fsync if `durable`. Raises StoreError."""
         text = dumps({"about": self.about, **body})
-        with told(str(self.folder)):
-            beside = self.folder / f".{MANIFEST}.new"
-            with beside.open("w", encoding="utf-8") as file:
+        with as_store_error(str(self.folder)):
+            temporary = self.folder / f".{MANIFEST}.new"
+            with temporary.open("w", encoding="utf-8") as file:
                 file.write(
-                    f'{{"format": {json.dumps(self.form)}, "checksum": {checksum(text)},'
+                    f'{{"format": {json.dumps(self.format_name)}, "checksum": {checksum(text)},'
                     f' "search": {text}}}\n'
                 )
                 file.flush()
                 if durable:
                     os.fsync(file.fileno())
-            beside.replace(self.folder / MANIFEST)
+            temporary.replace(self.folder / MANIFEST)
 
 
 def checksum(text: str) -> int:
-    """Of what is written."""
     return zlib.crc32(text.encode())
 
 
 def dumps(body: Mapping[str, Any]) -> str:
-    """As JSON, always in the same way."""
+    """Serialize `body` in the fixed JSON form that the checksum covers."""
     return json.dumps(body, separators=(",", ":"))
 
 
 def read_checkpoint(path: Path) -> tuple[object, dict[str, Any]]:
     """Return the format marker and the verified contents. Raises FileError or StoreError."""
-    with told(str(path)):
+    with as_store_error(str(path)):
         text = path.read_bytes()
     marker = release = None
     try:

@@ -1,6 +1,4 @@
-"""How much memory a search may take, and what it moves to files when that is used up:
-logs, then states to be explored, then the visited set.
-"""
+"""Enforce the memory limit by spilling the logs, then the frontier, then the visited set."""
 
 from __future__ import annotations
 
@@ -14,59 +12,67 @@ from roamcheck.spec.errors import (
     EngineSetupError,
 )
 
-from .state_graph import Explored
-from .store import Chunk, Distant, StoreError, nameless
+from .state_graph import StateGraph
+from .store import Chunk, SpilledChunk, StoreError, anonymous_file
 
-BATCH = 1 << 15  # rows for each worker
-SPARE = 96 << 20  # what the tables of a model may grow to, and what is only passing
+BATCH_ROWS = 1 << 15  # per worker
+TABLE_RESERVE = 96 << 20  # bytes for the memo tables and temporary arrays
 HEADROOM = 8 << 20  # bytes by which the interned values may grow between two measurements
-MANY_EDGES = 64 << 20  # bytes
-SMALL = 1 << 20  # states that leave room enough
-# times the memory of a part of the visited set: one is fetched and grows, or two grow at once
-GROWING = 3
-ROOM = 1 << 10  # bytes of room that a row of a batch takes, with its candidates
+MAX_RESIDENT_EDGE_BYTES = 64 << 20
+MIN_STATES_TO_SPILL = 1 << 20  # smaller searches leave enough memory for the liveness check
+# Reserve, in shard sizes: one shard is loaded and grows, or two grow at once.
+SHARD_GROWTH_FACTOR = 3
+BYTES_PER_BATCH_ROW = 1 << 10  # including its candidates
 
 
 NO_MEMORY = f"{OUT_OF_MEMORY}: --max-memory SIZE goes on in files"
 
-MMAP_THRESHOLD, TRIM_THRESHOLD = -3, -1  # of glibc
+MMAP_THRESHOLD, TRIM_THRESHOLD = -3, -1  # glibc's mallopt parameters
 
 
-class TooLittleMemory(EngineSetupError):
-    """Less than a search needs to start; one line."""
+class MemoryLimitTooLow(EngineSetupError):
+    """The memory limit is below what a search needs to start."""
 
 
-class Memory:
-    """A limit in bytes on what the process takes, or none."""
+class MemoryManager:
+    """Keeps the process under an optional limit in bytes, and chooses the batch size."""
 
     def __init__(self, limit: int | None, workers: int) -> None:
-        self.limit, self.batch, self.taken, self.no_disk = limit, BATCH * workers, 0, False
+        self.limit, self.batch, self.baseline, self.is_disk_full = (
+            limit,
+            BATCH_ROWS * workers,
+            0,
+            False,
+        )
         self.movable = 0  # bytes in memory that can move to files, as of the last batch
         self.pinned = 0  # all other bytes: interned values, memoized steps and the interpreter
         if limit is None:
-            keep_at_hand()
+            retain_freed_memory()
             return
-        give_back_at_once()
-        self.taken = resident()
-        if not self.taken:
+        release_freed_memory()
+        self.baseline = resident()
+        if not self.baseline:
             raise EngineSetupError("--max-memory cannot measure memory here; use --max-states")
-        least = self.taken + SPARE + ROOM * (self.batch // 8)
-        if limit < least:
-            raise TooLittleMemory(
+        minimum = self.baseline + TABLE_RESERVE + BYTES_PER_BATCH_ROW * (self.batch // 8)
+        if limit < minimum:
+            raise MemoryLimitTooLow(
                 f"{limit >> 20} MiB is less than the search needs to start: give at least"
-                f" {-(-least >> 20)} MiB"
+                f" {-(-minimum >> 20)} MiB"
             )
         self.batch = max(
-            self.batch // 8, min(self.batch, (limit - self.taken - SPARE) // (4 * ROOM))
+            self.batch // 8,
+            min(self.batch, (limit - self.baseline - TABLE_RESERVE) // (4 * BYTES_PER_BATCH_ROW)),
         )
 
     @property
-    def room(self) -> int:
-        """For all that can be moved to files."""
-        reserved = max(self.taken + SPARE + ROOM * self.batch, self.pinned + HEADROOM)
+    def movable_budget(self) -> int:
+        """The bytes available to data that can spill to disk."""
+        reserved = max(
+            self.baseline + TABLE_RESERVE + BYTES_PER_BATCH_ROW * self.batch, self.pinned + HEADROOM
+        )
         return (self.limit or 0) - reserved
 
-    def require_room(self, needed: int = LITTLE) -> None:
+    def require_available(self, needed: int = LITTLE) -> None:
         """Raise StoreError if the search must stop, because moving data to files cannot help."""
         if self.limit is None:
             if available() < needed:
@@ -81,99 +87,93 @@ class Memory:
         if free() < HEADROOM:
             raise StoreError("no memory is left: a lower --max-memory moves states to files sooner")
 
-    def put_edges_away(self, search: Explored) -> None:
-        """Move to files where steps lead, which is read at the end alone.  Raises StoreError."""
-        if search.edges.bytes > MANY_EDGES and not self.no_disk:
-            for log in (search.edges, search.reacted):
-                self._write(log.put_away)
+    def spill_edges(self, search: StateGraph) -> None:
+        """Spill large edge logs, which are read only after the search. Raises StoreError."""
+        if search.edges.bytes > MAX_RESIDENT_EDGE_BYTES and not self.is_disk_full:
+            for log in (search.edges, search.edge_reactions):
+                self._write(log.spill)
 
-    def relieve(self, search: Explored) -> None:
-        """Move to files what does not fit any more.  Raises StoreError."""
-        growing = GROWING * max(part.size for part in search.visited.parts)
+    def enforce_limit(self, search: StateGraph) -> None:
+        """Spill whatever exceeds the limit. Raises StoreError if the search cannot continue."""
+        growth_reserve = SHARD_GROWTH_FACTOR * max(shard.size for shard in search.visited.shards)
         if self.limit is None:
-            self.require_room(growing + ROOM * self.batch)
+            self.require_available(growth_reserve + BYTES_PER_BATCH_ROW * self.batch)
             return
         self.movable = movable_bytes(search)
-        self.require_room()
-        if self.movable > self.room - growing:
-            self._spill(search, self.room - growing)
+        self.require_available()
+        if self.movable > self.movable_budget - growth_reserve:
+            self._spill(search, self.movable_budget - growth_reserve)
             self.movable = movable_bytes(search)
 
-    def _spill(self, search: Explored, room: int) -> None:
+    def _spill(self, search: StateGraph, budget: int) -> None:
         """Move data to files until at most `room` bytes of it remain in memory."""
-        logs = [*search.logs.values(), search.reacted]
+        logs = [*search.logs.values(), search.edge_reactions]
         for log in logs:
-            log.put_away()
-        room -= sum(log.bytes for log in logs) + sum(part.bytes for part in search.visited.parts)
+            log.spill()
+        budget -= sum(log.bytes for log in logs) + sum(
+            shard.bytes for shard in search.visited.shards
+        )
         if any(chunk.bytes for chunk in search.frontier) and sum(
             chunk.bytes for chunk in search.frontier
-        ) > max(room, 0):
-            file = nameless(search.folder)
+        ) > max(budget, 0):
+            file = anonymous_file(search.folder)
             search.frontier[:] = [
-                Distant(chunk, file) if isinstance(chunk, Chunk) else chunk
+                SpilledChunk(chunk, file) if isinstance(chunk, Chunk) else chunk
                 for chunk in search.frontier
             ]
-        for part in reversed(search.visited.parts):
-            if room >= 0:
+        for shard in reversed(search.visited.shards):
+            if budget >= 0:
                 break
-            room += part.bytes
-            if not part.away:
-                part.put_away()
+            budget += shard.bytes
+            if not shard.is_spilled:
+                shard.spill()
 
-    def ahead(self, search: Explored) -> list[Callable[[], None]]:
-        """What can be written before it has to be moved, while other threads are at
-        something else.  Raises StoreError when it is done.
-        """
+    def flush_tasks(self, search: StateGraph) -> list[Callable[[], None]]:
+        """Return tasks that write the edge logs ahead of a spill. They may raise StoreError."""
         logs = [
             log
-            for log in (search.edges, search.reacted)
-            if log.file is not None and not self.no_disk
+            for log in (search.edges, search.edge_reactions)
+            if log.file is not None and not self.is_disk_full
         ]
         return [partial(self._write, log.flush) for log in logs]
 
     def _write(self, write: Callable[[], None]) -> None:
-        """Write where steps lead, as long as there is room for it."""
+        """Run a write. If it fails and there is no memory limit, keep the edges in memory."""
         try:
             write()
         except StoreError:
             if self.limit is not None:
                 raise
-            self.no_disk = True
+            self.is_disk_full = True
 
-    def make_room(self, search: Explored) -> None:
-        """Move all that can be moved to files, for what comes after the search and
-        reads it part by part.  Raises StoreError.
-        """
-        if self.limit is None or search.states < SMALL:
+    def spill_all(self, search: StateGraph) -> None:
+        """Free memory for the liveness check, which reads block by block. Raises StoreError."""
+        if self.limit is None or search.states < MIN_STATES_TO_SPILL:
             return
-        for log in (*search.logs.values(), search.reacted):
-            log.put_away()
-        for part in search.visited.parts:
-            if not part.away:
-                part.put_away()
+        for log in (*search.logs.values(), search.edge_reactions):
+            log.spill()
+        for shard in search.visited.shards:
+            if not shard.is_spilled:
+                shard.spill()
 
 
-def movable_bytes(search: Explored) -> int:
+def movable_bytes(search: StateGraph) -> int:
     """Return the memory taken by the logs, the visited set and the next BFS level."""
     return (
-        sum(log.bytes for log in (*search.logs.values(), search.reacted))
-        + sum(part.bytes for part in search.visited.parts)
+        sum(log.bytes for log in (*search.logs.values(), search.edge_reactions))
+        + sum(shard.bytes for shard in search.visited.shards)
         + sum(chunk.bytes for chunk in search.frontier)
     )
 
 
-def give_back_at_once() -> None:
-    """Have the C library give large arrays back to the system when they
-    are let go; without it they count on.
-    """
+def release_freed_memory() -> None:
+    """Make glibc return large freed arrays to the system, so they stop counting as resident."""
     with suppress(OSError, AttributeError, TypeError):
         ctypes.CDLL(None).mallopt(MMAP_THRESHOLD, 1 << 16)
 
 
-def keep_at_hand() -> None:
-    """Have the C library keep what is let go for the next arrays: pages that come from
-    the system are cleared first, one thread at a time.
-    """
+def retain_freed_memory() -> None:
+    """Make glibc reuse freed memory, because the system zeroes new pages one thread at a time."""
     with suppress(OSError, AttributeError, TypeError):
         library = ctypes.CDLL(None)
         library.mallopt(MMAP_THRESHOLD, 1 << 25)

@@ -1,4 +1,4 @@
-"""Asks many states at once, and of those that look alike to a question only one."""
+"""Evaluate a predicate on many states, once per distinct projection onto the slots it reads."""
 
 from __future__ import annotations
 
@@ -9,63 +9,66 @@ import numpy as np
 
 from roamcheck.model.interface import Predicate, Slot, Value
 
-BITS = 31  # of a code, so that it can be multiplied by the number of values once more
-SOME = 1 << 10  # rows that are lists at a time
+from .kernels.arrays import Integers, StateVectors
+
+MAX_CODE_BITS = 31  # so that one more multiplication cannot overflow
+CONVERSION_ROWS = 1 << 10  # converted to Python lists at a time
 
 
-class Watched:
-    """A state's values by place, and which of them were looked at."""
+class ReadTracker:
+    """A view of a state that records which slots are read."""
 
     def __init__(self, values: list[Value], row: list[int]) -> None:
         self.values, self.row = values, row
-        self.seen: set[Slot] = set()
+        self.read_slots: set[Slot] = set()
 
     def __getitem__(self, slot: Slot) -> Value:
-        self.seen.add(slot)
+        self.read_slots.add(slot)
         return self.values[self.row[slot]]
 
 
-def failing(values: list[Value], rows: Any, predicate: Predicate, first: bool = False) -> Any:
-    """In which of these rows the predicate fails, or with `first` the first of them and others that
-    look alike.
+def failing_rows(
+    values: list[Value], rows: StateVectors, predicate: Predicate, first: bool = False
+) -> Integers:
+    """Return the indices of the rows that violate `predicate`.
 
-    Where it takes values by place it may need few of those that it could; that is found out.
+    With `first`, return only the first such row and those with the same projection. A predicate
+    that reads lazily starts with an empty projection, which is widened whenever it reads another
+    slot.
     """
-    looks = set[Slot]() if predicate.reads_lazily else set(predicate.reads)
+    slots = set[Slot]() if predicate.reads_lazily else set(predicate.reads)
     while True:
-        where, which = alike(rows, sorted(looks))
-        wrong, order = np.zeros(len(where), bool), np.argsort(where)
-        for k, row in zip(order.tolist(), listed(rows, where[order]), strict=True):
-            state = Watched(values, row)
-            given: Any = state
+        representatives, group = group_rows(rows, sorted(slots))
+        group_fails, order = np.zeros(len(representatives), bool), np.argsort(representatives)
+        for k, row in zip(order.tolist(), rows_as_lists(rows, representatives[order]), strict=True):
+            state = ReadTracker(values, row)
+            arguments: Any = state
             if not predicate.reads_lazily:
-                given = tuple([state[slot] for slot in predicate.reads])
-            fails = predicate.check(given) is not None
-            if not state.seen <= looks:
-                looks |= state.seen
+                arguments = tuple([state[slot] for slot in predicate.reads])
+            fails = predicate.check(arguments) is not None
+            if not state.read_slots <= slots:
+                slots |= state.read_slots
                 break
             if fails:
-                wrong[k] = True
+                group_fails[k] = True
                 if first:
-                    return np.flatnonzero(wrong[which])
+                    return np.flatnonzero(group_fails[group])
         else:
-            return np.flatnonzero(wrong[which])
+            return np.flatnonzero(group_fails[group])
 
 
-def alike(rows: Any, slots: list[Slot]) -> tuple[Any, Any]:
-    """Of the rows that are the same in these slots the first one; and by row, which of those it
-    is like.
-    """
+def group_rows(rows: StateVectors, slots: list[Slot]) -> tuple[Integers, Integers]:
+    """Group rows by their values in `slots`; return each group's first row and each row's group."""
     code = np.zeros(len(rows), np.int64)
     for slot in slots:
-        if code.max(initial=0) >> BITS:
+        if code.max(initial=0) >> MAX_CODE_BITS:
             code = np.unique(code, return_inverse=True)[1]
         column = rows[:, slot].astype(np.int64)
         code = code * (column.max(initial=0) + 1) + column
     return np.unique(code, return_index=True, return_inverse=True)[1:]
 
 
-def listed(rows: Any, places: Any) -> Iterator[list[int]]:
-    """Some rows as lists, a few at a time."""
-    for lo in range(0, len(places), SOME):
-        yield from rows[places[lo : lo + SOME]].tolist()
+def rows_as_lists(rows: StateVectors, indices: Integers) -> Iterator[list[int]]:
+    """Yield the selected rows as Python lists, converting one block at a time."""
+    for lo in range(0, len(indices), CONVERSION_ROWS):
+        yield from rows[indices[lo : lo + CONVERSION_ROWS]].tolist()

@@ -1,6 +1,6 @@
-"""What is asked where everything is at rest, of a model that does not say which slots are idle.
+"""Check the quiescent states of a model that does not declare which slots are idle.
 
-Whether a state is at rest is known once it was expanded: no step of a node is enabled.
+Such a state is known to be quiescent only after expansion, when no node step proved enabled.
 """
 
 from __future__ import annotations
@@ -17,44 +17,45 @@ from roamcheck.checker.liveness.properties import (
 from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import Model, PropertyKind
 
+from .kernels.arrays import U8
 from .kernels.expand import IS_FAIR, IS_NODE_STEP
-from .predicates import failing
+from .predicates import failing_rows
 from .store import Chunk
 
 
-class Resting:
-    """Asks the states at rest of each batch, and keeps the first breach of each property."""
+class QuiescenceChecker:
+    """Counts quiescent states and records the first violation of each property checked there."""
 
     def __init__(self, model: Model) -> None:
         self.model, self.states = model, 0
         self.expanded = 0  # states whose successors are all known
         self.bounded = False  # whether the state constraint has pruned a step
-        # by property: the state
-        self.found: dict[str, int] = {}
+        # The first violating state, by property name.
+        self.violations: dict[str, int] = {}
 
-    def ask(self, values: list[Any], batch: Chunk, moves: Any) -> bool:
-        """Whether a property that decides fails there for the first time; `moves` tells of each
-        state which kinds of step are enabled.
-        """
-        at_rest = np.flatnonzero(moves & IS_NODE_STEP == 0)
-        ended = at_rest[moves[at_rest] & IS_FAIR == 0]
+    def check_batch(self, values: list[Any], batch: Chunk, enabled_flags: U8) -> bool:
+        """Check an expanded batch; return whether a required property failed for the first time."""
+        quiescent = np.flatnonzero(enabled_flags & IS_NODE_STEP == 0)
+        terminal = quiescent[enabled_flags[quiescent] & IS_FAIR == 0]
         self.expanded += len(batch)
-        self.states += len(at_rest)
-        decided = False
-        for of in self.model.properties:
-            asked = {PropertyKind.QUIESCENT: at_rest, PropertyKind.RUN: ended}.get(of.kind, ())
-            if len(asked) and of.name not in self.found:
-                rows = batch.rows[asked]
-                wrong = [failing(values, rows, predicate) for predicate in of.predicates]
-                first = min((int(some[0]) for some in wrong if len(some)), default=None)
+        self.states += len(quiescent)
+        required_failed = False
+        for prop in self.model.properties:
+            indices = {PropertyKind.QUIESCENT: quiescent, PropertyKind.RUN: terminal}.get(
+                prop.kind, ()
+            )
+            if len(indices) and prop.name not in self.violations:
+                rows = batch.rows[indices]
+                failures = [failing_rows(values, rows, predicate) for predicate in prop.predicates]
+                first = min((int(hits[0]) for hits in failures if len(hits)), default=None)
                 if first is not None:
-                    self.found[of.name] = batch.first + int(asked[first])
-                    decided |= of.required
-        return decided
+                    self.violations[prop.name] = batch.first + int(indices[first])
+                    required_failed |= prop.required
+        return required_failed
 
     def counterexamples(self, path: Callable[[int], Path]) -> Iterator[tuple[str, Counterexample]]:
-        """By property, the run to the breach, fired by definition; `path` leads to a state."""
-        for of in self.model.properties:
-            if of.name in self.found:
-                steps = path(self.found[of.name])
-                yield of.name, finite_counterexample(self.model, steps, of.predicates)
+        """Yield the name and replayed counterexample of each violated property."""
+        for prop in self.model.properties:
+            if prop.name in self.violations:
+                steps = path(self.violations[prop.name])
+                yield prop.name, finite_counterexample(self.model, steps, prop.predicates)

@@ -1,221 +1,234 @@
-"""States that were found before: their rows are not kept, but each
-can be fired anew from its parent.
-"""
+"""Rebuild visited states, whose rows are not stored, by firing steps along the BFS tree."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import pairwise
-from typing import Any
 
 import numpy as np
 
 from . import scc
-from .expand import Expanding
+from .expand import BatchExpander
 from .kernels import visited
+from .kernels.arrays import I32, U16, U32, Integers, StateVectors
 from .kernels.graph import compact_states, mark_parents
 from .kernels.rows import materialise
-from .store import Chunk, Part, joined, where
-from .workers import QUICK
+from .store import Chunk, Shard, concatenate_chunks, shard_addresses
+from .workers import MIN_PARALLEL_CHEAP_ROWS
 
 
-class Unfireable(Exception):
-    """A step that was recorded does not fire where it is said to."""
+class ReconstructionError(Exception):
+    """A recorded step is disabled, fails or leads to an unexpected state."""
 
 
-def loaded(parts: list[Part]) -> Iterator[list[Part]]:
-    """The parts as they are, and then with each of those that are away fetched in turn."""
-    yield parts
-    for part in parts:
-        if part.away:
-            part.fetch()
-            yield parts
-            part.put_away(changed=False)
+def with_each_shard_loaded(shards: list[Shard]) -> Iterator[list[Shard]]:
+    """Yield the shards as they are, then again with each spilled shard loaded in turn."""
+    yield shards
+    for shard in shards:
+        if shard.is_spilled:
+            shard.fetch()
+            yield shards
+            shard.spill(changed=False)
 
 
-def chunk(search: Expanding, rows: Any, first: int = 0) -> Chunk:
-    """Rows with what goes with them."""
+def chunk_from_rows(search: BatchExpander, rows: StateVectors, first: int = 0) -> Chunk:
+    """Return `rows` with their fingerprints and busy counts."""
     tables = search.tables
     busy = tables.busy.array[rows].sum(axis=1, dtype=np.uint16)
     return Chunk(rows, np.bitwise_xor.reduce(tables.key.array[rows], axis=1), busy, first)
 
 
-def initial_rows(search: Expanding) -> Any:
-    """The rows of the initial states, in order of their numbers."""
+def initial_rows(search: BatchExpander) -> StateVectors:
+    """Return the rows of the initial states in id order."""
     return np.array(
         [search.tables.row(search.model.initial_states[i]) for i in search.initial],
         search.row_type(),
     )
 
 
-def rebuild(search: Expanding, numbers: Any) -> Chunk:
-    """The states with these numbers, which are in order; they need not follow on each other."""
+def rebuild(search: BatchExpander, state_ids: Integers) -> Chunk:
+    """Rebuild the states with the given sorted ids, along with their ancestors level by level."""
     wanted = np.zeros(search.states, bool)
-    wanted[: len(search.initial)] = wanted[numbers] = True
-    for lo in reversed(range(0, search.states, search.parent.BLOCK)):
+    wanted[: len(search.initial)] = wanted[state_ids] = True
+    for lo in reversed(range(0, search.states, search.parent.block_size)):
         mark_parents(
-            lo, search.parent.read(lo, min(lo + search.parent.BLOCK, search.states)), wanted
+            lo, search.parent.read(lo, min(lo + search.parent.block_size, search.states)), wanted
         )
-    known, place = np.flatnonzero(wanted), np.empty(search.states, np.uint32)
-    place[known] = np.arange(len(known), dtype=np.uint32)
-    first = chunk(search, initial_rows(search))
-    room = [
-        np.empty((len(known), *some.shape[1:]), some.dtype)
-        for some in (first.rows, first.prints, first.busy)
+    needed, position = np.flatnonzero(wanted), np.empty(search.states, np.uint32)
+    position[needed] = np.arange(len(needed), dtype=np.uint32)
+    first = chunk_from_rows(search, initial_rows(search))
+    buffers = [
+        np.empty((len(needed), *array.shape[1:]), array.dtype)
+        for array in (first.rows, first.fingerprints, first.busy)
     ]
-    found = Chunk(room[0], room[1], room[2], 0)
-    found.rows[: len(first)], found.prints[: len(first)], found.busy[: len(first)] = (
+    states = Chunk(buffers[0], buffers[1], buffers[2], 0)
+    states.rows[: len(first)], states.fingerprints[: len(first)], states.busy[: len(first)] = (
         first.rows,
-        first.prints,
+        first.fingerprints,
         first.busy,
     )
-    parents, steps = place[search.parent.at(known)], search.arrival.at(known)
-    bounds = np.searchsorted(known, [*search.levels[1:], search.states])
+    parents, steps = position[search.parent.take(needed)], search.arrival.take(needed)
+    bounds = np.searchsorted(needed, [*search.levels[1:], search.states])
     for lo, hi in pairwise(bounds.tolist()):
         for begin in range(lo, hi, search.memory.batch):
             end = min(begin + search.memory.batch, hi)
-            offspring(
-                search, chosen(found, parents[begin:end]), steps[begin:end], found.part(begin, end)
+            fire_steps(
+                search,
+                select_states(states, parents[begin:end]),
+                steps[begin:end],
+                states.part(begin, end),
             )
-    compact_states(place[numbers], found.rows, found.prints, found.busy)
-    return found.part(0, len(numbers))
+    compact_states(position[state_ids], states.rows, states.fingerprints, states.busy)
+    return states.part(0, len(state_ids))
 
 
-def children(search: Expanding, parents: Chunk, origin: Any, steps: Any) -> Chunk:
-    """The states that one step each leads to, from the rows origin[i] of `parents`.
-
-    Raises Unfireable.
-    """
+def rebuild_children(
+    search: BatchExpander, parents: Chunk, origin: Integers, steps: Integers
+) -> Chunk:
+    """Fire steps[i] in row origin[i] of `parents`, in batches. Raises ReconstructionError."""
     pieces = [
-        offspring(search, chosen(parents, of), steps[lo : lo + len(of)])
+        fire_steps(search, select_states(parents, indices), steps[lo : lo + len(indices)])
         for lo in range(0, len(origin), search.memory.batch)
-        if len(of := origin[lo : lo + search.memory.batch])
+        if len(indices := origin[lo : lo + search.memory.batch])
     ]
-    return joined(*pieces)
+    return concatenate_chunks(*pieces)
 
 
-def chosen(states: Chunk, places: Any) -> Chunk:
-    """Some of the states, in this order."""
+def select_states(states: Chunk, indices: Integers) -> Chunk:
+    """Return a copy of the states at `indices`, in that order."""
     return Chunk(
-        states.rows.take(places, 0), states.prints.take(places, 0), states.busy.take(places), 0
+        states.rows.take(indices, 0),
+        states.fingerprints.take(indices, 0),
+        states.busy.take(indices),
+        0,
     )
 
 
-def offspring(search: Expanding, parents: Chunk, steps: Any, found: Chunk | None = None) -> Chunk:
-    """The states that steps[i] in row i lead to, which are written to `found` if that is given.
+def fire_steps(
+    search: BatchExpander, parents: Chunk, steps: Integers, out: Chunk | None = None
+) -> Chunk:
+    """Return the successor of each row i by steps[i], written to `out` if given.
 
-    Raises Unfireable.
+    Raises ReconstructionError.
     """
     n = len(steps)
     search.expand(parents, np.ones(n, np.uint8), steps.astype(np.uint16))
-    c = search.candidates
-    if search.failed is not None or not c.size[:n].all():
-        raise Unfireable
-    return written(search, parents, np.arange(n, dtype=np.uint32), c.start[:n], found)
+    candidates = search.candidates
+    if search.failed is not None or not candidates.size[:n].all():
+        raise ReconstructionError
+    return materialise_candidates(
+        search, parents, np.arange(n, dtype=np.uint32), candidates.start[:n], out
+    )
 
 
-def written(
-    search: Expanding, parents: Chunk, origin: Any, places: Any, found: Chunk | None = None
+def materialise_candidates(
+    search: BatchExpander,
+    parents: Chunk,
+    origin: Integers,
+    indices: Integers,
+    out: Chunk | None = None,
 ) -> Chunk:
-    """The states that the candidates at these places lead to, each from the row origin[i], written
-    to `found` if that is given.
-    """
-    t, c, n = search.tables.arrays(), search.candidates, len(places)
-    if found is None:
-        kind = np.promote_types(search.row_type(), parents.rows.dtype)
-        found = Chunk(
-            np.empty((n, parents.rows.shape[1]), kind),
+    """Build the successor for each candidate indices[i] of row origin[i], in `out` if given."""
+    arrays, candidates, n = search.tables.arrays(), search.candidates, len(indices)
+    if out is None:
+        dtype = np.promote_types(search.row_type(), parents.rows.dtype)
+        out = Chunk(
+            np.empty((n, parents.rows.shape[1]), dtype),
             np.empty((n, search.tables.width), np.uint64),
             np.empty(n, np.uint16),
             0,
         )
-    rows, busy = parents.rows.astype(found.rows.dtype, copy=False), parents.busy
-    ignored, arrival, suspect = (
+    rows, busy = parents.rows.astype(out.rows.dtype, copy=False), parents.busy
+    ignored, arrival, may_violate = (
         np.empty(n, np.uint32),
         np.empty(n, np.uint16),
         np.empty(n, np.uint8),
     )
-    search.each(
+    search.starmap(
         materialise,
         [
             (
-                t,
+                arrays,
                 rows,
                 busy,
-                places,
+                indices,
                 origin,
                 lo,
                 hi,
-                c.prints,
-                c.step,
-                c.reaction,
+                candidates.fingerprints,
+                candidates.step,
+                candidates.reaction,
                 0,
-                found.rows,
-                found.prints,
-                found.busy,
+                out.rows,
+                out.fingerprints,
+                out.busy,
                 ignored,
                 arrival,
-                suspect,
+                may_violate,
             )
-            for lo, hi in search.shares(n, QUICK)
+            for lo, hi in search.split(n, MIN_PARALLEL_CHEAP_ROWS)
         ],
     )
-    return found
+    return out
 
 
-def successors(search: Expanding, states: Any, rebuilt: Chunk) -> Iterator[tuple[Any, Any, Any]]:
-    """All that is enabled in these states, range by range: the row, the step and the number of the
-    state that it leads to (UNKNOWN if that was not found, or is not to be found: by a step that is
-    not owed).
+def successors(
+    search: BatchExpander, states: Integers, rebuilt: Chunk
+) -> Iterator[tuple[I32, U16, U32]]:
+    """Yield the row, step and target id of the states' transitions, one batch at a time.
+
+    The target is UNKNOWN if it was never visited or if the step's edges are not recorded.
     """
-    # Without a reduction the log tells where the steps lead that are owed, in the order in which
-    # they are fired here.
-    known = scc.targets(search.graph(), states) if search.reduction is None else None
+    # Without reduction, the edge log lists the protocol steps' targets in this same order.
+    logged = scc.successor_ids(search.graph(), states) if search.reduction is None else None
     for lo in range(0, len(rebuilt), search.memory.batch):
-        some = rebuilt.part(lo, lo + search.memory.batch)
-        n = len(some)
-        search.expand(some, np.ones(n, np.uint8))
-        c, many = search.candidates, int(search.candidates.size[:n].sum(dtype=np.int64))
-        row, step, found = (
-            np.empty(many, np.int32),
-            np.empty(many, np.uint16),
-            np.full(many, visited.UNKNOWN),
+        batch = rebuilt.part(lo, lo + search.memory.batch)
+        n = len(batch)
+        search.expand(batch, np.ones(n, np.uint8))
+        candidates, count = search.candidates, int(search.candidates.size[:n].sum(dtype=np.int64))
+        row, step, target = (
+            np.empty(count, np.int32),
+            np.empty(count, np.uint16),
+            np.full(count, visited.UNKNOWN),
         )
-        if known is None:
+        if logged is None:
             visited.list_transitions(
-                c.start[:n],
-                c.size,
-                c.step,
-                search.tables.owed.array,
-                look_up(search, n),
+                candidates.start[:n],
+                candidates.size,
+                candidates.step,
+                search.tables.is_protocol.array,
+                look_up_targets(search, n),
                 False,
                 lo,
                 row,
                 step,
-                found,
+                target,
             )
         else:
-            known = known[
+            logged = logged[
                 visited.list_transitions(
-                    c.start[:n],
-                    c.size,
-                    c.step,
-                    search.tables.owed.array,
-                    known,
+                    candidates.start[:n],
+                    candidates.size,
+                    candidates.step,
+                    search.tables.is_protocol.array,
+                    logged,
                     True,
                     lo,
                     row,
                     step,
-                    found,
+                    target,
                 ) :
             ]
-        yield row, step, found
+        yield row, step, target
 
 
-def look_up(search: Expanding, n: int) -> Any:
-    """By candidate of n rows, the number of the state that it leads to, or UNKNOWN."""
-    c, found = search.candidates, np.full(len(search.candidates.final), visited.UNKNOWN)
-    for parts in loaded(search.visited.parts):
-        for first, last in search.spans(n):
-            visited.find(where(parts), c.prints, first, last, found)
-    return found
+def look_up_targets(search: BatchExpander, n: int) -> U32:
+    """Return the state id, or UNKNOWN, of each candidate of the last batch of n rows."""
+    candidates, targets = (
+        search.candidates,
+        np.full(len(search.candidates.final_ids), visited.UNKNOWN),
+    )
+    for shards in with_each_shard_loaded(search.visited.shards):
+        for first, last in search.candidate_spans(n):
+            visited.find(shard_addresses(shards), candidates.fingerprints, first, last, targets)
+    return targets

@@ -1,8 +1,7 @@
-"""What lies on a cycle: what cannot is struck off, and then the components of the rest are found.
+"""Find the states on cycles: trim sources and sinks, then run Tarjan's algorithm on the rest.
 
-A graph is given in blocks, so that its edges need not be in memory all at once: those of the
-states first…first + n - 1 one after the other. States bear numbers in the order in which they were
-found, so most edges lead to higher numbers.
+The graph is read in blocks of consecutive states, so its edges need not fit in memory. States are
+numbered in BFS order, so most edges lead to higher ids and few trimming passes are needed.
 """
 
 # mypy: disable-error-code="assignment"
@@ -10,10 +9,11 @@ found, so most edges lead to higher numbers.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
+from .kernels.arrays import I32, I64, U8, U16, U32, Integers
 from .kernels.graph import (
     find_components,
     list_sources,
@@ -24,153 +24,150 @@ from .kernels.graph import (
     write_successors,
 )
 
-FEW = 1 << 10  # states that are trimmed to the end
+FULL_TRIM_STATES = 1 << 10  # graphs up to this size are trimmed to a fixed point
 
 
 class Block(NamedTuple):
-    """Some states and where they lead."""
+    """The adjacency lists of consecutive states, starting with state `first`."""
 
     first: int
-    degree: Any  # [n] U16: how many edges each has
-    edges: Any  # U32
+    degree: U16  # [state] out-degree
+    edges: U32
 
 
-class Graph(NamedTuple):
-    """Blocks in the order of the states or, if asked for, in the opposite order;
-    and edges besides, from states that are few.
-    """
+class BlockGraph(NamedTuple):
+    """A graph read through `blocks(backwards)`, plus a few extra edges as `source`, `target`."""
 
     blocks: Callable[[bool], Iterable[Block]]
-    source: Any  # I64
-    target: Any  # I64
+    source: Integers
+    target: Integers
 
 
-class Cyclic(NamedTuple):
-    """States on cycles, in order, and the number of the component of each."""
+class CyclicStates(NamedTuple):
+    """The sorted states that lie on cycles, and the SCC id of each."""
 
-    states: Any
-    component: Any
+    states: Integers
+    component: Integers
 
 
-def trimmed(graph: Graph, alive: Any) -> Any:
-    """Of the states that are alive, in order: all that lie on a cycle of such states, and some
-    others while these are quickly struck off.
+def trim(graph: BlockGraph, alive: U8) -> Integers:
+    """Return a sorted superset of the states on cycles within `alive`, which is overwritten.
 
-    `alive` is used up.
+    On large graphs, trimming stops once a pass removes less than a fifth of the states.
     """
-    loops, besides = np.zeros(len(alive), np.uint8), np.zeros(len(alive), np.uint8)
-    besides[graph.source] = 1
+    has_self_loop, has_extra_edges = np.zeros(len(alive), np.uint8), np.zeros(len(alive), np.uint8)
+    has_extra_edges[graph.source] = 1
     looping = graph.source[graph.source == graph.target]
-    loops[looping] = alive[looping]
-    left = int(np.count_nonzero(alive.view(bool)))
-    while left:
-        before = left
-        seen = np.zeros(len(alive), np.uint8)
-        seen[graph.target[alive[graph.source] > 0]] = 1
+    has_self_loop[looping] = alive[looping]
+    remaining = int(np.count_nonzero(alive.view(bool)))
+    while remaining:
+        before = remaining
+        has_predecessor = np.zeros(len(alive), np.uint8)
+        has_predecessor[graph.target[alive[graph.source] > 0]] = 1
         for block in graph.blocks(True):
-            trim_sinks(block.first, block.degree, block.edges, alive, besides, loops, seen)
+            trim_sinks(
+                block.first,
+                block.degree,
+                block.edges,
+                alive,
+                has_extra_edges,
+                has_self_loop,
+                has_predecessor,
+            )
         for block in graph.blocks(False):
-            trim_sources(block.first, block.degree, block.edges, alive, besides, seen)
-        left = int(np.count_nonzero(alive.view(bool)))
-        if left == before or (5 * left > 4 * before and left > FEW):
+            trim_sources(
+                block.first, block.degree, block.edges, alive, has_extra_edges, has_predecessor
+            )
+        remaining = int(np.count_nonzero(alive.view(bool)))
+        if remaining == before or (5 * remaining > 4 * before and remaining > FULL_TRIM_STATES):
             break
-    return np.flatnonzero((alive | loops).view(bool))
+    return np.flatnonzero((alive | has_self_loop).view(bool))
 
 
-def on_cycles(graph: Graph, alive: Any) -> Cyclic:
-    """Of the states that are alive, those that lie on a cycle of such states, in order.
-
-    `alive` is used up.
-    """
-    states = trimmed(graph, alive)
-    return _cyclic(states, *among(graph, states, len(alive)))
+def on_cycles(graph: BlockGraph, alive: U8) -> CyclicStates:
+    """Return the states on cycles of the subgraph induced by `alive`, which is overwritten."""
+    states = trim(graph, alive)
+    return _cyclic(states, *induced_subgraph(graph, states, len(alive)))
 
 
-def cyclic(source: Any, target: Any, alive: Any) -> Cyclic:
-    """As `on_cycles`, of edges that are given as pairs of states."""
+def on_cycles_of_edges(source: Integers, target: Integers, alive: U8) -> CyclicStates:
+    """Return the states on cycles within `alive`, for a graph given as an edge list."""
     if (source[1:] < source[:-1]).any():
         order = np.argsort(source, kind="stable")
         source, target = source[order], target[order]
-    place, states = np.zeros(len(alive), np.int32), np.empty(len(source), np.int64)
-    states = states[: list_sources(source, alive, place, states)]
-    source, target, _ = inside(source, target, place)  # what leads nowhere lies on no cycle
+    position, states = np.zeros(len(alive), np.int32), np.empty(len(source), np.int64)
+    states = states[: list_sources(source, alive, position, states)]
+    source, target, _ = induced_edges(source, target, position)  # a sink is on no cycle
     return _cyclic(states, source, target)
 
 
-def inside(source: Any, target: Any, place: Any) -> tuple[Any, Any, Any]:
-    """The edges between states that have places (1 and up): as pairs of these,
-    counted from 0 on, and which of the edges they are.
+def induced_edges(source: Integers, target: Integers, position: Integers) -> tuple[I32, I32, U32]:
+    """Select the edges between states that have a 1-based `position`.
+
+    Returns their endpoints as 0-based positions, and their indices in the input.
     """
-    room = (
+    buffers = (
         np.empty(len(source), np.int32),
         np.empty(len(source), np.int32),
         np.empty(len(source), np.uint32),
     )
-    found = write_induced_edges(source, target, place, *room)
-    return room[0][:found], room[1][:found], room[2][:found]
+    count = write_induced_edges(source, target, position, *buffers)
+    return buffers[0][:count], buffers[1][:count], buffers[2][:count]
 
 
-def _cyclic(states: Any, source: Any, target: Any) -> Cyclic:
+def _cyclic(states: Integers, source: Integers, target: Integers) -> CyclicStates:
     labels = components(source, target, len(states))
     cyclic = np.bincount(labels, minlength=1)[labels] > 1
     cyclic[source[source == target]] = True
-    return Cyclic(states[cyclic], labels[cyclic])
+    return CyclicStates(states[cyclic], labels[cyclic])
 
 
-def targets(graph: Graph, states: Any) -> Any:
-    """Where these states lead to, which are in order, one after the other.
-
-    There must be no edges besides.
-    """
-    found = [np.empty(0, np.uint32)]
+def successor_ids(graph: BlockGraph, states: Integers) -> Integers:
+    """Return the concatenated successors of the sorted `states`. Extra edges are unsupported."""
+    parts = [np.empty(0, np.uint32)]
     for block in graph.blocks(False):
         lo, hi = np.searchsorted(states, [block.first, block.first + len(block.degree)]).tolist()
-        here = states[lo:hi] - block.first
-        found.append(np.empty(int(block.degree[here].sum()), np.uint32))
-        write_successors(here, starts(block.degree), block.edges, found[-1])
-    return np.concatenate(found)
+        local_ids = states[lo:hi] - block.first
+        parts.append(np.empty(int(block.degree[local_ids].sum()), np.uint32))
+        write_successors(local_ids, edge_offsets(block.degree), block.edges, parts[-1])
+    return np.concatenate(parts)
 
 
-def among(graph: Graph, states: Any, alive: int) -> tuple[Any, Any]:
-    """The edges between these states of the first `alive`, as pairs of places
-    in `states`, in the order of the sources.
-    """
-    place = np.full(alive, -1, np.int32)
-    place[states] = np.arange(len(states))
+def induced_subgraph(graph: BlockGraph, states: Integers, state_count: int) -> tuple[I32, I32]:
+    """Return the edges between `states` as indices into that array, sorted by source."""
+    position = np.full(state_count, -1, np.int32)
+    position[states] = np.arange(len(states))
     sources, targets = [np.empty(0, np.int32)], [np.empty(0, np.int32)]
     for block in graph.blocks(False):
         lo, hi = np.searchsorted(states, [block.first, block.first + len(block.degree)]).tolist()
-        here = states[lo:hi] - block.first
-        source = np.empty(int(block.degree[here].sum()), np.int32)
+        local_ids = states[lo:hi] - block.first
+        source = np.empty(int(block.degree[local_ids].sum()), np.int32)
         target = np.empty_like(source)
-        found = write_block_edges(
-            here, lo, starts(block.degree), block.edges, place, source, target
+        count = write_block_edges(
+            local_ids, lo, edge_offsets(block.degree), block.edges, position, source, target
         )
-        sources.append(source[:found])
-        targets.append(target[:found])
+        sources.append(source[:count])
+        targets.append(target[:count])
     source, target = np.concatenate(sources), np.concatenate(targets)
     if not len(graph.source):
         return source, target
-    besides = (place[graph.source] >= 0) & (place[graph.target] >= 0)
+    extra = (position[graph.source] >= 0) & (position[graph.target] >= 0)
     source, target = (
-        np.concatenate([source, place[graph.source[besides]]]),
-        np.concatenate([target, place[graph.target[besides]]]),
+        np.concatenate([source, position[graph.source[extra]]]),
+        np.concatenate([target, position[graph.target[extra]]]),
     )
     order = np.argsort(source, kind="stable")
     return source[order], target[order]
 
 
-def starts(degree: Any) -> Any:
-    """Where the edges of each state begin, and where the last ones end."""
+def edge_offsets(degree: U16) -> Integers:
+    """Return the compressed-sparse-row offsets for the given out-degrees."""
     return np.concatenate([np.zeros(1, np.int64), np.cumsum(degree, dtype=np.int64)])
 
 
-def components(source: Any, target: Any, states: int) -> Any:
-    """By state, the number of its strongly connected component.
-
-    The edges are in the order of their sources.
-    """
-    out, label = np.zeros(states + 1, np.int64), np.full(states, -1)
-    np.cumsum(np.bincount(source, minlength=states), out=out[1:])
-    find_components(out, out.copy(), target, label, np.zeros((4, states), np.int32))
+def components(source: Integers, target: Integers, states: int) -> I64:
+    """Return the SCC id of each state. The edges must be sorted by source."""
+    offsets, label = np.zeros(states + 1, np.int64), np.full(states, -1)
+    np.cumsum(np.bincount(source, minlength=states), out=offsets[1:])
+    find_components(offsets, offsets.copy(), target, label, np.zeros((4, states), np.int32))
     return label

@@ -1,8 +1,7 @@
-"""Breadth-first search over rows, batch by batch.
+"""The compiled engine's breadth-first search, as a pipeline of batches.
 
-States get the numbers that the reference explorer gives them, whatever the number of workers:
-candidates are numbered in the order of the rows that they come from and of the model's steps.  So
-its counterexamples are those of the reference explorer too.
+New states are numbered in order of parent row and step, whatever the number of workers. State ids
+and counterexamples therefore equal those of the reference explorer.
 """
 
 from __future__ import annotations
@@ -12,7 +11,6 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from time import monotonic
-from typing import Any
 
 import numpy as np
 
@@ -20,30 +18,31 @@ from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.verdict import Progress
 from roamcheck.model.interface import Model
 
-from .candidates import Candidates, Expanded
+from .candidates import Candidates, ExpandedBatch
 from .checkpoint import Checkpoint
-from .commit import Asking, New, settle
-from .constraint import turn_back
-from .debug import compare
-from .expand import MOST_STATES, Expanding
+from .commit import NewStates, SafetyChecker, build_new_states
+from .constraint import prune_candidates
+from .debug import validate_batch
+from .expand import MAX_STATES, BatchExpander
 from .kernels import visited
-from .state_graph import Explored
-from .store import Chunk, Distant, joined
-from .tables import SETTLING
+from .kernels.arrays import Integers
+from .state_graph import StateGraph
+from .store import Chunk, SpilledChunk, concatenate_chunks
+from .tables import COMMIT_VIEW
 
-OFTEN = 0.1  # seconds between two reports of progress
-AHEAD = 2  # batches that wait to be settled, while the next one is expanded
-
-
-class Enough(Exception):
-    """The search was told to stop here."""
+PROGRESS_INTERVAL = 0.1  # seconds
+MAX_PENDING_BATCHES = 2
 
 
-class CompiledSearch(Expanding):
-    """The loop, level by level.
+class StopSearch(Exception):
+    """A limit, a violation or a failed step ends the search early."""
 
-    With several workers, one thread settles what batches lead to while the others expand the
-    next ones.  `known` is another search of the same model: what it has learnt is not learnt anew.
+
+class CompiledSearch(BatchExpander):
+    """A level-by-level BFS that expands batches and then commits them in order.
+
+    With several workers, one thread commits while the others expand the following batches. The memo
+    tables of `previous`, an earlier search of the same model, are reused.
     """
 
     def __init__(
@@ -58,27 +57,24 @@ class CompiledSearch(Expanding):
         max_memory: int | None = None,
         checkpoint: Checkpoint | None = None,
         debug: bool = False,
-        known: Explored | None = None,
+        previous: StateGraph | None = None,
     ) -> None:
         folder = None if checkpoint is None else checkpoint.folder
-        super().__init__(model, workers, wide, reduce, folder, max_memory, known)
-        self.max_states, self.first = max_states or MOST_STATES, first
+        super().__init__(model, workers, wide, reduce, folder, max_memory, previous)
+        self.max_states, self.first = max_states or MAX_STATES, first
         self.max_depth, self.workers = max_depth, workers
         self.checkpoint, self.debug = checkpoint, debug
-        self.spare: list[Candidates] = []  # for the next batches, while these are looked up
-        # the batches that are, and perhaps the first one is being settled
-        self.waiting: deque[Expanded] = deque()
-        # waits for the thread that settles, and says whether it has ended
-        self.settled: Callable[[Callable[[], bool]], bool] = lambda enough: True
-        self.last: Expanded | None = None  # the batch with which the search ended
+        self.spare_buffers: list[Candidates] = []
+        # Expanded batches. The first may be in the middle of its commit.
+        self.pending: deque[ExpandedBatch] = deque()
+        # Waits until a condition holds or the committing thread ends; returns whether it ended.
+        self.wait_for_committer: Callable[[Callable[[], bool]], bool] = lambda until: True
+        self.final_batch: ExpandedBatch | None = None  # the batch with which the search ended
 
-    def run(
-        self, observe: Callable[[Progress], None] | None, states: int = MOST_STATES + 1
-    ) -> None:
-        """Go on from the frontier until nothing new is found, or to the end of the level where so
-        many states are known.
+    def run(self, observe: Callable[[Progress], None] | None, states: int = MAX_STATES + 1) -> None:
+        """Search until the frontier is empty or a level ends with at least `states` states.
 
-        Raises Enough when told to stop earlier.
+        Raises StopSearch if the search ends early.
         """
         try:
             self._run(observe, states)
@@ -87,40 +83,40 @@ class CompiledSearch(Expanding):
             raise
 
     def _run(self, observe: Callable[[Progress], None] | None, states: int) -> None:
-        due, explored = self.began, self.states - sum(map(len, self.frontier))
-        at_once = self.checkpoint is None and states > MOST_STATES  # the next level begins
+        next_report, explored = self.began, self.states - sum(map(len, self.frontier))
+        overlap_levels = self.checkpoint is None and states > MAX_STATES
         while self.frontier and self.states < states:
             if self.checkpoint is not None:
                 self.checkpoint.save(self)
             if self.max_depth is not None and len(self.levels) > self.max_depth:
-                self.finish()
-                raise Enough
-            level, self.frontier, deepens = self.frontier, [], True
+                self.drain()
+                raise StopSearch
+            level, self.frontier, starts_level = self.frontier, [], True
             for batch in self.batches(level):
                 check_interrupt()
-                if observe is not None and (now := monotonic()) >= due:
+                if observe is not None and (now := monotonic()) >= next_report:
                     observe(self.progress(max(0, self.levels[-1] - explored), now))
-                    due = monotonic() + OFTEN
-                self.explore(batch, deepens)
-                deepens, explored = False, explored + len(batch)
-                self.memory.relieve(self)
-            self.finish(self.frontier if at_once else None)
+                    next_report = monotonic() + PROGRESS_INTERVAL
+                self.process_batch(batch, starts_level)
+                starts_level, explored = False, explored + len(batch)
+                self.memory.enforce_limit(self)
+            self.drain(self.frontier if overlap_levels else None)
 
-    def batches(self, level: list[Chunk | Distant]) -> Iterable[Chunk]:
-        """The level in pieces of the right size, none of which is held longer than it is needed."""
-        while level or any(e.children is level for e in [*self.waiting]):
+    def batches(self, level: list[Chunk | SpilledChunk]) -> Iterable[Chunk]:
+        """Yield a level in batches of about the configured size, releasing chunks as it goes."""
+        while level or any(expansion.children is level for expansion in [*self.pending]):
             if not level:
-                self.finish(level)
+                self.drain(level)
                 continue
             chunk = level.pop(0).fetch()
             while level and len(chunk) + len(level[0]) <= self.memory.batch:
-                chunk = joined(chunk, level.pop(0).fetch())
+                chunk = concatenate_chunks(chunk, level.pop(0).fetch())
             pieces = max(1, round(len(chunk) / self.memory.batch))
             for piece in range(pieces):
                 yield chunk.part(len(chunk) * piece // pieces, len(chunk) * (piece + 1) // pieces)
 
-    def begin(self, observe: Callable[[Progress], None] | None = None) -> None:
-        """The initial states, or those of the checkpoint."""
+    def initialize(self, observe: Callable[[Progress], None] | None = None) -> None:
+        """Restore the checkpoint if there is one, otherwise add and check the initial states."""
         if self.checkpoint is not None and self.checkpoint.open(self, observe):
             return
         rows = []
@@ -132,226 +128,267 @@ class CompiledSearch(Expanding):
                 self.initial.append(i)
                 rows.append(row)
         table = np.array(rows, self.row_type()).reshape(len(rows), len(self.model.layout.slots))
-        prints = np.bitwise_xor.reduce(self.tables.key.array[table], axis=1)
+        fingerprints = np.bitwise_xor.reduce(self.tables.key.array[table], axis=1)
         busy = self.tables.busy.array[table].sum(axis=1, dtype=np.uint16)
         n = len(table)
-        c = self.candidates = Candidates(n, n, self.width)
-        c.prints[:n], c.new[:n], c.start[:n], c.size[:n] = prints, np.arange(n), np.arange(n), 1
-        c.reaction[:n] = self.tables.origin()
-        self.visited.insert(c, n, [(0, n)], 0)
-        over = n > self.max_states
+        candidates = self.candidates = Candidates(n, n, self.width)
+        (
+            candidates.fingerprints[:n],
+            candidates.new[:n],
+            candidates.start[:n],
+            candidates.size[:n],
+        ) = fingerprints, np.arange(n), np.arange(n), 1
+        candidates.reaction[:n] = self.tables.initial_reaction()
+        self.visited.insert(candidates, n, [(0, n)], 0)
+        exceeds_limit = n > self.max_states
         n = min(n, self.max_states)
-        new = New(Chunk(table, prints, busy, 0).part(0, n), np.ones(n, np.uint8), None, None, n)
-        Asking(self, c, new).finish()
+        new = NewStates(
+            Chunk(table, fingerprints, busy, 0).part(0, n), np.ones(n, np.uint8), None, None, n
+        )
+        SafetyChecker(self, candidates, new).finish()
         n = new.kept
         self.parent.extend(np.zeros(n, np.uint32))
         self.arrival.extend(np.zeros(n, np.uint16))
-        self.take_note(prints[:n])
+        self.update_digest(fingerprints[:n])
         self.states, self.quiescent = n, int(np.count_nonzero(busy[:n] == 0))
         self.frontier = [new.states.part(0, n)]
-        if over or new.breached:
-            raise Enough
+        if exceeds_limit or new.stops_at_violation:
+            raise StopSearch
 
-    def explore(self, batch: Chunk, deepens: bool) -> None:
-        """Fire all that is enabled in the states of a batch, or a stubborn set of it; with
-        several workers, what comes of it may be seen to later.
-        """
-        if self.threads.pool is None or self.debug or not self.visited.here:
-            self.finish()
-            self.waiting.append(self.expanded(batch, deepens))
-            self.finish()
+    def process_batch(self, batch: Chunk, starts_level: bool) -> None:
+        """Expand a batch and commit it, or queue it for the committing thread."""
+        if self.threads.pool is None or self.debug or not self.visited.is_resident:
+            self.drain()
+            self.pending.append(self.expand_batch(batch, starts_level))
+            self.drain()
             return
-        self.go_on()
-        e, most = self.expanded(batch, deepens), AHEAD if self.memory.limit is None else 1
-        while len(self.waiting) >= most:
-            self.go_on()
-            self.settled(lambda: len(self.waiting) < most)
-        self.waiting.append(e)
+        self.start_committer()
+        expansion, max_pending = (
+            self.expand_batch(batch, starts_level),
+            MAX_PENDING_BATCHES if self.memory.limit is None else 1,
+        )
+        while len(self.pending) >= max_pending:
+            self.start_committer()
+            self.wait_for_committer(lambda: len(self.pending) < max_pending)
+        self.pending.append(expansion)
 
-    def go_on(self) -> None:
-        """Have another thread settle the batches that wait.  Raises Enough."""
-        if self.waiting and self.settled(lambda: True):
-            self.settled = self.threads.begin(self.settle_waiting)
+    def start_committer(self) -> None:
+        """Start a thread on the pending batches unless one is running. Raises StopSearch."""
+        if self.pending and self.wait_for_committer(lambda: True):
+            self.wait_for_committer = self.threads.start_background(self.commit_pending)
 
-    def settle_waiting(self) -> None:
-        """Settle the batches that wait, and those that come to it meanwhile; but one at a
-        time where memory is limited, so that more can be moved.
-        """
-        self.view = SETTLING
+    def commit_pending(self) -> None:
+        """Commit batches until none is pending; under a memory limit just one, to allow spills."""
+        self.view = COMMIT_VIEW
         try:
-            while self.waiting:
-                self.settle_first()
-                self.threads.news.set()
+            while self.pending:
+                self.commit_next()
+                self.threads.wakeup.set()
                 if self.memory.limit is not None:
                     break
         finally:
             self.view = 0
 
-    def settle_first(self) -> None:
-        """Settle the first batch that waits."""
-        e = self.waiting[0]
+    def commit_next(self) -> None:
+        """Commit the oldest pending batch and recycle its buffer."""
+        expansion = self.pending[0]
         try:
-            self.settle_all(e)
-        except Enough:
-            self.last = e
+            self.commit(expansion)
+        except StopSearch:
+            self.final_batch = expansion
             raise
-        self.waiting.popleft()
-        self.spare.append(e.candidates)
+        self.pending.popleft()
+        self.spare_buffers.append(expansion.candidates)
 
-    def finish(self, into: list[Chunk | Distant] | None = None) -> None:
-        """Settle all that waits, or until there are new states in a list."""
-        while self.waiting and not into:
-            if self.settled(lambda: bool(into)) and self.waiting and not into:
-                self.settle_first()
+    def drain(self, into: list[Chunk | SpilledChunk] | None = None) -> None:
+        """Commit all pending batches, stopping early once the frontier `into` is not empty."""
+        while self.pending and not into:
+            if self.wait_for_committer(lambda: bool(into)) and self.pending and not into:
+                self.commit_next()
 
     def abandon(self) -> None:
-        """What is not being settled yet is left out."""
-        while len(self.waiting) > 1:
-            self.waiting.pop()
-        with suppress(Exception):  # what led here is told
-            self.settled(lambda: False)
-        self.waiting.clear()
-        self.failed = None if self.last is None else self.last.failed
+        """Wait for the commit in progress and discard the other pending batches."""
+        while len(self.pending) > 1:
+            self.pending.pop()
+        with suppress(Exception):  # the caller re-raises the original exception
+            self.wait_for_committer(lambda: False)
+        self.pending.clear()
+        self.failed = None if self.final_batch is None else self.final_batch.failed
 
-    def expanded(self, batch: Chunk, deepens: bool) -> Expanded:
-        """A batch's candidates."""
+    def expand_batch(self, batch: Chunk, starts_level: bool) -> ExpandedBatch:
+        """Compute a batch's candidates and apply the debug checks and the state constraint."""
         full = (
             np.ones(len(batch), np.uint8)
             if self.reduction is None
             else np.zeros(len(batch), np.uint8)
         )
         self.candidates = (
-            self.spare.pop() if self.spare else Candidates(1 << 9, 1 << 12, self.width)
+            self.spare_buffers.pop()
+            if self.spare_buffers
+            else Candidates(1 << 9, 1 << 12, self.width)
         )
         fired = self.expand(batch, full)
-        if self.debug and self.failed is None and (wrong := compare(self, batch)) is not None:
-            row, step, self.tables.causes[wrong[1]] = wrong
+        if (
+            self.debug
+            and self.failed is None
+            and (mismatch := validate_batch(self, batch)) is not None
+        ):
+            row, step, self.tables.causes[mismatch[1]] = mismatch
             self.failed = (batch.first + row, step)
-            self.candidates.cut(row, step - 1)
-            fired = self.candidates.fired(len(batch), len(self.model.steps))
+            self.candidates.truncate(row, step - 1)
+            fired = self.candidates.count_by_step(len(batch), len(self.model.steps))
         if self.model.constraints:
-            turn_back(self, batch)
-        failed, self.failed = self.failed, None  # it counts if the search comes as far
-        return Expanded(
-            batch, full, self.candidates, fired, self.fired_by, failed, self.frontier, deepens
+            prune_candidates(self, batch)
+        failed, self.failed = self.failed, None  # reported only if this batch is committed
+        return ExpandedBatch(
+            batch,
+            full,
+            self.candidates,
+            fired,
+            self.fired_by_range,
+            failed,
+            self.frontier,
+            starts_level,
         )
 
-    def settle_all(self, e: Expanded) -> None:
-        """Keep what a batch leads to.  Raises Enough if the search ends here."""
-        c, rows, fired = e.candidates, len(e.batch), e.fired
-        fresh = self.visited.insert(c, rows, self.shares(rows), self.states)
-        if e.deepens:
+    def commit(self, expansion: ExpandedBatch) -> None:
+        """Add a batch's new states and edges to the graph. Raises StopSearch if the search ends."""
+        candidates, rows, fired = expansion.candidates, len(expansion.batch), expansion.fired
+        new_count = self.visited.insert(candidates, rows, self.split(rows), self.states)
+        if expansion.starts_level:
             self.levels.append(self.states)
-        write_edges, keep_edges = self.edges_of(e)
-        new = settle(self, e.batch, c, fresh, [*self.memory.ahead(self), *write_edges])
-        kept, stop = new.kept, new.ends or e.failed is not None
-        whole = rows  # so many states of the batch were explored to the end
-        if e.failed is not None:
-            whole = e.failed[0] - e.batch.first
-        if new.ends:
-            last = kept - 1 if new.breached else kept  # the candidate with which the search ends
-            whole = int(c.origin[last])
-            c.cut(whole, int(c.step[c.new[last]]))
-            fired = c.fired(rows, len(self.model.steps))
+        write_edges, keep_edges = self.edge_writers(expansion)
+        new = build_new_states(
+            self,
+            expansion.batch,
+            candidates,
+            new_count,
+            [*self.memory.flush_tasks(self), *write_edges],
+        )
+        kept, stop = new.kept, new.ends_search or expansion.failed is not None
+        expanded_rows = rows
+        if expansion.failed is not None:
+            expanded_rows = expansion.failed[0] - expansion.batch.first
+        if new.ends_search:
+            last = (
+                kept - 1 if new.stops_at_violation else kept
+            )  # the candidate with which the search ends
+            expanded_rows = int(candidates.origin[last])
+            candidates.truncate(expanded_rows, int(candidates.step[candidates.new[last]]))
+            fired = candidates.count_by_step(rows, len(self.model.steps))
         self.parent.extend(new.parents[:kept])
         self.arrival.extend(new.arrivals[:kept])
         if not stop:
             keep_edges()
             if self.reduction is not None:
-                self.full.extend(e.full)
-        if self.resting is not None:
-            asked = e.batch.part(0, whole), c.moves[:whole]
-            stop |= self.resting.ask(self.tables.values, *asked) and self.first
+                self.full.extend(expansion.full)
+        if self.quiescence is not None:
+            completed = (
+                expansion.batch.part(0, expanded_rows),
+                candidates.enabled_flags[:expanded_rows],
+            )
+            stop |= self.quiescence.check_batch(self.tables.values, *completed) and self.first
         if kept:
-            e.children.append(states := new.states.part(0, kept))
-            self.take_note(states.prints)
+            expansion.children.append(states := new.states.part(0, kept))
+            self.update_digest(states.fingerprints)
         self.states, self.quiescent, self.fired = (
             self.states + kept,
             self.quiescent + new.quiescent,
             self.fired + fired,
         )
-        self.memory.put_edges_away(self)
+        self.memory.spill_edges(self)
         if stop:
-            raise Enough
+            raise StopSearch
 
-    def edges_of(self, e: Expanded) -> tuple[list[Callable[[], None]], Callable[[], None]]:
-        """Where steps lead that may lie on a cycle: what writes it, piece
-        by piece, and what keeps it then.
-        """
-        # The search ends here, and it was not counted what fired; or cycles are judged elsewhere.
-        if e.failed is not None or (self.resting is not None and self.reduction is None):
+    def edge_writers(
+        self, expansion: ExpandedBatch
+    ) -> tuple[list[Callable[[], None]], Callable[[], None]]:
+        """Return parallel tasks that write a batch's edges, and a function that then logs them."""
+        # After a failed step the per-range counts are stale. Liveness checks on networks recompute
+        # their edges.
+        if expansion.failed is not None or (self.quiescence is not None and self.reduction is None):
             return [], lambda: None
-        rows = len(e.batch)
-        c, t, ranges, degree = (
-            e.candidates,
+        rows = len(expansion.batch)
+        candidates, arrays, ranges, degree = (
+            expansion.candidates,
             self.tables.arrays(self.view),
-            self.shares(rows),
-            self.degree.space(rows),
+            self.split(rows),
+            self.degree.reserve(rows),
         )
-        owed = t.is_protocol if self.reduction is None else np.ones_like(t.is_protocol)
-        ends = np.cumsum(e.fired_by @ (owed[: e.fired_by.shape[1]] > 0)).tolist()
-        out, by = self.edges.space(ends[-1]), self.reacted.space(ends[-1])
+        is_recorded = (
+            arrays.is_protocol if self.reduction is None else np.ones_like(arrays.is_protocol)
+        )
+        ends = np.cumsum(
+            expansion.fired_by_range @ (is_recorded[: expansion.fired_by_range.shape[1]] > 0)
+        ).tolist()
+        targets, reactions = self.edges.reserve(ends[-1]), self.edge_reactions.reserve(ends[-1])
 
         def write(lo: int, hi: int, begin: int, end: int) -> None:
-            where = degree, out[begin:end], by[begin:end]
+            outputs = degree, targets[begin:end], reactions[begin:end]
             visited.write_edges(
-                owed,
-                c.target,
-                c.step,
-                c.reaction,
-                c.start,
-                c.size,
+                is_recorded,
+                candidates.target,
+                candidates.step,
+                candidates.reaction,
+                candidates.start,
+                candidates.size,
                 lo,
                 hi,
                 self.states,
-                c.numbers,
-                *where,
+                candidates.id_translation,
+                *outputs,
             )
 
         def keep() -> None:
             self.degree.extend(degree)
-            self.edges.extend(out)
-            if self.told:
-                self.reacted.extend(by)
+            self.edges.extend(targets)
+            if self.has_edge_reactions:
+                self.edge_reactions.extend(reactions)
 
         return [
             partial(write, lo, hi, begin, end)
             for (lo, hi), begin, end in zip(ranges, [0, *ends[:-1]], ends, strict=True)
         ], keep
 
-    def explore_again(self, numbers: Any, batch: Chunk) -> None:
-        """Fire all that is enabled in states that were explored but in part."""
-        rows = len(numbers)
+    def expand_fully(self, state_ids: Integers, batch: Chunk) -> None:
+        """Re-expand reduced states with all enabled steps, as the cycle proviso requires."""
+        rows = len(state_ids)
         before = self.expand(batch, np.zeros(rows, np.uint8))
         fired = self.expand(batch, np.ones(rows, np.uint8)) - before
-        fresh = self.visited.insert(self.candidates, rows, self.shares(rows), self.states)
-        c, new = self.candidates, settle(self, batch, self.candidates, fresh)
-        self.parent.extend(numbers[new.parents[: new.kept]].astype(np.uint32))
+        new_count = self.visited.insert(self.candidates, rows, self.split(rows), self.states)
+        candidates, new = self.candidates, build_new_states(self, batch, self.candidates, new_count)
+        self.parent.extend(state_ids[new.parents[: new.kept]].astype(np.uint32))
         self.arrival.extend(new.arrivals[: new.kept])
-        degree, out = np.empty(rows, np.uint16), np.empty(int(c.size[:rows].sum()), np.uint32)
-        every, by = np.ones_like(self.tables.arrays().is_protocol), np.empty(len(out), np.uint16)
+        degree, targets = (
+            np.empty(rows, np.uint16),
+            np.empty(int(candidates.size[:rows].sum()), np.uint32),
+        )
+        all_steps, reactions = (
+            np.ones_like(self.tables.arrays().is_protocol),
+            np.empty(len(targets), np.uint16),
+        )
         visited.write_edges(
-            every,
-            c.target,
-            c.step,
-            c.reaction,
-            c.start,
-            c.size,
+            all_steps,
+            candidates.target,
+            candidates.step,
+            candidates.reaction,
+            candidates.start,
+            candidates.size,
             0,
             rows,
             self.states,
-            c.numbers,
+            candidates.id_translation,
             degree,
-            out,
-            by,
+            targets,
+            reactions,
         )
-        self.besides.append((np.repeat(numbers, degree), out.astype(np.int64)))
+        self.reexpanded.append((np.repeat(state_ids, degree), targets.astype(np.int64)))
         self.frontier = [new.states.part(0, new.kept)] if new.kept else []
-        self.take_note(new.states.prints[: new.kept])
+        self.update_digest(new.states.fingerprints[: new.kept])
         self.states, self.quiescent, self.fired = (
             self.states + new.kept,
             self.quiescent + new.quiescent,
             self.fired + fired,
         )
-        if new.ends or self.failed is not None:
-            raise Enough
+        if new.ends_search or self.failed is not None:
+            raise StopSearch

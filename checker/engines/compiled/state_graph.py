@@ -1,4 +1,4 @@
-"""What a search knows: the states that it has found, and how they hang together."""
+"""The explored part of the state graph: visited set, BFS tree, edges and violations."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from itertools import pairwise
 from pathlib import Path
 from time import monotonic
-from typing import Any
 
 import numpy as np
 
@@ -15,20 +14,21 @@ from roamcheck.checker.verdict import Counterexample, Progress, StepFailed
 from roamcheck.model.interface import Model, State, fire, state_after
 
 from . import scc
-from .estimate import expected
-from .quiescence import Resting
+from .estimate import estimate_total_states
+from .kernels.arrays import U64, Integers, Mask
+from .quiescence import QuiescenceChecker
 from .reduction.stubborn import Reduction
-from .store import Chunk, Distant, Log
+from .store import Chunk, Log, SpilledChunk
 from .tables import Tables
 from .visited import VisitedSet
 from .workers import Workers
 
-BLOCK = 1 << 16  # states whose edges are read at once: few enough to stay in a cache
-MANY = 1 << 22  # edges in one piece, so that few blocks lie in two
+BLOCK_STATES = 1 << 16  # few enough for their edges to stay in the CPU cache
+EDGE_BLOCK_SIZE = 1 << 22  # large, so that few state blocks span two log blocks
 
 
-class Explored:
-    """The graph as far as it is known."""
+class StateGraph:
+    """The states found so far, identified by their order of discovery."""
 
     def __init__(
         self,
@@ -37,27 +37,27 @@ class Explored:
         wide: bool,
         reduce: bool,
         folder: Path | None,
-        known: Explored | None = None,
+        previous: StateGraph | None = None,
     ) -> None:
         assert len(model.steps) < 1 << 16, "steps are numbered with 16 bits"
-        self.began: float = monotonic() if known is None else known.began
+        self.began: float = monotonic() if previous is None else previous.began
         self.model, self.folder = model, folder
         self.threads = Workers(workers)
-        self.each, self.shares = self.threads.each, self.threads.shares
+        self.starmap, self.split = self.threads.starmap, self.threads.split
         views = 2 if workers > 1 else 1
-        self.tables: Tables = Tables(model, wide, views) if known is None else known.tables
+        self.tables: Tables = Tables(model, wide, views) if previous is None else previous.tables
         self.width = self.tables.width
         self.reduction: Reduction | None = None
         if reduce:
-            self.reduction = (known and known.reduction) or Reduction(model)
-        self.visited = VisitedSet(self.width, folder, self.each)
-        # By state: from which it was found, and by which step; the initial ones have no parent.
+            self.reduction = (previous and previous.reduction) or Reduction(model)
+        self.visited = VisitedSet(self.width, folder, self.starmap)
+        # Per state: its BFS parent and incoming step (0 for initial states).
         self.parent, self.arrival = Log(np.uint32, folder), Log(np.uint16, folder)
-        # By state that was explored: how many of its steps may lie on a cycle, where they lead, and
-        # whether all that is enabled was fired.
+        # Per expanded state: its recorded out-degree and targets, and whether it was fully
+        # expanded.
         self.degree, self.edges, self.full = (
             Log(np.uint16, folder),
-            Log(np.uint32, folder, MANY),
+            Log(np.uint32, folder, EDGE_BLOCK_SIZE),
             Log(np.uint8, folder),
         )
         self.logs = {
@@ -67,79 +67,79 @@ class Explored:
             "edges": self.edges,
             "full": self.full,
         }
-        # By edge: the reaction, or UNTOLD.  Reactions are numbered anew when a search is resumed,
-        # and what was learnt before is not known then.
-        self.reacted, self.told = Log(np.uint16, folder, MANY), True
-        # which reactions may lie on a cycle, as long as there are as many reactions and answers
-        self.returns: tuple[tuple[int, int], Any] | None = None
-        # states that were explored again, and where each leads
-        self.besides: list[tuple[Any, Any]] = []
-        # of the first states: which of the model's initial states they are
+        # Per edge: its reaction or UNKNOWN_REACTION. Unavailable after resuming, because the memo
+        # tables are not part of a checkpoint.
+        self.edge_reactions, self.has_edge_reactions = Log(np.uint16, folder, EDGE_BLOCK_SIZE), True
+        # The table sizes, and the reactions that may lie on a cycle at those sizes.
+        self.reversible_cache: tuple[tuple[int, int], Mask] | None = None
+        # Edge sources and targets of the states re-expanded for the cycle proviso.
+        self.reexpanded: list[tuple[Integers, Integers]] = []
+        # The index in `model.initial_states` of each state at depth 0.
         self.initial: list[int] = []
         self.levels = [0]  # the first state of each depth
         self.states = self.quiescent = self.digest = 0
         self.fired = np.zeros(len(model.steps), np.int64)
-        self.found: dict[int, tuple[int, int]] = {}  # by property: the state and the check
+        self.violations: dict[int, tuple[int, int]] = {}  # by property: the state and the check
         self.active = np.ones(len(model.properties) + 1, np.uint8)
         self.failed: tuple[int, int] | None = None  # the state and the step
-        self.frontier: list[Chunk | Distant] = []
-        self.resting: Resting | None = None  # of a model that does not say which slots are idle
+        self.frontier: list[Chunk | SpilledChunk] = []
+        self.quiescence: QuiescenceChecker | None = None  # unless the model declares idle slots
 
-    def row_type(self) -> Any:
-        """Rows are as narrow as the numbers of the values allow."""
+    def row_type(self) -> type[np.uint16 | np.uint32]:
+        """Return the narrowest dtype that holds every value id."""
         return np.uint16 if len(self.tables.values) <= 1 << 16 else np.uint32
 
-    def print_of(self, state: State) -> tuple[int, ...]:
-        """The fingerprint of a state."""
+    def fingerprint(self, state: State) -> tuple[int, ...]:
         return tuple(
             np.bitwise_xor.reduce(self.tables.key.array[self.tables.row(state)], axis=0).tolist()
         )
 
-    def take_note(self, prints: Any) -> None:
-        """New states' fingerprints change that of the search."""
-        self.digest ^= int(np.bitwise_xor.reduce(prints[:, 0])) if len(prints) else 0
+    def update_digest(self, fingerprints: U64) -> None:
+        """XOR new states' fingerprints into the digest that validates a checkpoint."""
+        self.digest ^= int(np.bitwise_xor.reduce(fingerprints[:, 0])) if len(fingerprints) else 0
 
     def extents(self) -> list[tuple[int, int, int, int]]:
-        """Of each block of states that were explored: its states and its edges, from and to."""
+        """Return (first state, end state, first edge, end edge) for each block of states."""
         extents, end = [], 0
-        for first in range(0, len(self.degree), BLOCK):
-            last, begin = min(first + BLOCK, len(self.degree)), end
+        for first in range(0, len(self.degree), BLOCK_STATES):
+            last, begin = min(first + BLOCK_STATES, len(self.degree)), end
             end += int(self.degree.read(first, last).sum(dtype=np.int64))
             extents.append((first, last, begin, end))
         return extents
 
-    def graph(self) -> scc.Graph:
-        """Where the steps lead that may lie on a cycle."""
+    def graph(self) -> scc.BlockGraph:
+        """Return the recorded edges: those of protocol steps, or of all steps under reduction."""
         extents = self.extents()
 
         def blocks(backwards: bool) -> Iterator[scc.Block]:
             for first, last, begin, end in reversed(extents) if backwards else extents:
                 yield scc.Block(first, self.degree.read(first, last), self.edges.read(begin, end))
 
-        return scc.Graph(blocks, *self.fired_again())
+        return scc.BlockGraph(blocks, *self.extra_edges())
 
-    def fired_again(self) -> tuple[Any, Any]:
-        """Where the states that were explored again lead: the edges' sources and targets."""
+    def extra_edges(self) -> tuple[Integers, Integers]:
+        """Return the sources and targets of the edges of re-expanded states."""
         none = [(np.empty(0, np.int64), np.empty(0, np.int64))]
         source, target = (
-            np.concatenate(some) for some in zip(*(self.besides or none), strict=True)
+            np.concatenate(column) for column in zip(*(self.reexpanded or none), strict=True)
         )
         return source, target
 
     def progress(self, frontier: int, now: float) -> Progress:
-        """How far the search has come."""
         seconds, tables = now - self.began, self.tables
         sizes = np.diff(self.levels).tolist()
-        found = self.states, int(self.fired.sum()), frontier, len(self.levels) - 2
-        return Progress(*found, seconds, len(tables.values), tables.answers, expected(sizes))
+        counts = self.states, int(self.fired.sum()), frontier, len(self.levels) - 2
+        return Progress(
+            *counts, seconds, len(tables.values), tables.entry_count, estimate_total_states(sizes)
+        )
 
     def depth(self, i: int) -> int:
-        """How many steps state i is away."""
-        return len(self.path(i)[1]) if self.besides else bisect_right(self.levels, i) - 1
+        """Return the depth of state i in the BFS tree."""
+        return len(self.path(i)[1]) if self.reexpanded else bisect_right(self.levels, i) - 1
 
-    def farthest(self) -> int:
-        """How many steps the farthest state is away."""
-        if not self.besides:
+    def deepest_level(self) -> int:
+        """Return the greatest depth of any state."""
+        if not self.reexpanded:
             return max(0, self.depth(self.states - 1))
         depth = np.zeros(self.states, np.int32)
         for lo, hi in pairwise([*self.levels[1:], self.states]):
@@ -147,29 +147,29 @@ class Explored:
         return int(depth.max())
 
     def path(self, i: int) -> tuple[int, tuple[int, ...]]:
-        """A shortest run to state i: the number of an initial state, and steps."""
+        """Return the path to state i in the BFS tree: an initial state's index, and steps."""
         steps = []
         while i >= len(self.initial):
             steps.append(self.arrival[i])
             i = self.parent[i]
         return self.initial[i], tuple(reversed(steps))
 
-    def counterexample(self, of: int) -> Counterexample:
-        """The run to the breach of a property, fired by definition."""
-        i, check = self.found[of]
+    def counterexample(self, prop: int) -> Counterexample:
+        """Return a violated property's counterexample, replayed with the reference semantics."""
+        i, check = self.violations[prop]
         initial, steps = self.path(i)
-        _, function, slots = self.tables.questions[check]
+        _, function, slots = self.tables.predicates[check]
         state = state_after(self.model, initial, steps)
-        breach = function(tuple(state[slot] for slot in slots))
-        assert breach is not None, "the tables say what the check says"
-        return Counterexample(initial, steps, None, breach)
+        violation = function(tuple(state[slot] for slot in slots))
+        assert violation is not None, "the memoized violation did not replay"
+        return Counterexample(initial, steps, None, violation)
 
     def failure(self) -> StepFailed:
-        """What a failed reaction raises when it is fired by definition."""
+        """Replay the failed step with the reference semantics and return its error."""
         assert self.failed is not None
         i, step = self.failed
         initial, steps = self.path(i)
-        # of the step's first failure: a value without a key fails here alone
+        # Fall back on the recorded error: fingerprinting a value can fail where `fire` does not.
         cause = self.tables.causes[step]
         try:
             fire(self.model, self.model.steps[step], state_after(self.model, initial, steps))

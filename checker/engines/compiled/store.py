@@ -1,8 +1,7 @@
-"""What the search keeps of the states that it has found: a set of fingerprints, logs by the states'
-numbers, and the states still to be explored.
+"""Storage that can spill to disk: visited-set shards, append-only logs and frontier chunks.
 
-All of it can be moved to files, which bear no names unless they belong to a checkpoint, so that
-nothing is left behind whatever ends the process.
+Spill files are anonymous unless they belong to a checkpoint, so nothing is left behind however the
+process ends.
 """
 
 from __future__ import annotations
@@ -17,170 +16,172 @@ from pathlib import Path
 from typing import Any, BinaryIO, cast
 
 import numpy as np
-from numpy.typing import NDArray
+from numpy.typing import DTypeLike, NDArray
 
+from .kernels.arrays import U16, U32, U64, Integers, StateVectors
 from .kernels.visited import ShardAddresses, rehash_shard
 
-FULLEST = 0.75
-# places of a part at first; one with fewer than so many grows faster
-FIRST, SMALL = 1 << 9, 1 << 17
+MAX_LOAD_FACTOR = 0.75
+# A shard doubles up to DOUBLING_LIMIT entries, and grows by half after that.
+INITIAL_SHARD_CAPACITY, DOUBLING_LIMIT = 1 << 9, 1 << 17
 
 
 class StoreError(Exception):
-    """A file could not be written or read; one line."""
+    """The search ran out of memory, or could not read or write a file."""
 
 
 @contextmanager
-def told(where: str) -> Iterator[None]:
-    """Say what the operating system says as a StoreError."""
+def as_store_error(location: str) -> Iterator[None]:
+    """Convert an OSError into a StoreError that names `location`."""
     try:
         yield
     except OSError as error:
-        raise StoreError(f"{where}: {error.strerror or error}") from None
+        raise StoreError(f"{location}: {error.strerror or error}") from None
 
 
-def nameless(folder: Path | None) -> BinaryIO:
-    """A file without a name, in this folder or in the one for temporary files."""
-    place = str(folder or tempfile.gettempdir())
-    with told(place):
+def anonymous_file(folder: Path | None) -> BinaryIO:
+    """Open an unnamed temporary file in `folder`, or in the system's temporary folder."""
+    location = str(folder or tempfile.gettempdir())
+    with as_store_error(location):
         file = tempfile.TemporaryFile(buffering=0, dir=folder)  # noqa: SIM115
-    file.name = place  # for messages
+    file.name = location  # for messages
     return file
 
 
-def octets(values: NDArray[Any]) -> memoryview:
-    """The array's bytes, not a copy of them."""
+def byte_view(values: NDArray[Any]) -> memoryview:
+    """Return the array's bytes without copying them."""
     return memoryview(cast(Any, values)).cast("B") if values.size else memoryview(b"")
 
 
-def write(file: BinaryIO, at: int, values: NDArray[Any]) -> None:
-    """Write them all."""
-    with told(str(file.name)):
-        file.seek(at)
-        left = octets(np.ascontiguousarray(values))
-        while left:
-            left = left[file.write(left) :]
+def write(file: BinaryIO, offset: int, values: NDArray[Any]) -> None:
+    """Write the whole array at a byte offset. Raises StoreError."""
+    with as_store_error(str(file.name)):
+        file.seek(offset)
+        remaining = byte_view(np.ascontiguousarray(values))
+        while remaining:
+            remaining = remaining[file.write(remaining) :]
 
 
-def read(file: BinaryIO, at: int, values: NDArray[Any]) -> NDArray[Any]:
-    """Fill the array from the file."""
-    with told(str(file.name)):
-        file.seek(at)
-        left = octets(values)
-        while left:
-            got = file.readinto(left)  # type: ignore[attr-defined]
-            if not got:
+def read(file: BinaryIO, offset: int, values: NDArray[Any]) -> NDArray[Any]:
+    """Fill `values` from a byte offset and return it. Raises StoreError."""
+    with as_store_error(str(file.name)):
+        file.seek(offset)
+        remaining = byte_view(values)
+        while remaining:
+            size = file.readinto(remaining)  # type: ignore[attr-defined]
+            if not size:
                 raise StoreError(f"{file.name}: a file of the search ends too early")
-            left = left[got:]
+            remaining = remaining[size:]
     return values
 
 
-class Part:
-    """A hash table from fingerprints to numbers of states: open addressing, at most three quarters
-    full, grown by half once it is large.
-
-    While it is `away`, it is in a file; its arrays are empty then.
-    """
+class Shard:
+    """One shard of the visited set: an open-addressing table from fingerprints to state ids."""
 
     def __init__(self, width: int, folder: Path | None = None) -> None:
-        self.folder, self.width, self.count, self.room, self.away = folder, width, 0, FIRST, False
-        self.data = self._new()
+        self.folder, self.width, self.count, self.capacity, self.is_spilled = (
+            folder,
+            width,
+            0,
+            INITIAL_SHARD_CAPACITY,
+            False,
+        )
+        self.data = self._allocate()
         self.file: BinaryIO | None = None
-        # places, and the numbers to be written there
-        self._late: list[tuple[NDArray[Any], NDArray[Any]]] = []
-        self._amended = False
+        # Table positions, and the state ids to write there.
+        self._deferred_ids: list[tuple[U32, U32]] = []
+        self._is_dirty = False
 
-    def _new(self) -> NDArray[np.uint8]:
-        """Memory for the first words, the second ones and the numbers of all
-        places, from the beginning of a cache line on.
-        """
+    def _allocate(self) -> NDArray[np.uint8]:
+        """Allocate one cache-aligned buffer for the fingerprint words and the state ids."""
         data = np.zeros(self.size + 64, np.uint8)
-        ahead = -data.ctypes.data % 64
-        self.address = data.ctypes.data + ahead
-        data = data[ahead:][: len(data) - 64]
-        data[8 * self.width * self.room :] = 0xFF  # no number
+        padding = -data.ctypes.data % 64
+        self.address = data.ctypes.data + padding
+        data = data[padding:][: len(data) - 64]
+        data[8 * self.width * self.capacity :] = 0xFF  # UNKNOWN
         return data
 
     @property
-    def numbers(self) -> NDArray[np.uint32]:
-        """By place, the number of the state there."""
-        return self.data[8 * self.width * self.room :].view(np.uint32)
+    def ids(self) -> NDArray[np.uint32]:
+        """The state id of each entry."""
+        return self.data[8 * self.width * self.capacity :].view(np.uint32)
 
     @property
     def bytes(self) -> int:
-        """How much memory it takes."""
+        """The bytes in memory now: 0 while spilled."""
         return int(self.data.nbytes)
 
     @property
     def size(self) -> int:
-        """How much it would take if it were here."""
-        return self.room * (8 * self.width + 4)
+        """The bytes needed when loaded."""
+        return self.capacity * (8 * self.width + 4)
 
     @property
-    def left(self) -> int:
-        """How many more there is room for."""
-        return int(FULLEST * self.room) - self.count
+    def vacancies(self) -> int:
+        """The number of entries that can be added before the shard must grow."""
+        return int(MAX_LOAD_FACTOR * self.capacity) - self.count
 
     def grow(self) -> None:
-        """Make room for more."""
-        before, kept, room = where([self]), self.data, self.room
-        self.room = room * 2 if room < SMALL else room * 3 // 16 * 8
+        """Rehash into a larger table."""
+        before, old_data, capacity = shard_addresses([self]), self.data, self.capacity
+        self.capacity = capacity * 2 if capacity < DOUBLING_LIMIT else capacity * 3 // 16 * 8
         try:
-            # to ask for eight words one of which was just written is slow
-            filled = np.zeros(self.room >> 3, np.uint8)
-            self.data = self._new()
+            # Count entries per bucket: a vector load right after a store to it is slow.
+            filled = np.zeros(self.capacity >> 3, np.uint8)
+            self.data = self._allocate()
         except MemoryError:
-            self.room = room
+            self.capacity = capacity
             raise
-        rehash_shard(before, where([self]), 0, self.width, filled)
-        del kept  # not before: its address was in use
+        rehash_shard(before, shard_addresses([self]), 0, self.width, filled)
+        del old_data  # kept alive until here, because the kernel read it by address
 
-    def put_away(self, changed: bool = True) -> None:
-        """Move it to its file, or forget it if the file has the same.  Raises StoreError."""
+    def spill(self, changed: bool = True) -> None:
+        """Free the memory, first writing the shard if its file is stale. Raises StoreError."""
         if self.file is None:
-            self.file, changed = nameless(self.folder), True
-        if changed or self._amended:
+            self.file, changed = anonymous_file(self.folder), True
+        if changed or self._is_dirty:
             write(self.file, 0, self.data)
-        self.data, self._amended, self.away = self.data[:0].copy(), False, True
+        self.data, self._is_dirty, self.is_spilled = self.data[:0].copy(), False, True
 
     def fetch(self) -> None:
-        """Have it in memory again.  Raises StoreError."""
+        """Load the shard and apply the deferred ids. Raises StoreError."""
         assert self.file is not None
-        self.data = read(self.file, 0, self._new())
-        self.away, self._amended = False, bool(self._late)
-        for places, numbers in self._late:
-            self.numbers[places] = numbers
-        self._late = []
+        self.data = read(self.file, 0, self._allocate())
+        self.is_spilled, self._is_dirty = False, bool(self._deferred_ids)
+        for positions, ids in self._deferred_ids:
+            self.ids[positions] = ids
+        self._deferred_ids = []
 
-    def number_later(self, places: NDArray[Any], numbers: NDArray[Any]) -> None:
-        """Numbers of states that were added before their numbers were known, while it is away."""
-        if len(places):
-            self._late.append((places, numbers))
+    def defer_ids(self, positions: U32, ids: U32) -> None:
+        """Record final state ids, to be written when this spilled shard is next loaded."""
+        if len(positions):
+            self._deferred_ids.append((positions, ids))
 
 
-def where(parts: list[Part]) -> ShardAddresses:
-    """Where the parts are, as long as none of them grows or is moved."""
-    keys = np.array([part.address for part in parts], np.uint64)
-    room = np.array([0 if part.away else part.room for part in parts], np.int64)
-    seconds = keys + 8 * room.astype(np.uint64)
+def shard_addresses(shards: list[Shard]) -> ShardAddresses:
+    """Return the shards' addresses, valid until one of them grows, spills or is loaded."""
+    keys = np.array([shard.address for shard in shards], np.uint64)
+    capacity = np.array([0 if shard.is_spilled else shard.capacity for shard in shards], np.int64)
+    high_keys = keys + 8 * capacity.astype(np.uint64)
     return ShardAddresses(
         keys,
-        seconds,
-        keys + np.array([8 * part.width for part in parts], np.uint64) * room.astype(np.uint64),
-        room,
+        high_keys,
+        keys
+        + np.array([8 * shard.width for shard in shards], np.uint64) * capacity.astype(np.uint64),
+        capacity,
     )
 
 
 class Log:
-    """A sequence of numbers that grows at its end, in blocks, so that growing copies nothing.
+    """An append-only integer array, stored in blocks so that growing copies nothing.
 
-    What is in its file need not be in memory.
+    Full blocks can spill to disk.
     """
 
-    def __init__(self, dtype: Any, folder: Path | None = None, block: int = 1 << 19) -> None:
-        self.dtype, self.folder, self.BLOCK = np.dtype(dtype), folder, block
-        # None: in the file
-        self.blocks: list[NDArray[Any] | None] = [np.empty(self.BLOCK, self.dtype)]
+    def __init__(self, dtype: DTypeLike, folder: Path | None = None, block: int = 1 << 19) -> None:
+        self.dtype, self.folder, self.block_size = np.dtype(dtype), folder, block
+        # A spilled block is None.
+        self.blocks: list[NDArray[Any] | None] = [np.empty(self.block_size, self.dtype)]
         self.length = self.written = self.checksum = 0
         self.file: BinaryIO | None = None
 
@@ -189,116 +190,122 @@ class Log:
 
     @property
     def bytes(self) -> int:
-        """How much memory it takes."""
-        here = sum(block is not None for block in self.blocks[:-1]) * self.BLOCK
-        return int(self.dtype.itemsize) * (here + self.length - self.BLOCK * (len(self.blocks) - 1))
+        """The bytes in memory now."""
+        resident = sum(block is not None for block in self.blocks[:-1]) * self.block_size
+        return int(self.dtype.itemsize) * (
+            resident + self.length - self.block_size * (len(self.blocks) - 1)
+        )
 
-    def space(self, more: int) -> NDArray[Any]:
-        """Room for so many more, to be given to `extend` before anything else is: most
-        often where they are to stay, so that nothing is copied.
+    def reserve(self, count: int) -> NDArray[Any]:
+        """Return a buffer for `count` items, which must be the next argument of `extend`.
+
+        The buffer is usually their final location, which saves a copy.
         """
-        at = self.length - self.BLOCK * (len(self.blocks) - 1)
+        offset = self.length - self.block_size * (len(self.blocks) - 1)
         block = self.blocks[-1]
         return (
-            block[at : at + more]
-            if block is not None and at + more <= self.BLOCK
-            else np.empty(more, self.dtype)
+            block[offset : offset + count]
+            if block is not None and offset + count <= self.block_size
+            else np.empty(count, self.dtype)
         )
 
     def extend(self, values: NDArray[Any]) -> None:
-        """Add at the end."""
         done = 0
         while done < len(values):
-            at = self.length - self.BLOCK * (len(self.blocks) - 1)
-            if at == self.BLOCK:
+            offset = self.length - self.block_size * (len(self.blocks) - 1)
+            if offset == self.block_size:
                 # takes no memory before it is written to
-                self.blocks.append(np.empty(self.BLOCK, self.dtype))
-                at = 0
+                self.blocks.append(np.empty(self.block_size, self.dtype))
+                offset = 0
             block = self.blocks[-1]
             assert block is not None
-            part = min(self.BLOCK - at, len(values) - done)
-            here = block[at : at + part]
-            if here.ctypes.data != values.ctypes.data:  # it is not there already
-                here[:] = values[done : done + part]
-            self.length += part
-            done += part
+            size = min(self.block_size - offset, len(values) - done)
+            destination = block[offset : offset + size]
+            if (
+                destination.ctypes.data != values.ctypes.data
+            ):  # not written in place through `reserve`
+                destination[:] = values[done : done + size]
+            self.length += size
+            done += size
 
-    def _block(self, number: int) -> NDArray[Any]:
-        return self._piece(number, 0, self.BLOCK)
+    def _block(self, block_index: int) -> NDArray[Any]:
+        return self._slice(block_index, 0, self.block_size)
 
-    def _piece(self, number: int, lo: int, hi: int) -> NDArray[Any]:
-        """Those that are lo…hi-1 in a block."""
-        block = self.blocks[number]
+    def _slice(self, block_index: int, lo: int, hi: int) -> NDArray[Any]:
+        """Return the items [lo, hi) of a block, reading them from disk if necessary."""
+        block = self.blocks[block_index]
         if block is not None:
             return block[lo:hi]
         assert self.file is not None
         return read(
             self.file,
-            (number * self.BLOCK + lo) * self.dtype.itemsize,
+            (block_index * self.block_size + lo) * self.dtype.itemsize,
             np.empty(hi - lo, self.dtype),
         )
 
     def __getitem__(self, index: int) -> int:
-        return int(self._block(index // self.BLOCK)[index % self.BLOCK])
+        return int(self._block(index // self.block_size)[index % self.block_size])
 
-    def at(self, indices: NDArray[Any]) -> NDArray[Any]:
-        """Those at these indices, which are in order."""
+    def take(self, indices: Integers) -> NDArray[Any]:
+        """Return the items at the sorted `indices`."""
         ends = np.searchsorted(
-            indices, np.arange(self.BLOCK, self.length + self.BLOCK, self.BLOCK)
+            indices, np.arange(self.block_size, self.length + self.block_size, self.block_size)
         ).tolist()
-        found = [
-            self._block(number)[indices[lo:hi] - number * self.BLOCK]
-            for number, (lo, hi) in enumerate(pairwise([0, *ends]))
+        arrays = [
+            self._block(block_index)[indices[lo:hi] - block_index * self.block_size]
+            for block_index, (lo, hi) in enumerate(pairwise([0, *ends]))
             if lo < hi
         ]
-        return found[0] if len(found) == 1 else np.concatenate([np.empty(0, self.dtype), *found])
+        return arrays[0] if len(arrays) == 1 else np.concatenate([np.empty(0, self.dtype), *arrays])
 
     def read(self, lo: int, hi: int) -> NDArray[Any]:
-        """Those from lo to hi-1; not to be written to."""
-        numbers = range(
-            lo // self.BLOCK, (hi - 1) // self.BLOCK + 1 if hi > lo else lo // self.BLOCK
+        """Return the items [lo, hi), which the caller must not modify."""
+        block_indices = range(
+            lo // self.block_size,
+            (hi - 1) // self.block_size + 1 if hi > lo else lo // self.block_size,
         )
         parts = [
-            self._piece(b, max(0, lo - b * self.BLOCK), min(self.BLOCK, hi - b * self.BLOCK))
-            for b in numbers
+            self._slice(
+                b, max(0, lo - b * self.block_size), min(self.block_size, hi - b * self.block_size)
+            )
+            for b in block_indices
         ]
         return parts[0] if len(parts) == 1 else np.concatenate([np.empty(0, self.dtype), *parts])
 
-    # ---- its file --------------------------------------------------------------------------------
+    # ---- disk storage ----------------------------------------------------------------------------
 
     def flush(self) -> None:
-        """Write what is not in the file yet.  Raises StoreError."""
+        """Append the unwritten items to the file. Raises StoreError."""
         if self.file is None:
-            self.file = nameless(self.folder)
+            self.file = anonymous_file(self.folder)
         while self.written < self.length:
-            number = self.written // self.BLOCK
-            end = min(self.length, (number + 1) * self.BLOCK)
-            block = self.blocks[number]
+            block_index = self.written // self.block_size
+            end = min(self.length, (block_index + 1) * self.block_size)
+            block = self.blocks[block_index]
             assert block is not None
-            values = block[self.written - number * self.BLOCK : end - number * self.BLOCK]
+            values = block[
+                self.written - block_index * self.block_size : end - block_index * self.block_size
+            ]
             write(self.file, self.written * self.dtype.itemsize, values)
-            self.checksum = zlib.crc32(octets(values), self.checksum)
+            self.checksum = zlib.crc32(byte_view(values), self.checksum)
             self.written = end
 
-    def put_away(self) -> None:
-        """Keep no more in memory than what the next numbers are added to.  Raises StoreError."""
+    def spill(self) -> None:
+        """Flush the log and free all blocks but the last. Raises StoreError."""
         self.flush()
-        for number in range(len(self.blocks) - 1):
-            self.blocks[number] = None
+        for block_index in range(len(self.blocks) - 1):
+            self.blocks[block_index] = None
 
     def restore(self, length: int, checksum: int) -> bool:
-        """Read so many from the file, and say whether they are those that had this checksum.
-
-        Raises StoreError.
-        """
+        """Load `length` items and return whether they match `checksum`. Raises StoreError."""
         assert self.file is not None
-        for lo in range(0, length, self.BLOCK):
+        for lo in range(0, length, self.block_size):
             values = read(
                 self.file,
                 lo * self.dtype.itemsize,
-                np.empty(min(self.BLOCK, length - lo), self.dtype),
+                np.empty(min(self.block_size, length - lo), self.dtype),
             )
-            self.checksum = zlib.crc32(octets(values), self.checksum)
+            self.checksum = zlib.crc32(byte_view(values), self.checksum)
             self.extend(values)
         self.written = length
         return self.checksum == checksum
@@ -306,19 +313,19 @@ class Log:
 
 @dataclass(slots=True)
 class Chunk:
-    """Some states of a level, in the order of their numbers."""
+    """Consecutive states of one BFS level."""
 
-    rows: Any  # [state, slot] U16 or U32
-    prints: Any  # [state, word] U64: their fingerprints
-    busy: Any  # [state] U16: how many slots are not idle
-    first: int  # the number of the first state
+    rows: StateVectors  # [state, slot]
+    fingerprints: U64  # [state, word]
+    busy: U16  # [state] how many slots are not idle
+    first: int  # the id of the first state
 
     def part(self, lo: int, hi: int) -> Chunk:
-        """The states lo…hi-1."""
-        return Chunk(self.rows[lo:hi], self.prints[lo:hi], self.busy[lo:hi], self.first + lo)
+        """Return a view of the states [lo, hi)."""
+        return Chunk(self.rows[lo:hi], self.fingerprints[lo:hi], self.busy[lo:hi], self.first + lo)
 
     def fetch(self) -> Chunk:
-        """It is here."""
+        """Return this chunk; the counterpart of `SpilledChunk.fetch`."""
         return self
 
     def __len__(self) -> int:
@@ -326,48 +333,48 @@ class Chunk:
 
     @property
     def bytes(self) -> int:
-        """How much memory it takes."""
-        return int(self.rows.nbytes + self.prints.nbytes + self.busy.nbytes)
+        return int(self.rows.nbytes + self.fingerprints.nbytes + self.busy.nbytes)
 
 
-def joined(*chunks: Chunk) -> Chunk:
-    """One chunk of several that follow on each other."""
-    kind = np.result_type(*(chunk.rows for chunk in chunks))
+def concatenate_chunks(*chunks: Chunk) -> Chunk:
+    """Join consecutive chunks, widening the rows if their dtypes differ."""
+    dtype = np.result_type(*(chunk.rows for chunk in chunks))
     return Chunk(
-        np.concatenate([chunk.rows.astype(kind, copy=False) for chunk in chunks]),
-        np.concatenate([chunk.prints for chunk in chunks]),
+        np.concatenate([chunk.rows.astype(dtype, copy=False) for chunk in chunks]),
+        np.concatenate([chunk.fingerprints for chunk in chunks]),
         np.concatenate([chunk.busy for chunk in chunks]),
         chunks[0].first,
     )
 
 
-class Distant:
-    """A chunk in a file.  Raises StoreError when it cannot be written or read."""
+class SpilledChunk:
+    """A chunk on disk. Creating or fetching it may raise StoreError."""
 
     bytes = 0
 
     def __init__(self, chunk: Chunk, file: BinaryIO) -> None:
-        self.shapes = [(some.shape, some.dtype) for some in (chunk.rows, chunk.prints, chunk.busy)]
+        self.shapes = [
+            (array.shape, array.dtype) for array in (chunk.rows, chunk.fingerprints, chunk.busy)
+        ]
         self.first, self.file = chunk.first, file
         file.seek(0, 2)
-        self.at = at = file.tell()
-        for some in (chunk.rows, chunk.prints, chunk.busy):
-            write(file, at, some)
-            at += some.nbytes
+        self.offset = offset = file.tell()
+        for array in (chunk.rows, chunk.fingerprints, chunk.busy):
+            write(file, offset, array)
+            offset += array.nbytes
 
     def __len__(self) -> int:
         return int(self.shapes[2][0][0])
 
     def fetch(self) -> Chunk:
-        """Read it."""
-        at, found = self.at, []
+        offset, arrays = self.offset, []
         for shape, dtype in self.shapes:
-            found.append(read(self.file, at, np.empty(shape, dtype)))
-            at += found[-1].nbytes
-        return Chunk(found[0], found[1], found[2], self.first)
+            arrays.append(read(self.file, offset, np.empty(shape, dtype)))
+            offset += arrays[-1].nbytes
+        return Chunk(arrays[0], arrays[1], arrays[2], self.first)
 
 
-def named(path: Path, new: bool) -> BinaryIO:
-    """A file of a checkpoint, to be read and written.  Raises StoreError."""
-    with told(str(path)):
+def open_log_file(path: Path, new: bool) -> BinaryIO:
+    """Open a checkpoint's log for reading and writing, emptied if `new`. Raises StoreError."""
+    with as_store_error(str(path)):
         return path.open("w+b" if new else "r+b", buffering=0)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -21,20 +21,21 @@ from roamcheck.checker.liveness.properties import (
 from roamcheck.model.interface import Model, PropertyKind, StepKind
 
 from . import cycle_candidates, scc
-from .expand import Expanding
+from .expand import BatchExpander
+from .kernels.arrays import I64, U8, Integers, Mask, StateVectors
 from .kernels.graph import mark_fair_sccs, renumber_sccs, write_protocol_edges
 from .kernels.visited import UNKNOWN_REACTION
-from .reconstruct import chosen, rebuild, successors
+from .reconstruct import rebuild, select_states, successors
 from .store import Chunk
 
 
-class Edges(NamedTuple):
+class ProtocolEdges(NamedTuple):
     """The protocol steps among some states, sorted by source."""
 
-    source: Any
-    target: Any
-    step: Any
-    enabled: Callable[[Any], tuple[Any, Any]]  # the state and step of all steps of some states
+    source: Integers
+    target: Integers
+    step: Integers
+    enabled: Callable[[Integers], tuple[Integers, Integers]]  # lists (state, step) pairs
 
 
 class Cycles(NamedTuple):
@@ -49,50 +50,50 @@ def no_cycles() -> Cycles:
     return Cycles(0, 0, LivenessResult())
 
 
-def judge_cycles(search: Expanding) -> Cycles:
+def check_termination(search: BatchExpander) -> Cycles:
     """Find the cycles of protocol steps, and check termination on them."""
     model, tables, alive = search.model, search.tables, np.ones(len(search.degree), np.uint8)
-    known = cycle_candidates.returning(search) if search.reduction is None else None
-    turning = (
-        scc.trimmed(search.graph(), alive)
-        if known is None
-        else scc.cyclic(known.source, known.target, alive).states
+    candidates = cycle_candidates.candidate_edges(search) if search.reduction is None else None
+    cyclic = (
+        scc.trim(search.graph(), alive)
+        if candidates is None
+        else scc.on_cycles_of_edges(candidates.source, candidates.target, alive).states
     )
-    if not len(turning):
+    if not len(cyclic):
         return no_cycles()
-    rebuilt = rebuild(search, turning)
+    rebuilt = rebuild(search, cyclic)
     rows = rebuilt.rows
-    told = known is not None and not (known.reaction == UNKNOWN_REACTION).any()
+    has_reactions = candidates is not None and not (candidates.reaction == UNKNOWN_REACTION).any()
     edges = (
-        edges_known(search, turning, rebuilt, known)
-        if known is not None and told
-        else protocol_edges(search, turning, rebuilt)
+        edges_from_reactions(search, cyclic, rebuilt, candidates)
+        if candidates is not None and has_reactions
+        else protocol_edges(search, cyclic, rebuilt)
     )
     spent, busy = budget_spent(search, rows), tables.busy.array
-    return sort_out(
+    return classify_cycles(
         model,
         edges,
         spent,
         rows,
         busy,
-        lambda i: search.depth(int(turning[i])),
-        lambda i: search.path(int(turning[i])),
+        lambda i: search.depth(int(cyclic[i])),
+        lambda i: search.path(int(cyclic[i])),
     )
 
 
-def sort_out(
+def classify_cycles(
     model: Model,
-    edges: Edges,
-    spent: Any,
-    rows: Any,
-    busy: Any,
+    edges: ProtocolEdges,
+    spent: Mask,
+    rows: StateVectors,
+    busy: U8,
     depth: Callable[[int], int],
     path: Callable[[int], Path],
 ) -> Cycles:
-    """As `judge_cycles`, of states that lie on cycles: of each whether its budget is spent, its
-    row, how far it is, and a shortest run to it.
+    """Count the unfair and waiting SCCs among `rows`, and check termination on them.
 
-    `busy` tells of each value whether a slot that has it is busy.
+    `spent` marks the states whose environment budget is spent, and `busy` the values that make a
+    slot busy. `depth` and `path` take an index into `rows`.
     """
     if model.unfair_slots:
         busy = busy.copy()
@@ -101,27 +102,39 @@ def sort_out(
     serves = np.array(
         [-1 if step.serves is None or step.serves >= slots else step.serves for step in model.steps]
     )
-    owed, served = np.ones((count, slots), np.uint8), np.zeros((count, slots), np.uint8)
+    always_busy, served = np.ones((count, slots), np.uint8), np.zeros((count, slots), np.uint8)
     first, fair = np.empty(count, np.int64), np.ones(count, bool)
     mark_fair_sccs(
-        label, edges.source, edges.target, edges.step, serves, rows, busy, owed, served, first, fair
+        label,
+        edges.source,
+        edges.target,
+        edges.step,
+        serves,
+        rows,
+        busy,
+        always_busy,
+        served,
+        first,
+        fair,
     )
     is_spent = spent[first]
     liveness, on_cycle = LivenessResult(), label >= 0
     if any(prop.kind is PropertyKind.RUN for prop in model.properties) and (on_cycle & spent).any():
         liveness = check_liveness(subgraph(model, edges, on_cycle & spent, rows, depth, path))
-    waits = ~is_spent & fair
-    state, step = edges.enabled(np.flatnonzero(on_cycle)[waits[label[on_cycle]]])
+    is_waiting = ~is_spent & fair
+    state, step = edges.enabled(np.flatnonzero(on_cycle)[is_waiting[label[on_cycle]]])
     is_move = np.array([step.kind is StepKind.ENVIRONMENT for step in model.steps])
-    waits[label[state[is_move[step]]]] = False
-    return Cycles(int(np.count_nonzero(is_spent & ~fair)), int(np.count_nonzero(waits)), liveness)
+    is_waiting[label[state[is_move[step]]]] = False
+    return Cycles(
+        int(np.count_nonzero(is_spent & ~fair)), int(np.count_nonzero(is_waiting)), liveness
+    )
 
 
 def subgraph(
     model: Model,
-    edges: Edges,
-    kept: Any,
-    rows: Any,
+    edges: ProtocolEdges,
+    kept: Mask,
+    rows: StateVectors,
     depth: Callable[[int], int],
     path: Callable[[int], Path],
 ) -> ArrayGraph:
@@ -139,85 +152,87 @@ def subgraph(
     return ArrayGraph(termination, [], rows, [column[order] for column in columns], depth, path)
 
 
-def edges_known(
-    search: Expanding, states: Any, rebuilt: Chunk, known: cycle_candidates.Edges
-) -> Edges:
-    """Of edges with their reactions, those among the states that are given with
-    their numbers, which are renumbered from 0 in order.
-    """
-    place, steps = (
+def edges_from_reactions(
+    search: BatchExpander,
+    states: Integers,
+    rebuilt: Chunk,
+    candidates: cycle_candidates.ReactionEdges,
+) -> ProtocolEdges:
+    """Return the candidate edges between `states`, with endpoints as indices into that array."""
+    position, steps = (
         np.zeros(search.states, np.int32),
         np.zeros(len(search.tables.reactions.items), np.uint16),
     )
-    place[states] = np.arange(1, len(states) + 1)
-    source, target, which = scc.inside(known.source, known.target, place)
+    position[states] = np.arange(1, len(states) + 1)
+    source, target, indices = scc.induced_edges(candidates.source, candidates.target, position)
     for reaction, (step, _, _) in search.tables.operands.items():
         steps[reaction] = step
-    return Edges(
-        source, target, steps[known.reaction[which]], partial(enabled_steps, search, rebuilt)
+    return ProtocolEdges(
+        source, target, steps[candidates.reaction[indices]], partial(enabled_steps, search, rebuilt)
     )
 
 
-def protocol_edges(search: Expanding, states: Any, rebuilt: Chunk) -> Edges:
-    """The protocol steps among the states that are given with their
-    numbers, which are renumbered from 0 in order.
-    """
-    owed = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
-    place, found = np.full(search.states, -1, np.int32), []
-    place[states] = np.arange(len(states))
+def protocol_edges(search: BatchExpander, states: Integers, rebuilt: Chunk) -> ProtocolEdges:
+    """Re-expand `states`; return the protocol edges between them, as indices into that array."""
+    is_protocol = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
+    position, batches = np.full(search.states, -1, np.int32), []
+    position[states] = np.arange(len(states))
     for row, step, target in successors(search, states, rebuilt):
         edges = (
             np.empty(len(row), np.int32),
             np.empty(len(row), np.int32),
             np.empty(len(row), np.uint16),
         )
-        n = write_protocol_edges(row, step, target, owed, place, *edges)
-        found.append([some[:n] for some in edges])
-    source, target, by = (np.concatenate(some) for some in zip(*found, strict=True))
-    return Edges(source, target, by, partial(enabled_steps, search, rebuilt))
+        n = write_protocol_edges(row, step, target, is_protocol, position, *edges)
+        batches.append([column[:n] for column in edges])
+    source, target, steps = (np.concatenate(column) for column in zip(*batches, strict=True))
+    return ProtocolEdges(source, target, steps, partial(enabled_steps, search, rebuilt))
 
 
-def enabled_steps(search: Expanding, rebuilt: Chunk, states: Any) -> tuple[Any, Any]:
+def enabled_steps(
+    search: BatchExpander, rebuilt: Chunk, states: Integers
+) -> tuple[Integers, Integers]:
     """Return the state and the step of each step that is enabled in `states`."""
     sources, steps = [states[:0]], [np.empty(0, np.uint16)]
     for first in range(0, len(states), search.memory.batch):
         batch = states[first : first + search.memory.batch]
-        search.expand(chosen(rebuilt, batch), np.ones(len(batch), np.uint8))
-        row, at = search.candidates.by_row(len(batch))
+        search.expand(select_states(rebuilt, batch), np.ones(len(batch), np.uint8))
+        row, indices = search.candidates.by_row(len(batch))
         sources.append(batch[row])
-        steps.append(search.candidates.step[at])
+        steps.append(search.candidates.step[indices])
     return np.concatenate(sources), np.concatenate(steps)
 
 
-def budget_spent(search: Expanding, rows: Any) -> Any:
-    """Of each row, whether the environment's budget is spent."""
-    number = np.zeros(len(rows), np.int64)  # by row: which of the distinct budgets
+def budget_spent(search: BatchExpander, rows: StateVectors) -> Mask:
+    """Return a mask of the rows in which the environment's budget is spent."""
+    group = np.zeros(len(rows), np.int64)  # rows with equal budgets share a group
     for slot in search.model.budget:
-        number = number_distinct(number * len(search.tables.values) + rows[:, slot])
-    first = np.zeros(number.max(initial=0) + 1, np.int64)
-    first[number] = np.arange(len(rows))
+        group = dense_ranks(group * len(search.tables.values) + rows[:, slot])
+    first = np.zeros(group.max(initial=0) + 1, np.int64)
+    first[group] = np.arange(len(rows))
     return np.array(
         [
             search.model.spent(search.tables.state(values))
             for values in rows[first][:, search.model.budget].tolist()
         ],
         bool,
-    )[number]
+    )[group]
 
 
-def number_distinct(values: Any) -> Any:
-    """By place, which of the distinct values stands there."""
-    most = int(values.max(initial=0)) + 1
-    if most > 2 * len(values):  # too many for a table of them
+def dense_ranks(values: Integers) -> Integers:
+    """Replace each value by its rank among the distinct values."""
+    size = int(values.max(initial=0)) + 1
+    if size > 2 * len(values):  # too sparse for a lookup table
         return np.unique(values, return_inverse=True)[1]
-    there = np.zeros(most, bool)
-    there[values] = True
-    return (np.cumsum(there) - 1)[values]
+    occurs = np.zeros(size, bool)
+    occurs[values] = True
+    return (np.cumsum(occurs) - 1)[values]
 
 
-def components(edges: Edges, group: Any) -> tuple[Any, int]:
-    """Of each state, the number of its strongly connected component within its group, in the order
-    of their first states, or -1 if it is on no cycle; and how many components there are.
+def components(edges: ProtocolEdges, group: Mask) -> tuple[I64, int]:
+    """Return each state's SCC id (-1 if it is on no cycle) and the number of SCCs.
+
+    Edges between different groups are ignored. SCCs are ordered by their least state.
     """
     same = group[edges.source] == group[edges.target]
     labels = scc.components(edges.source[same], edges.target[same], len(group))

@@ -1,4 +1,4 @@
-"""The visited set: which states were found, and their numbers.  Its loops are in `visited`."""
+"""The visited set, which maps fingerprints to state ids. See `kernels/visited.py`."""
 
 from __future__ import annotations
 
@@ -10,193 +10,221 @@ import numpy as np
 
 from .candidates import Candidates
 from .kernels import visited
-from .store import Part, where
+from .kernels.arrays import I64, Mask
+from .store import Shard, shard_addresses
 
 
 class VisitedSet:
-    """In parts, told apart by the fingerprint.
+    """A hash table sharded by fingerprint. `starmap` runs tasks on the worker threads."""
 
-    `each` runs a task for each tuple of arguments, on all workers.
-    """
+    def __init__(self, width: int, folder: Path | None, starmap: Callable[..., list[Any]]) -> None:
+        self.shards = [Shard(width, folder) for _ in range(visited.SHARDS)]
+        self.starmap = starmap
 
-    def __init__(self, width: int, folder: Path | None, each: Callable[..., list[Any]]) -> None:
-        self.parts = [Part(width, folder) for _ in range(visited.SHARDS)]
-        self.each = each
+    def insert(
+        self, candidates: Candidates, rows: int, ranges: list[tuple[int, int]], base: int
+    ) -> int:
+        """Insert the candidates of the first `rows` rows, and return the number of new states.
 
-    def insert(self, c: Candidates, rows: int, shares: list[tuple[int, int]], base: int) -> int:
-        """Look up the candidates of so many rows, and add those that are new, which get the numbers
-        from `base` on.
-
-        Answers how many they are.  Raises StoreError.
+        New states get consecutive ids from `base` on. Raises StoreError.
         """
-        away = [p for p, part in enumerate(self.parts) if part.away]
+        spilled = [index for index, shard in enumerate(self.shards) if shard.is_spilled]
         return (
-            self._insert_by_parts(c, rows, shares, base, away)
-            if away
-            else self._insert(c, rows, base)
+            self._insert_with_spills(candidates, rows, ranges, base, spilled)
+            if spilled
+            else self._insert_resident(candidates, rows, base)
         )
 
     @property
-    def here(self) -> bool:
-        """All of it is in memory."""
-        return not any(part.away for part in self.parts)
+    def is_resident(self) -> bool:
+        """Whether all shards are in memory."""
+        return not any(shard.is_spilled for shard in self.shards)
 
-    def _insert(self, c: Candidates, rows: int, base: int) -> int:
-        """As `insert`, where all parts are in memory.
-
-        One thread does it all: that is less than half of what shares would have to do together.
-        """
-        c.late, row, fresh = False, 0, 0
+    def _insert_resident(self, candidates: Candidates, rows: int, base: int) -> int:
+        """Insert on one thread, which is less than half the work of a concurrent insertion."""
+        candidates.is_provisional, row, new_count = False, 0, 0
         while row < rows:
-            left = np.array([part.left for part in self.parts])
-            before = left.copy()
-            row, fresh = visited.insert(
-                where(self.parts),
-                left,
-                c.prints,
-                c.start,
-                c.size,
+            vacancies = np.array([shard.vacancies for shard in self.shards])
+            before = vacancies.copy()
+            row, new_count = visited.insert(
+                shard_addresses(self.shards),
+                vacancies,
+                candidates.fingerprints,
+                candidates.start,
+                candidates.size,
                 row,
                 rows,
                 base,
-                fresh,
-                c.target,
-                c.new,
-                c.origin,
+                new_count,
+                candidates.target,
+                candidates.new,
+                candidates.origin,
             )
-            self.each(Part.grow, [(self.parts[p],) for p in self._fill(before - left, left == 0)])
-        return fresh
+            self.starmap(
+                Shard.grow,
+                [
+                    (self.shards[index],)
+                    for index in self._update_counts(before - vacancies, vacancies == 0)
+                ],
+            )
+        return new_count
 
-    def _insert_by_parts(
-        self, c: Candidates, rows: int, shares: list[tuple[int, int]], base: int, away: list[int]
+    def _insert_with_spills(
+        self,
+        candidates: Candidates,
+        rows: int,
+        ranges: list[tuple[int, int]],
+        base: int,
+        spilled: list[int],
     ) -> int:
-        """As `insert`, in shares; first in the parts that are in memory,
-        and then in each one that is away.
-        """
-        c.late, size = True, c.size[:rows].astype(np.int64)
-        ahead = np.cumsum(size) - size
-        counts = self._insert_parts(
-            c, shares, ahead, base, [p for p in range(visited.SHARDS) if p not in away]
+        """Insert concurrently into the resident shards, then into each spilled shard in turn."""
+        candidates.is_provisional, size = True, candidates.size[:rows].astype(np.int64)
+        first_rank = np.cumsum(size) - size
+        counts = self._insert_into(
+            candidates,
+            ranges,
+            first_rank,
+            base,
+            [index for index in range(visited.SHARDS) if index not in spilled],
         )
-        before = [part.count for part in self.parts]
-        for p in away:
-            self.parts[p].fetch()
-            counts += self._insert_parts(c, shares, ahead, base, [p])
-            self.parts[p].put_away(self.parts[p].count > before[p])
-        places, fresh, after = where(self.parts), int(counts.sum()), np.cumsum(counts).tolist()
-        self.each(
+        before = [shard.count for shard in self.shards]
+        for index in spilled:
+            self.shards[index].fetch()
+            counts += self._insert_into(candidates, ranges, first_rank, base, [index])
+            self.shards[index].spill(self.shards[index].count > before[index])
+        addresses, new_count, after = (
+            shard_addresses(self.shards),
+            int(counts.sum()),
+            np.cumsum(counts).tolist(),
+        )
+        self.starmap(
             visited.assign_ids,
             [
                 (
-                    places,
-                    c.prints,
-                    c.target,
-                    c.place,
-                    c.start,
-                    c.size,
-                    ahead,
+                    addresses,
+                    candidates.fingerprints,
+                    candidates.target,
+                    candidates.position,
+                    candidates.start,
+                    candidates.size,
+                    first_rank,
                     lo,
                     hi,
                     base,
                     count,
-                    c.final,
-                    c.new,
-                    c.origin,
+                    candidates.final_ids,
+                    candidates.new,
+                    candidates.origin,
                 )
-                for (lo, hi), count in zip(shares, [0, *after], strict=False)
+                for (lo, hi), count in zip(ranges, [0, *after], strict=False)
             ],
         )
-        part_of = c.prints[c.new[:fresh], 0] >> visited.SHARD_SHIFT
-        for p in away:
-            added = np.flatnonzero(part_of == p)
-            self.parts[p].number_later(c.place[c.new[added]], (base + added).astype(np.uint32))
-        return fresh
-
-    def _insert_parts(
-        self, c: Candidates, shares: list[tuple[int, int]], ahead: Any, base: int, parts: list[int]
-    ) -> Any:
-        """Look candidates up in some parts, which are in memory; `ahead` of each row there
-        are so many of them.  How many are new, by share.
-        """
-        asked, moved, row = (
-            np.zeros(visited.SHARDS, np.uint8),
-            np.zeros(visited.SHARDS, np.uint8),
-            [lo for lo, _ in shares],
-        )
-        asked[parts] = 1
-        while todo := [share for share, (_, hi) in enumerate(shares) if row[share] < hi]:
-            places, before = (
-                where(self.parts),
-                np.array([[part.left // len(todo) for part in self.parts]] * len(todo)),
+        shard_of = candidates.fingerprints[candidates.new[:new_count], 0] >> visited.SHARD_SHIFT
+        for index in spilled:
+            added = np.flatnonzero(shard_of == index)
+            self.shards[index].defer_ids(
+                candidates.position[candidates.new[added]], (base + added).astype(np.uint32)
             )
-            left = before.copy()
-            done = self.each(
+        return new_count
+
+    def _insert_into(
+        self,
+        candidates: Candidates,
+        ranges: list[tuple[int, int]],
+        first_rank: I64,
+        base: int,
+        shard_ids: list[int],
+    ) -> I64:
+        """Insert the candidates of some resident shards; return the new states per range."""
+        selected, rehashed, row = (
+            np.zeros(visited.SHARDS, np.uint8),
+            np.zeros(visited.SHARDS, np.uint8),
+            [lo for lo, _ in ranges],
+        )
+        selected[shard_ids] = 1
+        while todo := [task for task, (_, hi) in enumerate(ranges) if row[task] < hi]:
+            addresses, before = (
+                shard_addresses(self.shards),
+                np.array([[shard.vacancies // len(todo) for shard in self.shards]] * len(todo)),
+            )
+            vacancies = before.copy()
+            done = self.starmap(
                 visited.insert_concurrently,
                 [
                     (
-                        places,
-                        asked,
-                        left[k],
-                        c.prints,
-                        c.start,
-                        c.size,
-                        ahead,
-                        row[share],
-                        shares[share][1],
+                        addresses,
+                        selected,
+                        vacancies[k],
+                        candidates.fingerprints,
+                        candidates.start,
+                        candidates.size,
+                        first_rank,
+                        row[task],
+                        ranges[task][1],
                         base,
-                        c.target,
-                        c.place,
+                        candidates.target,
+                        candidates.position,
                     )
-                    for k, share in enumerate(todo)
+                    for k, task in enumerate(todo)
                 ],
             )
-            for share, reached in zip(todo, done, strict=True):
-                row[share] = reached
-            growing = self._fill(
-                (before - left).sum(axis=0), asked.astype(bool) & (left == 0).any(axis=0)
+            for task, reached in zip(todo, done, strict=True):
+                row[task] = reached
+            growing = self._update_counts(
+                (before - vacancies).sum(axis=0),
+                selected.astype(bool) & (vacancies == 0).any(axis=0),
             )
-            self.each(Part.grow, [(self.parts[p],) for p in growing])
-            moved[growing] = 1
-        places = where(self.parts)
-        if moved.any():
-            self.each(
+            self.starmap(Shard.grow, [(self.shards[index],) for index in growing])
+            rehashed[growing] = 1
+        addresses = shard_addresses(self.shards)
+        if rehashed.any():
+            self.starmap(
                 visited.refresh_positions,
                 [
-                    (places, moved, c.prints, c.start, c.size, lo, hi, base, c.target, c.place)
-                    for lo, hi in shares
-                ],
-            )
-        return np.array(
-            self.each(
-                visited.resolve_duplicates,
-                [
                     (
-                        places,
-                        asked,
-                        c.prints,
-                        c.start,
-                        c.size,
-                        ahead,
+                        addresses,
+                        rehashed,
+                        candidates.fingerprints,
+                        candidates.start,
+                        candidates.size,
                         lo,
                         hi,
                         base,
-                        c.target,
-                        c.place,
+                        candidates.target,
+                        candidates.position,
                     )
-                    for lo, hi in shares
+                    for lo, hi in ranges
+                ],
+            )
+        return np.array(
+            self.starmap(
+                visited.resolve_duplicates,
+                [
+                    (
+                        addresses,
+                        selected,
+                        candidates.fingerprints,
+                        candidates.start,
+                        candidates.size,
+                        first_rank,
+                        lo,
+                        hi,
+                        base,
+                        candidates.target,
+                        candidates.position,
+                    )
+                    for lo, hi in ranges
                 ],
             )
         )
 
-    def _fill(self, more: Any, full: Any) -> list[int]:
-        """The parts have so many more.
-
-        Answers which are to grow: if there are full ones, these and those that nearly are.
-        """
-        for part, added in zip(self.parts, more.tolist(), strict=True):
-            part.count += added
+    def _update_counts(self, additions: I64, full: Mask) -> list[int]:
+        """Add to the shards' counts. If any is full, return the full and nearly full shards."""
+        for shard, added in zip(self.shards, additions.tolist(), strict=True):
+            shard.count += added
         return [
-            p
-            for p, part in enumerate(self.parts)
-            if full[p] or (full.any() and not part.away and 32 * part.left <= part.count)
+            index
+            for index, shard in enumerate(self.shards)
+            if full[index]
+            or (full.any() and not shard.is_spilled and 32 * shard.vacancies <= shard.count)
         ]

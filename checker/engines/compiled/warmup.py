@@ -1,6 +1,4 @@
-"""Load the compiled loops before a search that is timed, or compile them, which
-is done once on a machine and takes some seconds.
-"""
+"""Load the kernels ahead of a search, compiling them if they are not cached yet."""
 
 from __future__ import annotations
 
@@ -25,49 +23,56 @@ from roamcheck.model.interface import (
 
 from .kernels import visited
 from .kernels.jit import compiling
-from .reduction.proviso import run
+from .reduction.proviso import run_to_completion
 from .search import CompiledSearch
-from .store import where
-from .termination import judge_cycles
+from .store import shard_addresses
+from .termination import check_termination
 
 
 @cache
 def load() -> None:
-    """Have every loop ready: all are used on a model of two states that lead to each other."""
+    """Load or compile the kernels by running them on a two-state cycle."""
     search = CompiledSearch(TWO_STATES, None, None, False)
-    parts, c = search.visited.parts, search.candidates
+    shards, candidates = search.visited.shards, search.candidates
     with compiling(), defer_interrupts():  # the compiler may lose an interrupt
-        run(search, None)
-        run(CompiledSearch(TWO_STATES, None, None, False, reduce=True), None)
-        for part in parts:
-            part.grow()
-            part.file = BytesIO()  # there may be no room on a disk
-            part.file.name = "memory"
-            part.put_away()
-        search.visited.insert(c, 1, [(0, 1)], 0)  # part by part
+        run_to_completion(search, None)
+        run_to_completion(CompiledSearch(TWO_STATES, None, None, False, reduce=True), None)
+        for shard in shards:
+            shard.grow()
+            shard.file = BytesIO()  # the disk may be full
+            shard.file.name = "memory"
+            shard.spill()
+        search.visited.insert(candidates, 1, [(0, 1)], 0)  # the path for spilled shards
         visited.refresh_positions(
-            where(parts),
+            shard_addresses(shards),
             np.zeros(visited.SHARDS, np.uint8),
-            c.prints,
-            c.start,
-            c.size,
+            candidates.fingerprints,
+            candidates.start,
+            candidates.size,
             0,
             1,
             0,
-            c.target,
-            c.place,
+            candidates.target,
+            candidates.position,
         )
-        for told in (True, False):
-            search.told = told
-            judge_cycles(search)
+        for has_reactions in (True, False):
+            search.has_edge_reactions = has_reactions
+            check_termination(search)
 
 
-def _turn(at: StepContext) -> None:
-    at[0] = 1 - at[0]
+def _toggle(context: StepContext) -> None:
+    context[0] = 1 - context[0]
 
 
-TURN = Step("turn", (), StepKind.PROTOCOL, _turn, Footprint(reads=(0,)), serves=0)
-SMALL = Property("small", PropertyKind.EVERY_STATE, (Predicate((0,), lambda values: None),))
+TOGGLE = Step("turn", (), StepKind.PROTOCOL, _toggle, Footprint(reads=(0,)), serves=0)
+TRIVIAL_INVARIANT = Property(
+    "small", PropertyKind.EVERY_STATE, (Predicate((0,), lambda values: None),)
+)
 TWO_STATES = Model(
-    "two states", Layout((SlotSpec("bit"),)), ((0,),), (TURN,), (SMALL,), lambda slot, value: False
+    "two states",
+    Layout((SlotSpec("bit"),)),
+    ((0,),),
+    (TOGGLE,),
+    (TRIVIAL_INVARIANT,),
+    lambda slot, value: False,
 )

@@ -1,4 +1,4 @@
-"""Threads that share the work of compiled loops, which let other threads run meanwhile."""
+"""A thread pool for kernels, which release the GIL. Waiting threads help with queued work."""
 
 from __future__ import annotations
 
@@ -11,127 +11,130 @@ from itertools import pairwise
 from threading import Event
 from typing import Any
 
-FEW = 1 << 12  # rows that are not worth a second thread
-QUICK = 1 << 13  # the same, where little is done for each
-PIECES = 4  # for each thread, so that none waits long for another
-SOON = 0.0005  # seconds after which Python is left to a thread that waits for it
+MIN_PARALLEL_ROWS = 1 << 12  # fewer are not worth a second thread
+MIN_PARALLEL_CHEAP_ROWS = 1 << 13  # the same for kernels that do little per row
+TASKS_PER_THREAD = 4  # for load balancing
+GIL_SWITCH_INTERVAL = 0.0005  # seconds
 
 
 class Workers:
-    """So many threads, that of the caller among them."""
+    """`count` threads, including the caller's."""
 
     def __init__(self, count: int) -> None:
         self.count = count
-        self.most = count * PIECES if count > 1 else 1  # pieces
+        self.max_tasks = count * TASKS_PER_THREAD if count > 1 else 1
         self.pool = ThreadPoolExecutor(count - 1) if count > 1 else None
-        self.offers: deque[tuple[Future[None], Callable[[], Iterator[None]]]] = deque()
-        self.news = Event()  # something was offered, or has ended
+        self.queue: deque[tuple[Future[None], Callable[[], Iterator[None]]]] = deque()
+        self.wakeup = Event()  # set when work is queued or completed
 
-    def shares(self, n: int, few: int | None = None) -> list[tuple[int, int]]:
-        """The range 0…n-1 in pieces, the last of which are small, so that no thread waits
-        long for another at the end; of so few, there is one.
+    def split(self, n: int, min_rows: int | None = None) -> list[tuple[int, int]]:
+        """Split [0, n) into ranges of decreasing size, so that the threads finish together.
+
+        Fewer than `min_rows` rows form a single range.
         """
-        pieces = min(self.most, max(1, 2 * n // (few or FEW)))
+        pieces = min(self.max_tasks, max(1, 2 * n // (min_rows or MIN_PARALLEL_ROWS)))
         ends = [0]
-        for left in range(pieces, 0, -1):
-            ends.append(ends[-1] + (n - ends[-1]) * 2 // (left + 1 if pieces > 2 else 2 * left))
+        for remaining in range(pieces, 0, -1):
+            ends.append(
+                ends[-1] + (n - ends[-1]) * 2 // (remaining + 1 if pieces > 2 else 2 * remaining)
+            )
         return [*pairwise(ends)]
 
-    def each(
+    def starmap(
         self,
         task: Callable[..., Any],
         arguments: Sequence[tuple[Any, ...]],
-        after: Callable[[int, Any], None] | None = None,
+        on_result: Callable[[int, Any], None] | None = None,
     ) -> list[Any]:
-        """Run a task for each tuple of arguments.
+        """Call `task` with each tuple of arguments in parallel; return the results in order.
 
-        What each answers is given to `after` by the caller's thread, while others may be at work.
+        `on_result(index, result)` runs on the caller's thread, possibly while other tasks are
+        running.
         """
-        answers: list[Any] = [None] * len(arguments)
-        # both are shared: to take from them, or to add to them, is one step
+        results: list[Any] = [None] * len(arguments)
+        # Shared without a lock: `next`, `append` and `popleft` are atomic.
         todo, done = iter(range(len(arguments))), deque[int]()
 
         def work() -> Iterator[None]:
             for k in todo:
-                answers[k] = task(*arguments[k])
+                results[k] = task(*arguments[k])
                 done.append(k)
                 yield
 
-        def tell() -> None:
-            while done and after is not None:
-                after(k := done.popleft(), answers[k])
+        def report() -> None:
+            while done and on_result is not None:
+                on_result(k := done.popleft(), results[k])
 
-        others = (
+        helpers = (
             []
             if self.pool is None
-            else [self._offer(work) for _ in range(min(self.count, len(arguments)) - 1)]
+            else [self._enqueue(work) for _ in range(min(self.count, len(arguments)) - 1)]
         )
         try:
             for _ in work():
-                tell()
+                report()
         finally:
-            for other in others:
-                if not other.cancel():  # all threads may be at other tasks
-                    other.result()
-        tell()
-        return answers
+            for helper in helpers:
+                if not helper.cancel():  # a helper that never started is not awaited
+                    helper.result()
+        report()
+        return results
 
-    def _offer(self, work: Callable[[], Iterator[None]]) -> Future[None]:
-        """Have some of this done by the next thread that has nothing to do."""
+    def _enqueue(self, work: Callable[[], Iterator[None]]) -> Future[None]:
+        """Queue `work` for the next idle thread."""
         assert self.pool is not None, "there is another thread"
-        offered: Future[None] = Future()
-        self.offers.append((offered, work))
-        self.pool.submit(self._take)
-        self.news.set()
-        return offered
+        future: Future[None] = Future()
+        self.queue.append((future, work))
+        self.pool.submit(self._run_queued)
+        self.wakeup.set()
+        return future
 
-    def _take(self) -> bool:
-        """Do what was offered first; whether there was something."""
-        while self.offers:
+    def _run_queued(self) -> bool:
+        """Run the oldest queued work, and return whether there was any."""
+        while self.queue:
             try:
-                offered, work = self.offers.popleft()
+                future, work = self.queue.popleft()
             except IndexError:  # another thread was faster
                 break
-            if offered.set_running_or_notify_cancel():
+            if future.set_running_or_notify_cancel():
                 try:
                     deque(work(), 0)
                 except BaseException as raised:
-                    offered.set_exception(raised)
+                    future.set_exception(raised)
                 else:
-                    offered.set_result(None)
+                    future.set_result(None)
                 return True
         return False
 
-    def begin(
+    def start_background(
         self, task: Callable[..., None], *arguments: Any
     ) -> Callable[[Callable[[], bool]], bool]:
-        """Have another thread run a task before it shares in others.  Answers how to wait for its
-        end, or until there is enough, and share in it meanwhile; that raises what the task raises,
-        and says whether it has ended.
+        """Start `task` on another thread and return a function `wait(until)`.
+
+        `wait` helps with queued work until the task ends or `until()` is true. It returns whether
+        the task has ended, and re-raises the task's exception.
         """
         assert self.pool is not None, "there is another thread"
-        begun = self.pool.submit(task, *arguments)
-        begun.add_done_callback(lambda _: self.news.set())
+        running = self.pool.submit(task, *arguments)
+        running.add_done_callback(lambda _: self.wakeup.set())
 
-        def wait(enough: Callable[[], bool]) -> bool:
-            while not begun.done() and not enough():
-                self.news.clear()
-                if not begun.done() and not enough() and not self._take():
-                    self.news.wait()
-            if begun.done():
-                begun.result()
-            return begun.done()
+        def wait(until: Callable[[], bool]) -> bool:
+            while not running.done() and not until():
+                self.wakeup.clear()
+                if not running.done() and not until() and not self._run_queued():
+                    self.wakeup.wait()
+            if running.done():
+                running.result()
+            return running.done()
 
         return wait
 
     @contextmanager
-    def in_turns(self) -> Iterator[None]:
-        """Python goes from thread to thread soon: those that have just left a
-        compiled loop need it for a moment only.
-        """
+    def fast_switching(self) -> Iterator[None]:
+        """Shorten the GIL switch interval: threads need the GIL only briefly between kernels."""
         before = sys.getswitchinterval()
         if self.pool is not None:
-            sys.setswitchinterval(SOON)
+            sys.setswitchinterval(GIL_SWITCH_INTERVAL)
         try:
             yield
         finally:

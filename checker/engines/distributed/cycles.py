@@ -16,16 +16,16 @@ import numpy as np
 import pyarrow.parquet as pq
 
 from roamcheck.checker.engines.compiled import cycle_candidates, scc
-from roamcheck.checker.engines.compiled.cycle_candidates import Changes
+from roamcheck.checker.engines.compiled.cycle_candidates import SlotChanges
 from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.engines.compiled.store import Chunk, StoreError
 from roamcheck.checker.engines.compiled.termination import (
     Cycles,
-    Edges,
+    ProtocolEdges,
     budget_spent,
+    classify_cycles,
     enabled_steps,
     no_cycles,
-    sort_out,
 )
 from roamcheck.model.interface import StepKind
 
@@ -75,7 +75,7 @@ def check_cycles(search: DistributedSearch) -> Cycles:
         search.expander.tables.busy.array,
     )
     spent = budget_spent(search.expander.search, rows)
-    return sort_out(
+    return classify_cycles(
         search.model,
         edges,
         spent,
@@ -95,13 +95,13 @@ def reversible_changes(changes: Collection[Change]) -> list[Change]:
             change_index.append(i)
             before.append(value_ids.setdefault((slot, old), len(value_ids)))
             after.append(value_ids.setdefault((slot, new), len(value_ids)))
-    graph = Changes(
+    graph = SlotChanges(
         np.array(change_index, np.int64),
         np.arange(len(change_index)),
         np.array(before, np.int64),
         np.array(after, np.int64),
     )
-    reversible = cycle_candidates.may_return(graph, len(changes), len(value_ids))
+    reversible = cycle_candidates.reversible_owners(graph, len(changes), len(value_ids))
     return [change for change, keep in zip(changes, reversible.tolist(), strict=True) if keep]
 
 
@@ -170,7 +170,7 @@ def load_state_vectors(
     return rows
 
 
-def protocol_edges(search: CompiledSearch, rows: Any, fingerprints: Any) -> Edges:
+def protocol_edges(search: CompiledSearch, rows: Any, fingerprints: Any) -> ProtocolEdges:
     """Return the protocol steps among the states on cycles."""
     is_protocol_step = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
     order = np.argsort(fingerprints)
@@ -181,11 +181,15 @@ def protocol_edges(search: CompiledSearch, rows: Any, fingerprints: Any) -> Edge
         search.expand(batch, np.ones(n, np.uint8))
         candidates = search.candidates
         row, indices = candidates.by_row(n)
-        row, step, successors = lo + row, candidates.step[indices], candidates.prints[indices, 0]
+        row, step, successors = (
+            lo + row,
+            candidates.step[indices],
+            candidates.fingerprints[indices, 0],
+        )
         positions = order[
             np.minimum(np.searchsorted(fingerprints[order], successors), len(fingerprints) - 1)
         ]
         inside = is_protocol_step[step] & (fingerprints[positions] == successors)
         edges.append((row[inside], positions[inside], step[inside]))
     source, target, steps = (np.concatenate(column) for column in zip(*edges, strict=True))
-    return Edges(source, target, steps, partial(enabled_steps, search, states))
+    return ProtocolEdges(source, target, steps, partial(enabled_steps, search, states))

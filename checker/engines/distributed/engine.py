@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from roamcheck.checker.engines.compiled.engine import collision_bound
-from roamcheck.checker.engines.compiled.search import Enough
+from roamcheck.checker.engines.compiled.search import StopSearch
 from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.engines.compiled.termination import Cycles, no_cycles
 from roamcheck.checker.extras import install_hint
@@ -121,7 +121,7 @@ def run_search(
             search.explore(observe)
             cycles = check_cycles(search)
         complete = True
-    except Enough:
+    except StopSearch:
         pass
     except StoreError as error:
         stopped = str(error)

@@ -10,7 +10,7 @@ from typing import Any
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.commit import settle
+from roamcheck.checker.engines.compiled.commit import build_new_states
 from roamcheck.checker.engines.compiled.kernels import frontier as kernels
 from roamcheck.checker.engines.compiled.kernels.rows import materialise
 from roamcheck.checker.engines.compiled.search import CompiledSearch
@@ -45,7 +45,7 @@ class Expander:
         self, known_changes: Iterable[int], violated: Iterable[int], estimated_states: int
     ) -> None:
         """Reset the per-task state. Properties whose index is in `violated` are skipped."""
-        self.search.failed, self.search.found = None, {}
+        self.search.failed, self.search.violations = None, {}
         self.search.active[:] = 1
         self.search.active[list(violated)] = 0
         self.fired = np.zeros(len(self.model.steps), np.int64)
@@ -98,18 +98,18 @@ class Expander:
             else int(labels[search.failed[0]]) * steps + search.failed[1]
         )
         indices, origin, new_labels = self._drop_sent_candidates(batch, labels)
-        candidates, n, already_violated = search.candidates, len(indices), set(search.found)
+        candidates, n, already_violated = search.candidates, len(indices), set(search.violations)
         candidates.new[:n], candidates.origin[:n] = indices, origin
-        new = settle(search, batch, candidates, n).states
+        new = build_new_states(search, batch, candidates, n).states
         violations = [
-            (prop, int(new_labels[search.found[prop][0]]), search.found[prop][1])
-            for prop in search.found
+            (prop, int(new_labels[search.violations[prop][0]]), search.violations[prop][1])
+            for prop in search.violations
             if prop not in already_violated
         ]
         flags = np.where(new.busy == 0, kernels.QUIESCENT, 0).astype(np.uint8)
         return (
             encode_block(
-                new.rows, new.prints[:, 0], new_labels, flags, shared_counts, self.value_ids
+                new.rows, new.fingerprints[:, 0], new_labels, flags, shared_counts, self.value_ids
             ),
             violations,
             failed,
@@ -138,11 +138,11 @@ class Expander:
                 rows,
                 candidates.start,
                 candidates.size,
-                candidates.prints,
+                candidates.fingerprints,
                 candidates.step,
                 candidates.reaction,
                 self.is_protocol_step,
-                batch.prints,
+                batch.fingerprints,
                 labels,
                 steps,
                 self.sent,
@@ -166,8 +166,8 @@ class Expander:
         """Record the slot changes made by the steps that produced these candidates."""
         candidates, key = self.search.candidates, self.tables.key.array[:, 0]
         firings = (
-            candidates.prints[indices, 0]
-            ^ batch.prints[origin, 0]
+            candidates.fingerprints[indices, 0]
+            ^ batch.fingerprints[origin, 0]
             ^ (candidates.reaction[indices].astype(np.uint64) + np.uint64(1))
             * kernels.FIRING_MULTIPLIER
         ) | np.uint64(1)
@@ -209,7 +209,7 @@ class Expander:
             origin,
             0,
             n,
-            candidates.prints,
+            candidates.fingerprints,
             candidates.step,
             candidates.reaction,
             0,
@@ -232,12 +232,12 @@ class Expander:
         total = int(candidates.size[: len(batch)].sum())
         source, target = np.empty(total, np.uint32), np.empty(total, np.uint64)
         n = kernels.select_edges_by_delta(
-            candidates.prints,
+            candidates.fingerprints,
             candidates.start,
             candidates.size,
             candidates.step,
             self.is_protocol_step,
-            batch.prints,
+            batch.fingerprints,
             len(batch),
             deltas,
             source,
@@ -272,7 +272,7 @@ class Expander:
         """Yield (content key, local ID) for each interned value of a slot."""
         return (
             (self.tables.key[value_id][0], value_id)
-            for value_id in self.tables.numbers[slot].values()
+            for value_id in self.tables.value_ids[slot].values()
         )
 
 

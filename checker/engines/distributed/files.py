@@ -22,7 +22,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from roamcheck.checker.engines.compiled.manifest import FOLDERS, Manifest
-from roamcheck.checker.engines.compiled.store import told
+from roamcheck.checker.engines.compiled.store import as_store_error
 from roamcheck.model import formats
 
 from .blocks import BLOCK_COLUMNS, Block, block_from_columns
@@ -49,7 +49,7 @@ def write_table(
 ) -> FileRef:
     """Write a table to a new, uniquely named file. Raises StoreError."""
     name = f"{stem}-{uuid4().hex[:12]}.parquet"
-    with told(str(folder)):
+    with as_store_error(str(folder)):
         path = folder / name
         path.parent.mkdir(parents=True, exist_ok=True)
         try:
@@ -75,7 +75,7 @@ def write_table(
 def open_parquet(folder: Path, file: FileRef) -> Any:
     """Open a file after verifying its size. Raises CorruptDataError, StoreError."""
     path = folder / file[0]
-    with told(str(path)):
+    with as_store_error(str(path)):
         if not path.exists():
             raise CorruptDataError(f"{path}: is not there")
         if path.stat().st_size != file[1]:
@@ -197,8 +197,8 @@ def read_changes(folder: Path, file: FileRef) -> dict[int, Change]:
 class DistributedManifest(Manifest):
     """The checkpoint manifest of a distributed search."""
 
-    form = formats.FRONTIER
-    whose = "--engine spark and this version"
+    format_name = formats.FRONTIER
+    owner_description = "--engine spark and this version"
 
     def prepare(self) -> None:
         """Create the folder and a subfolder for each kind of file. Raises StoreError."""

@@ -19,9 +19,9 @@ from uuid import uuid4
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.estimate import expected
+from roamcheck.checker.engines.compiled.estimate import estimate_total_states
 from roamcheck.checker.engines.compiled.manifest import CheckpointError
-from roamcheck.checker.engines.compiled.search import Enough
+from roamcheck.checker.engines.compiled.search import StopSearch
 from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.spark.failures import package_versions
@@ -137,7 +137,7 @@ class DistributedSearch:
             or (self.first and self.required_violations())
         ):
             self.save()
-            raise Enough
+            raise StopSearch
 
     def required_violations(self) -> list[tuple[int, int, int]]:
         """Return the locations of the violations that affect the exit code."""
@@ -216,8 +216,10 @@ class DistributedSearch:
             kinds += (
                 [PropertyKind.QUIESCENT, PropertyKind.RUN] if spent else [PropertyKind.QUIESCENT]
             )
-        for predicate in chain.from_iterable(self.expander.tables.asked_of[kind] for kind in kinds):
-            prop, function, slots = self.expander.tables.questions[predicate]
+        for predicate in chain.from_iterable(
+            self.expander.tables.checks_by_kind[kind] for kind in kinds
+        ):
+            prop, function, slots = self.expander.tables.predicates[predicate]
             if function(tuple(state[slot] for slot in slots)) is not None:
                 yield prop, (0, label, predicate)
 
@@ -276,7 +278,7 @@ class DistributedSearch:
         if failures:
             label, kind, text = min(failures)
             self.failed = (len(self.levels), label, f"{kind}: {text}")
-            raise Enough
+            raise StopSearch
         depth = len(self.levels)
         self.add_values(chain.from_iterable(extra for _, extra in results), depth)
         self.add_changes(chain.from_iterable(report["changes"] for report in reports), depth)
@@ -438,8 +440,8 @@ class DistributedSearch:
             *counts,
             monotonic() - self.start_time,
             sum(self.shared.counts),
-            self.expander.tables.answers,
-            expected(self.levels),
+            self.expander.tables.entry_count,
+            estimate_total_states(self.levels),
         )
 
     def path(self, depth: int, label: int) -> tuple[int, tuple[int, ...]]:
@@ -465,7 +467,7 @@ class DistributedSearch:
         """Rebuild a property's counterexample with the reference semantics."""
         depth, label, predicate = self.violations[prop]
         initial, steps = self.path(depth, label)
-        _, function, slots = self.expander.tables.questions[predicate]
+        _, function, slots = self.expander.tables.predicates[predicate]
         state = state_after(self.model, initial, steps)
         violation = function(tuple(state[slot] for slot in slots))
         assert violation is not None, "a memoized violation did not reproduce"

@@ -360,7 +360,7 @@ def load_distributed_kernels() -> None:
     expander = Expander(TWO_STATES)
     zeros, no_flags = np.zeros(1, np.uint64), np.zeros(0, np.uint8)
     first = encode_block(
-        np.zeros((1, 1), np.uint16) + expander.tables.number(0, 0),
+        np.zeros((1, 1), np.uint16) + expander.tables.intern(0, 0),
         zeros,
         zeros,
         no_flags,

@@ -152,7 +152,7 @@ class ValueIdMap:
 
     def __init__(self, tables: Tables) -> None:
         self.tables = tables
-        self.local_ids: list[list[int]] = [[] for _ in tables.numbers]  # [slot][shared ID]
+        self.local_ids: list[list[int]] = [[] for _ in tables.value_ids]  # [slot][shared ID]
         self._shared_ids = np.full(1 << 10, -1, np.int32)  # [local ID]
 
     def add_shared(self, values: Iterable[SerializedValue]) -> None:
@@ -164,7 +164,7 @@ class ValueIdMap:
 
     def intern(self, value: SerializedValue) -> int:
         """Return the local ID of a value from another process. Raises CorruptDataError."""
-        return self.tables.number(value.slot, deserialize_value(value.data))
+        return self.tables.intern(value.slot, deserialize_value(value.data))
 
     @property
     def shared_ids(self) -> Any:

@@ -91,7 +91,7 @@ def test_what_is_small_is_never_reduced_and_a_reduction_that_does_not_pay_loses_
         return False
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(compiled, "pays", pays)
+        patch.setattr(compiled, "is_reduction_worthwhile", pays)
         agree(model, few, True, max_states=max_states)
 
 

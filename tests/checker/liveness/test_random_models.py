@@ -105,9 +105,9 @@ def test_the_compiled_loops_say_it_too(
     """Counts, verdicts and trace lengths agree, also when states are spilled to disk."""
     plain = auto.explore(model, max_states=max_states)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(memory, "BATCH", 4)
-        patch.setattr(workers, "FEW", 1)
-        patch.setattr(memory.Memory, "room", property(lambda _: 0))
+        patch.setattr(memory, "BATCH_ROWS", 4)
+        patch.setattr(workers, "MIN_PARALLEL_ROWS", 1)
+        patch.setattr(memory.MemoryManager, "room", property(lambda _: 0))
         limits = {"max_states": max_states, "max_memory": max_memory}
         loops = compiled.explore(model, workers=threads, **limits)
     assert plain.complete == loops.complete
@@ -143,7 +143,10 @@ def test_a_reduction_keeps_what_is_at_rest_and_every_verdict(model: Model, few: 
     asked = replace(
         model, properties=tuple(replace(of, violation_persists=False) for of in of_states)
     )
-    whole, reduced = compiled.explore(asked), compiled.explore(asked, reduce=True, whole=few)
+    whole, reduced = (
+        compiled.explore(asked),
+        compiled.explore(asked, reduce=True, reduction_threshold=few),
+    )
     assert whole.counts.quiescent == reduced.counts.quiescent
     assert reduced.counts.states <= whole.counts.states
     for of in asked.properties:

@@ -1,27 +1,27 @@
-"""Whether a partial order reduction is worth its while, tried on the first states.
+"""Decide from a sample of states whether to use partial-order reduction.
 
-A state that is explored with a reduction takes twice as long.  Where messages meet at the same few
-nodes, as they do where everybody may move, their order matters and next to nothing is left out.
+Reduction doubles the cost of expanding a state. It prunes almost nothing if messages converge on a
+few nodes, where their order matters, as happens when every node may move.
 """
 
 from __future__ import annotations
 
 from contextlib import suppress
 
-from roamcheck.checker.engines.compiled.search import CompiledSearch, Enough
+from roamcheck.checker.engines.compiled.search import CompiledSearch, StopSearch
 
-TRIED = 5_000  # states that are tried, and the rest of the level
-MOST = 0.93  # of the last level that is tried: the share that is explored in full all the same
+SAMPLE_STATES = 5_000  # rounded up to a whole level
+MAX_FULLY_EXPANDED_RATIO = 0.93  # in the last sampled level
 
 
-def pays(search: CompiledSearch) -> bool:
-    """It does, to judge by the first levels of a search with a reduction.
+def is_reduction_worthwhile(search: CompiledSearch) -> bool:
+    """Return whether partial-order reduction prunes enough to justify its cost.
 
-    They are tried as a whole, so that it says the same again when a search is resumed.
+    Samples whole BFS levels, so a resumed search makes the same decision.
     """
-    search.begin()
-    with suppress(Enough):  # something fails
-        search.run(None, TRIED)
-    if search.states < TRIED:
+    search.initialize()
+    with suppress(StopSearch):  # a step raised; the real search will report it
+        search.run(None, SAMPLE_STATES)
+    if search.states < SAMPLE_STATES:
         return True
-    return float(search.full.read(*search.levels[-2:]).mean()) < MOST
+    return float(search.full.read(*search.levels[-2:]).mean()) < MAX_FULLY_EXPANDED_RATIO

@@ -1,9 +1,8 @@
-"""The cycle proviso of the partial order reduction: every cycle of the graph that was explored has
-a state that was explored in full.
+"""The cycle proviso: every cycle of the reduced graph must contain a fully expanded state.
 
-Otherwise a step could be put off for ever.  The search goes on until nothing is left to be done:
-of each component of states none of which was explored in full, one is.  No quiescent state comes of
-it (the stubborn sets keep them all), so the shortest runs to those are known before.
+Otherwise a step could be postponed forever (the ignoring problem). One state of each SCC of reduced
+states is expanded fully and the search continues, until no such SCC remains. This adds no quiescent
+states, since stubborn sets preserve them all, so their shortest paths stay valid.
 """
 
 from __future__ import annotations
@@ -18,22 +17,22 @@ from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.verdict import Progress
 
 
-def run(search: CompiledSearch, observe: Callable[[Progress], None] | None) -> None:
-    """Find all states, or with a reduction as many as the verdicts need; or those that are left.
+def run_to_completion(search: CompiledSearch, observe: Callable[[Progress], None] | None) -> None:
+    """Start or continue a search until it is exhausted and satisfies the cycle proviso.
 
-    Raises Enough when told to stop earlier.
+    Raises StopSearch if it ends early.
     """
     if not search.states:
-        search.begin(observe)
+        search.initialize(observe)
     search.run(observe)
     while search.reduction is not None:
         full = search.full.read(0, len(search.full)).copy()
-        for numbers, _ in search.besides:
-            full[numbers] = 1
-        cyclic = cycle_candidates.cyclic(search, 1 - full)
+        for state_ids, _ in search.reexpanded:
+            full[state_ids] = 1
+        cyclic = cycle_candidates.cyclic_states(search, 1 - full)
         if not len(cyclic.states):
             break
         chosen = cyclic.states[np.unique(cyclic.component, return_index=True)[1]]
         chosen.sort()
-        search.explore_again(chosen, rebuild(search, chosen))
+        search.expand_fully(chosen, rebuild(search, chosen))
         search.run(observe)

@@ -1,65 +1,65 @@
-"""Shortest runs to the breaches that a reduced search has found: a
-reduction keeps them for quiescent states alone.
-"""
+"""Shorten a reduced search's counterexamples: it preserves distances only to quiescent states."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
-from roamcheck.checker.engines.compiled.search import CompiledSearch, Enough
+from roamcheck.checker.engines.compiled.search import CompiledSearch, StopSearch
 from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import PropertyKind
 
-MOST_STATES = 100_000  # that are looked at for it
+MAX_STATES = 100_000  # for the unreduced search
 
 
 def shorten(
-    known: CompiledSearch, found: Mapping[str, Counterexample]
+    reduced: CompiledSearch, counterexamples: Mapping[str, Counterexample]
 ) -> tuple[dict[str, Counterexample], frozenset[str]]:
-    """Shortest runs to the breaches of properties of every state, as far as a search of the first
-    states without a reduction finds them; and which of all runs in `found` may not be the shortest.
+    """Search for shortest invariant counterexamples with a bounded, unreduced BFS.
+
+    Returns those found, and the names of the properties whose counterexample may not be shortest.
     """
-    model = known.model
+    model = reduced.model
     sought = {
-        number: of.name
-        for number, of in enumerate(model.properties)
-        if of.kind is PropertyKind.EVERY_STATE and of.name in found
+        index: prop.name
+        for index, prop in enumerate(model.properties)
+        if prop.kind is PropertyKind.EVERY_STATE and prop.name in counterexamples
     }
-    endless = {name for name, run in found.items() if run.loop is not None}
+    lassos = {name for name, path in counterexamples.items() if path.loop is not None}
     if not sought:
-        return {}, frozenset(endless)
-    wide = known.width > 1
-    search = CompiledSearch(model, MOST_STATES, 0, False, known.workers, wide, known=known)
+        return {}, frozenset(lassos)
+    wide = reduced.width > 1
+    search = CompiledSearch(model, MAX_STATES, 0, False, reduced.workers, wide, previous=reduced)
     search.active[:-1] = 0
     search.active[[*sought]] = 1
-    longest, complete = max(found[name].length for name in sought.values()), False
+    longest, complete = max(counterexamples[name].length for name in sought.values()), False
     try:
-        search.begin()
+        search.initialize()
         while (
-            len(search.found) < len(sought) and (search.max_depth or 0) < longest and not complete
+            len(search.violations) < len(sought)
+            and (search.max_depth or 0) < longest
+            and not complete
         ):
             search.max_depth = len(search.levels)
-            complete = deeper(search)
-    except (Enough, StoreError):  # out of memory: keep the longer counterexamples
+            complete = explore_next_level(search)
+    except (StopSearch, StoreError):  # out of memory: keep the longer counterexamples
         pass
-    shortest = {sought[of]: search.counterexample(of) for of in search.found}
-    # Breaches are asked for where a state is found, so those at the depth that was reached last are
-    # all known only if its states are.
-    told = {
+    shortest = {sought[prop]: search.counterexample(prop) for prop in search.violations}
+    # Invariants are checked on discovery, so only fully discovered levels rule out a shorter path.
+    proved_shortest = {
         name
         for name in sought.values()
-        if name in shortest or found[name].length <= len(search.levels) - 1
+        if name in shortest or counterexamples[name].length <= len(search.levels) - 1
     }
-    return shortest, frozenset(endless | {*sought.values()} - told)
+    return shortest, frozenset(lassos | {*sought.values()} - proved_shortest)
 
 
-def deeper(search: CompiledSearch) -> bool:
-    """One level more; whether there is no other.  Raises Enough when there are too many states."""
+def explore_next_level(search: CompiledSearch) -> bool:
+    """Return whether one more level exhausts the search. Raises StopSearch at MAX_STATES."""
     try:
         search.run(None)
-    except Enough:
-        if search.states < MOST_STATES and search.failed is None:
+    except StopSearch:
+        if search.states < MAX_STATES and search.failed is None:
             return False
         raise
     return True

@@ -1,16 +1,18 @@
-"""What a partial order reduction knows of the steps beforehand: which may get into each other's
-way, and what can bring a disabled one about.
+"""Static dependency relations for stubborn sets: conflicts and necessary enabling sets.
 
-In a state, a set T of steps is *stubborn* here if (1) with an enabled step it holds all that
-conflict with it, (2) with a disabled one it holds all that could enable it, and (3) it holds every
-step that serves some busy slot or could leave it idle.  A run from the state to a quiescent one, or
-a fair one that never ends, must then take a step of T, and the first that it takes could as well
-have come first.  So every quiescent state is reached, by runs of the same length, when the enabled
-steps of T alone are explored.  That no step is put off for ever is seen to afterwards (`proviso`).
+A set T of steps is *stubborn* in a state if it contains:
 
-Each slot sees the same values one after the other, whichever of these runs is taken, and so does
-each predicate that looks at one slot.  A predicate on several slots that can be mended makes the
-steps that touch different ones of them conflict.
+* for each enabled member, every step that conflicts with it;
+* for each disabled member, every step that could enable it;
+* for some busy slot, every step that serves it or could make it idle.
+
+Any path to a quiescent state, and any fair infinite execution, must take a step of T, and the first
+such step commutes to the front. Exploring only T's enabled steps therefore reaches every quiescent
+state at the same depth. `proviso.py` ensures that no step is postponed forever.
+
+Equivalent paths give each slot the same sequence of values, which preserves single-slot invariants.
+If an invariant reads several slots and its violation can be transient, steps that touch different
+ones of those slots are treated as conflicting.
 """
 
 from __future__ import annotations
@@ -33,47 +35,50 @@ from roamcheck.checker.engines.compiled.kernels.expand import (
 from roamcheck.model.interface import Model, Predicate, PropertyKind, Slot, Step, Value, extend
 
 Masks = NDArray[np.uint64]
-Apart = Callable[[Slot, int, int], bool]  # what `Promises.unordered` says of two steps, by number
+Commutes = Callable[[Slot, int, int], bool]  # `ReductionHints.commute`, by step index
 
 
-class Touch(NamedTuple):
-    """How a step may touch slots, at any time."""
+class SlotAccess(NamedTuple):
+    """The slots that a step may access in any state."""
 
     takes: frozenset[Slot]
     writes: frozenset[Slot]
     appends: frozenset[Slot]
-    selects: frozenset[Slot]  # of those that it writes: what it touches depends on it
+    selects: frozenset[Slot]  # the written slots that select its footprint
 
     @property
     def changes(self) -> frozenset[Slot]:
-        """All of them."""
+        """All slots that the step may modify."""
         return self.takes | self.writes | self.appends
 
 
-MOST_VARIANTS = 256
+MAX_VARIANTS = 256
 
 
 class Reduction:
-    """The relations, in general and for each value of the slot that narrows what steps
-    append to, once nothing can change that slot any more.
+    """The dependency relations of a model.
+
+    Variant 0 holds in every state. A hint may bound the steps' appends by the value of one
+    *narrowing* slot. Each such value gets a sharper variant, used once the slot can no longer
+    change.
     """
 
     def __init__(self, model: Model) -> None:
         self.model = model
         steps, slots = range(len(model.steps)), range(len(model.layout.slots))
-        self.touches = [touch(model, step) for step in model.steps]
+        self.accesses = [slot_access(model, step) for step in model.steps]
         narrowing = {slot for slot, _ in model.hints.append_bounds.values()}
         self.slot = narrowing.pop() if len(narrowing) == 1 else -1
         changers = (
-            mask(len(steps), (j for j in steps if self.slot in self.touches[j].changes))
+            mask(len(steps), (j for j in steps if self.slot in self.accesses[j].changes))
             if self.slot >= 0
             else mask(len(steps), ())
         )
-        self.apart: Apart = cache(  # it is asked for each value of the narrowing slot
+        self.commutes: Commutes = cache(  # reused for every variant
             lambda slot, i, j: model.hints.commute(slot, model.steps[i], model.steps[j])
         )
-        conflicts, enablers = relations(model, self.touches, self.apart)
-        self.numbers = np.full(64, -1, np.int32)  # by value: the number of its relations
+        conflicts, enablers = relations(model, self.accesses, self.commutes)
+        self.variant_by_value = np.full(64, -1, np.int32)
         self.arrays = StubbornArrays(
             conflicts[None],
             enablers[None],
@@ -81,7 +86,11 @@ class Reduction:
                 [
                     mask(
                         len(steps),
-                        (j for j in steps if settles(model, model.steps[j], self.touches[j], slot)),
+                        (
+                            j
+                            for j in steps
+                            if may_drain(model, model.steps[j], self.accesses[j], slot)
+                        ),
                     )
                     for slot in slots
                 ]
@@ -96,53 +105,53 @@ class Reduction:
             np.array([step.kind.is_node_step for step in model.steps], np.uint8),
             self.slot,
             changers,
-            self.numbers,
+            self.variant_by_value,
         )
 
-    def learn(self, number: int, value: Value) -> None:
-        """Work the relations out for a value of the narrowing slot, which bears this
-        number; beyond a few, the general ones serve.
-        """
-        if number >= len(self.numbers):
-            self.numbers = np.concatenate([self.numbers, np.full(number + 1, -1, np.int32)])
-        known = len(self.arrays.conflicts)
-        self.numbers[number] = known if known < MOST_VARIANTS else 0
-        self.arrays = self.arrays._replace(variant_by_value=self.numbers)
-        if known < MOST_VARIANTS:
-            narrow, promised = [*self.touches], self.model.hints.append_bounds
+    def add_variant(self, value_id: int, value: Value) -> None:
+        """Compute the relations for a value of the narrowing slot, up to MAX_VARIANTS of them."""
+        if value_id >= len(self.variant_by_value):
+            self.variant_by_value = np.concatenate(
+                [self.variant_by_value, np.full(value_id + 1, -1, np.int32)]
+            )
+        count = len(self.arrays.conflicts)
+        self.variant_by_value[value_id] = count if count < MAX_VARIANTS else 0
+        self.arrays = self.arrays._replace(variant_by_value=self.variant_by_value)
+        if count < MAX_VARIANTS:
+            narrow, bounds = [*self.accesses], self.model.hints.append_bounds
             for i, step in enumerate(self.model.steps):
-                if (step.action, step.arguments) in promised:
-                    sends = promised[step.action, step.arguments][1](value)
+                if (step.action, step.arguments) in bounds:
+                    sends = bounds[step.action, step.arguments][1](value)
                     narrow[i] = narrow[i]._replace(appends=narrow[i].appends & sends)
-            conflicts, enablers = relations(self.model, narrow, self.apart)
+            conflicts, enablers = relations(self.model, narrow, self.commutes)
             self.arrays = self.arrays._replace(
                 conflicts=np.concatenate([self.arrays.conflicts, conflicts[None]]),
                 enablers=np.concatenate([self.arrays.enablers, enablers[None]]),
             )
 
 
-def relations(model: Model, touches: list[Touch], apart: Apart) -> tuple[Masks, Masks]:
-    """Which steps conflict, and which may enable which."""
+def relations(model: Model, accesses: list[SlotAccess], commutes: Commutes) -> tuple[Masks, Masks]:
+    """Return each step's conflicts, and its enabling set for each reason to be disabled."""
     steps, changed, predicates = (
         range(len(model.steps)),
-        [touched.changes for touched in touches],
-        visible(model),
+        [access.changes for access in accesses],
+        visible_predicates(model),
     )
-    told = [
+    visible_slots = [
         {
-            k: through
+            k: observed
             for k, predicate in enumerate(predicates)
-            if (through := seen(predicate, touched))
+            if (observed := observed_slots(predicate, access))
         }
-        for touched in touches
+        for access in accesses
     ]
     conflicts: list[list[int]] = [[] for _ in steps]
     for i in steps:
         for j in range(i):
             shared = changed[i] & changed[j]
-            if order_is_told(told[i], told[j], shared) or not all(
-                at_either_end(model, touches[i], touches[j], slot)
-                or (apart(slot, i, j) and apart(slot, j, i))
+            if is_order_visible(visible_slots[i], visible_slots[j], shared) or not all(
+                use_opposite_ends(model, accesses[i], accesses[j], slot)
+                or (commutes(slot, i, j) and commutes(slot, j, i))
                 for slot in shared
             ):
                 conflicts[i].append(j)
@@ -154,81 +163,82 @@ def relations(model: Model, touches: list[Touch], apart: Apart) -> tuple[Masks, 
 
     def enablers(i: int, slots: Iterable[Slot]) -> Masks:
         """The steps that may enable step i by changing one of these slots."""
-        others = (j for slot in slots for j in changers.get(slot, ()) if not apart(slot, i, j))
+        others = (j for slot in slots for j in changers.get(slot, ()) if not commutes(slot, i, j))
         return mask(len(steps), {*others} - {i})
 
-    bring_about = np.zeros((len(steps), REASON_COUNT, words(len(steps))), np.uint64)
+    enabling_sets = np.zeros((len(steps), REASON_COUNT, mask_words(len(steps))), np.uint64)
     for i in steps:
-        step, touched = model.steps[i], touches[i]
-        bring_about[i, NO_FOOTPRINT] = enablers(i, touched.selects)
-        bring_about[i, GUARD_FALSE] = enablers(i, () if step.cost is None else step.cost[:1])
-        fed = mask(len(steps), (j for slot in touched.takes for j in changers.get(slot, ())))
-        bring_about[i, OTHER_REASON] = enablers(i, touched.writes) | fed
-        bring_about[i, CHANNEL_EMPTY] = fed
-    return np.array([mask(len(steps), others) for others in conflicts]), bring_about
+        step, access = model.steps[i], accesses[i]
+        enabling_sets[i, NO_FOOTPRINT] = enablers(i, access.selects)
+        enabling_sets[i, GUARD_FALSE] = enablers(i, () if step.cost is None else step.cost[:1])
+        senders = mask(len(steps), (j for slot in access.takes for j in changers.get(slot, ())))
+        enabling_sets[i, OTHER_REASON] = enablers(i, access.writes) | senders
+        enabling_sets[i, CHANNEL_EMPTY] = senders
+    return np.array([mask(len(steps), others) for others in conflicts]), enabling_sets
 
 
-def words(steps: int) -> int:
-    """How many 64-bit words a mask has."""
+def mask_words(steps: int) -> int:
+    """Return the number of 64-bit words in a mask of `steps` bits."""
     return -(-steps // 64)
 
 
 def mask(steps: int, members: Iterable[int]) -> Masks:
-    """A set of steps as bits."""
+    """Return a set of step indices as a bit mask."""
     bits = 0
     for member in members:
         bits |= 1 << member
-    return np.array([bits >> 64 * w & (1 << 64) - 1 for w in range(words(steps))], np.uint64)
+    return np.array([bits >> 64 * w & (1 << 64) - 1 for w in range(mask_words(steps))], np.uint64)
 
 
-def touch(model: Model, step: Step) -> Touch:
-    """What a step may ever touch."""
+def slot_access(model: Model, step: Step) -> SlotAccess:
     takes = frozenset(() if step.footprint.takes is None else (step.footprint.takes,))
     writes = {*step.footprint.reads, *(() if step.cost is None else (step.cost[0],))}
     selects = model.hints.dynamic_footprints.get((step.action, step.arguments), ())[:1]
-    return Touch(takes, frozenset(writes), frozenset(step.footprint.appends), frozenset(selects))
+    return SlotAccess(
+        takes, frozenset(writes), frozenset(step.footprint.appends), frozenset(selects)
+    )
 
 
-def order_is_told(
-    one: dict[int, frozenset[Slot]], other: dict[int, frozenset[Slot]], shared: frozenset[Slot]
+def is_order_visible(
+    first: dict[int, frozenset[Slot]], second: dict[int, frozenset[Slot]], shared: frozenset[Slot]
 ) -> bool:
-    """A predicate may tell in which order two steps came that share some slots: by
-    predicate, the slots through which they may change its answer.
+    """Return whether an invariant could observe the order of two steps.
+
+    `first` and `second` map each predicate to the slots through which that step may affect it. Both
+    steps modify the slots in `shared`.
     """
-    through = [one[k] | other[k] for k in one.keys() & other.keys()]
-    return any(len(slots) > 1 or slots <= shared for slots in through)
+    observed = [first[k] | second[k] for k in first.keys() & second.keys()]
+    return any(len(slots) > 1 or slots <= shared for slots in observed)
 
 
-def at_either_end(model: Model, one: Touch, other: Touch, slot: Slot) -> bool:
-    """Of a sequence, one step takes the first word, and the other adds behind the last."""
+def use_opposite_ends(model: Model, first: SlotAccess, second: SlotAccess, slot: Slot) -> bool:
+    """Return whether one step only receives from a FIFO channel and the other appends to it."""
     return (
-        slot not in one.writes | other.writes
-        and (slot in one.takes) != (slot in other.takes)
+        slot not in first.writes | second.writes
+        and (slot in first.takes) != (slot in second.takes)
         and model.layout.slots[slot].append is extend
     )
 
 
-def visible(model: Model) -> list[Predicate]:
-    """What can be breached and mended again, and depends on more
-    than the words that are somewhere.
-    """
-    asked = [
+def visible_predicates(model: Model) -> list[Predicate]:
+    """Return the invariant predicates that can fail transiently and are not per message."""
+    predicates = [
         predicate
-        for of in model.properties
-        if of.kind is PropertyKind.EVERY_STATE and not of.violation_persists
-        for predicate in of.predicates
+        for prop in model.properties
+        if prop.kind is PropertyKind.EVERY_STATE and not prop.violation_persists
+        for predicate in prop.predicates
     ]
-    return [predicate for predicate in asked if not predicate.per_message]
+    return [predicate for predicate in predicates if not predicate.per_message]
 
 
-def seen(predicate: Predicate, touched: Touch) -> frozenset[Slot]:
-    """The slots through which the step may change the predicate's answer."""
+def observed_slots(predicate: Predicate, access: SlotAccess) -> frozenset[Slot]:
+    """Return the slots through which a step may change the predicate's result."""
     return (
-        touched.takes | touched.writes | (touched.appends.difference(predicate.ignores_appends))
+        access.takes | access.writes | (access.appends.difference(predicate.ignores_appends))
     ).intersection(predicate.reads)
 
 
-def settles(model: Model, step: Step, touched: Touch, slot: Slot) -> bool:
-    """The step serves the slot or may leave it idle: adding words to a channel does not."""
-    adds = slot in touched.appends and model.layout.slots[slot].append is not extend
-    return step.serves == slot or slot in touched.takes | touched.writes or adds
+def may_drain(model: Model, step: Step, access: SlotAccess, slot: Slot) -> bool:
+    """Return whether the step serves the slot or may make it idle. A FIFO append cannot."""
+    adds = slot in access.appends and model.layout.slots[slot].append is not extend
+    return step.serves == slot or slot in access.takes | access.writes or adds

@@ -13,9 +13,9 @@ from hypothesis import strategies as st
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import cycle_candidates, scc
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.engines.compiled.reduction.proviso import run
-from roamcheck.checker.engines.compiled.search import CompiledSearch, Enough
-from roamcheck.checker.engines.compiled.termination import number_distinct
+from roamcheck.checker.engines.compiled.reduction.proviso import run_to_completion
+from roamcheck.checker.engines.compiled.search import CompiledSearch, StopSearch
+from roamcheck.checker.engines.compiled.termination import dense_ranks
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration
 from roamcheck.model.interface import (
@@ -39,16 +39,16 @@ ENDLESS = replace(never("endless", 0, lambda value: False, PropertyKind.RUN), pr
 def explored(model: Model, reduce: bool = False, workers: int = 1) -> CompiledSearch:
     """A search at its end, or where it was stopped."""
     search = CompiledSearch(model, None, None, False, workers, reduce=reduce)
-    with suppress(Enough):
-        run(search, None)
+    with suppress(StopSearch):
+        run_to_completion(search, None)
     return search
 
 
 def same_cycles(search: CompiledSearch, alive: np.ndarray) -> None:
     """Both ways lead to the same states and components."""
-    assert cycle_candidates.returning(search) is not None
+    assert cycle_candidates.candidate_edges(search) is not None
     known, found = (
-        cycle_candidates.cyclic(search, alive.copy()),
+        cycle_candidates.cyclic_states(search, alive.copy()),
         scc.on_cycles(search.graph(), alive.copy()),
     )
     assert known.states.tolist() == found.states.tolist()
@@ -76,7 +76,7 @@ def test_random_models(model: Model, reduce: bool, chance: object) -> None:
 @pytest.mark.parametrize("workers", [1, 2])
 def test_hardly_an_edge_of_a_real_network_has_to_be_looked_at(workers: int) -> None:
     search = explored(ideal_config(load_scenario("peers-b")).model(), workers=workers)
-    known = cycle_candidates.returning(search)
+    known = cycle_candidates.candidate_edges(search)
     assert known is not None
     assert 0 < 20 * len(known.source) < len(search.edges)
     same_cycles(search, np.ones(len(search.degree), np.uint8))
@@ -86,8 +86,8 @@ def test_where_no_slot_comes_back_no_edge_has_to_be_looked_at(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     search = explored(ideal_config(load_scenario("hot-and-cold")).model())
-    monkeypatch.setattr(cycle_candidates, "pick", None)
-    known = cycle_candidates.returning(search)
+    monkeypatch.setattr(cycle_candidates, "select_edges", None)
+    known = cycle_candidates.candidate_edges(search)
     assert known is not None
     assert not len(known.source)
     assert len(search.edges)
@@ -122,7 +122,7 @@ def test_what_a_step_takes_and_puts_back_comes_round(written: bool) -> None:
     assert told(compiled.explore(model)) == told(reference.explore(model))
     search = explored(model)
     same_cycles(search, np.ones(3, np.uint8))
-    assert cycle_candidates.cyclic(search, np.ones(3, np.uint8)).states.tolist() == [0, 1, 2]
+    assert cycle_candidates.cyclic_states(search, np.ones(3, np.uint8)).states.tolist() == [0, 1, 2]
 
 
 def told(found: Exploration) -> tuple[object, ...]:
@@ -137,7 +137,7 @@ def test_too_many_edges_are_trimmed_instead(name: str, monkeypatch: pytest.Monke
         else ping_pong(ENDLESS, whistle=name == "whistle")
     )
     expected = told(compiled.explore(model))
-    monkeypatch.setattr(cycle_candidates, "MOST", 0)
+    monkeypatch.setattr(cycle_candidates, "MAX_EDGES", 0)
     assert told(compiled.explore(model)) == expected
 
 
@@ -185,6 +185,6 @@ def test_reactions_whose_numbers_are_too_large_to_be_kept() -> None:
 def test_distinct_values_are_numbered_in_their_order(values: list[int]) -> None:
     """By a table where they are small, or by sorting."""
     order = sorted({*values})
-    assert number_distinct(np.array(values, np.int64)).tolist() == [
+    assert dense_ranks(np.array(values, np.int64)).tolist() == [
         order.index(value) for value in values
     ]

@@ -17,9 +17,9 @@ from hypothesis import strategies as st
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled import memory, search, workers
-from roamcheck.checker.engines.compiled.commit import settle
+from roamcheck.checker.engines.compiled.commit import build_new_states
 from roamcheck.checker.engines.compiled.kernels import visited
-from roamcheck.checker.engines.compiled.reduction.proviso import run
+from roamcheck.checker.engines.compiled.reduction.proviso import run_to_completion
 from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration, Violated
@@ -116,8 +116,8 @@ def test_a_scenario_that_fills_several_batches() -> None:
     model = ideal_config(load_scenario("hunt-child-above-parent")).model()
     defined = told(reference.explore(model))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(memory, "BATCH", 1 << 7)
-        patch.setattr(workers, "FEW", 1 << 5)
+        patch.setattr(memory, "BATCH_ROWS", 1 << 7)
+        patch.setattr(workers, "MIN_PARALLEL_ROWS", 1 << 5)
         for threads in (1, 2, 3):
             assert told(compiled.explore(model, workers=threads)) == defined
 
@@ -127,7 +127,7 @@ def test_a_scenario_that_fills_several_batches() -> None:
     random_models.models(),
     st.integers(2, 3),
     st.integers(1, 4),
-    st.sampled_from([1, workers.FEW]),
+    st.sampled_from([1, workers.MIN_PARALLEL_ROWS]),
     st.booleans(),
     st.none() | st.integers(1, 40),
     st.none() | st.integers(0, 6),
@@ -143,8 +143,8 @@ def test_batches_that_overlap(
     max_depth: int | None,
 ) -> None:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(memory, "BATCH", batch)
-        patch.setattr(workers, "FEW", few)
+        patch.setattr(memory, "BATCH_ROWS", batch)
+        patch.setattr(workers, "MIN_PARALLEL_ROWS", few)
         agree(model, workers=threads, first=first, max_states=max_states, max_depth=max_depth)
 
 
@@ -181,7 +181,7 @@ def test_there_is_room_for_all_edges_that_are_written(
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(visited, "write_edges", write_within)
-        patch.setattr(memory, "BATCH", 2)
+        patch.setattr(memory, "BATCH_ROWS", 2)
         agree(model, workers=threads, first=first, max_states=max_states)
 
 
@@ -200,20 +200,20 @@ def test_an_interrupt_leaves_the_beginning_of_the_whole(
 
     def settle_slowly(*given: Any) -> Any:
         time.sleep(0.002)
-        return settle(*given)
+        return build_new_states(*given)
 
     model = ideal_config(load_scenario("peers-b")).model()
     whole, part = (
         CompiledSearch(model, None, None, False),
         CompiledSearch(model, None, None, False, threads),
     )
-    run(whole, None)
-    monkeypatch.setattr(search, "settle", settle_slowly)
-    monkeypatch.setattr(memory, "BATCH", 1 << 6)
-    part.memory = memory.Memory(None, threads)
+    run_to_completion(whole, None)
+    monkeypatch.setattr(search, "build_new_states", settle_slowly)
+    monkeypatch.setattr(memory, "BATCH_ROWS", 1 << 6)
+    part.memory = memory.MemoryManager(None, threads)
     monkeypatch.setattr(search, "check_interrupt", heed_once)
     with pytest.raises(KeyboardInterrupt):
-        run(part, None)
+        run_to_completion(part, None)
     states, explored, edges = part.states, len(part.degree), len(part.edges)
     if part.threads.pool is not None:
         part.threads.pool.shutdown()
@@ -226,7 +226,7 @@ def test_an_interrupt_leaves_the_beginning_of_the_whole(
     assert explored <= states
     assert edges == whole.degree.read(0, explored).sum()
     assert part.fired.sum() >= edges
-    assert not part.waiting
+    assert not part.pending
 
 
 @examples(80)

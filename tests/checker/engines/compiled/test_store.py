@@ -23,9 +23,9 @@ from roamcheck.checker.engines import auto, dispatch, reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled import memory, state_graph, store
 from roamcheck.checker.engines.compiled.checkpoint import Checkpoint
-from roamcheck.checker.engines.compiled.estimate import expected
+from roamcheck.checker.engines.compiled.estimate import estimate_total_states
 from roamcheck.checker.engines.compiled.manifest import CheckpointError
-from roamcheck.checker.engines.compiled.memory import Memory, TooLittleMemory
+from roamcheck.checker.engines.compiled.memory import MemoryLimitTooLow, MemoryManager
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration, Unknown, Violated
 from roamcheck.model.interface import (
@@ -64,7 +64,7 @@ def told(found: Exploration) -> tuple[Any, ...]:
 @pytest.fixture
 def no_room(monkeypatch: pytest.MonkeyPatch) -> None:
     """Everything that can be moved to files is."""
-    monkeypatch.setattr(Memory, "room", property(lambda _: 0))
+    monkeypatch.setattr(MemoryManager, "room", property(lambda _: 0))
 
 
 @pytest.mark.usefixtures("no_room")
@@ -87,7 +87,7 @@ def test_random_models_in_files(model: Model, reduce: bool) -> None:
 
 def test_too_little_memory_says_how_much_would_do() -> None:
     with pytest.raises(
-        TooLittleMemory,
+        MemoryLimitTooLow,
         match=r"1 MiB is less than the search needs to start: give at least \d+ MiB",
     ):
         compiled.explore(PEERS, max_memory=1 << 20)
@@ -109,9 +109,9 @@ def test_where_steps_lead_goes_to_a_file_when_it_is_much(
         write(file, at, values)
 
     monkeypatch.setattr(store, "write", write_or_fail)
-    monkeypatch.setattr(memory, "MANY_EDGES", 0)
-    monkeypatch.setattr(memory, "BATCH", 1 << 8)
-    monkeypatch.setattr(state_graph, "MANY", 1 << 10)
+    monkeypatch.setattr(memory, "MAX_RESIDENT_EDGE_BYTES", 0)
+    monkeypatch.setattr(memory, "BATCH_ROWS", 1 << 8)
+    monkeypatch.setattr(state_graph, "EDGE_BLOCK_SIZE", 1 << 10)
     assert told(compiled.explore(PEERS, workers=workers)) == want
     assert len(written) == full if full is not None else len(written) > 6
 
@@ -343,9 +343,9 @@ def test_a_guess_at_the_number_of_states_comes_near_once_levels_shrink() -> None
         9,
         2,
     ]
-    assert expected(sizes[:6]) is None
-    assert expected([2**k for k in range(12)]) is None
-    guess = expected(sizes[:14])
+    assert estimate_total_states(sizes[:6]) is None
+    assert estimate_total_states([2**k for k in range(12)]) is None
+    guess = estimate_total_states(sizes[:14])
     assert guess is not None
     assert 0.8 < guess / sum(sizes) < 1.25
 

@@ -12,9 +12,13 @@ import numpy as np
 import pytest
 
 from roamcheck.checker.engines.compiled.kernels import visited
-from roamcheck.checker.engines.compiled.reconstruct import loaded
+from roamcheck.checker.engines.compiled.reconstruct import with_each_shard_loaded
 from roamcheck.checker.engines.compiled.search import Candidates
-from roamcheck.checker.engines.compiled.store import FIRST, FULLEST, where
+from roamcheck.checker.engines.compiled.store import (
+    INITIAL_SHARD_CAPACITY,
+    MAX_LOAD_FACTOR,
+    shard_addresses,
+)
 from roamcheck.checker.engines.compiled.visited import VisitedSet
 
 LOW = np.uint64(0xFFFFFFFF)
@@ -29,7 +33,7 @@ def each(task: Any, arguments: Any) -> list[Any]:
 def batches(seed: int, width: int, clustered: bool) -> list[tuple[Any, Any]]:
     """Fingerprints that recur, and how many of them belong to each row."""
     draw = np.random.default_rng(seed)
-    words = draw.integers(0, 1 << 64, (4 * FIRST, width), np.uint64)
+    words = draw.integers(0, 1 << 64, (4 * INITIAL_SHARD_CAPACITY, width), np.uint64)
     # all that is looked up begins in the last buckets, and goes on in the first ones; or the first
     # words are alike
     if clustered:
@@ -62,7 +66,7 @@ def test_new_states_are_numbered_in_order(
         c.size[:] = size
         many = size.astype(np.int64)
         c.start[places] = np.cumsum(many[places]) - many[places]
-        c.prints[np.repeat(c.start - np.cumsum(many) + many, many) + np.arange(n)] = prints
+        c.fingerprints[np.repeat(c.start - np.cumsum(many) + many, many) + np.arange(n)] = prints
         base, expected = len(known), []
         for key in map(bytes, prints):
             expected.append(known.setdefault(key, len(known)))
@@ -85,7 +89,7 @@ def test_new_states_are_numbered_in_order(
                 0,
                 rows,
                 base,
-                c.numbers,
+                c.id_translation,
                 degree,
                 out,
                 by,
@@ -96,33 +100,33 @@ def test_new_states_are_numbered_in_order(
         at = np.concatenate([np.arange(c.start[r], c.start[r] + size[r]) for r in range(rows)])
         assert by.tolist() == np.minimum(reaction[at], visited.UNKNOWN_REACTION).tolist()
         fresh = len(known) - base
-        assert [bytes(c.prints[j]) for j in c.new[:fresh]] == list(known)[base:]
+        assert [bytes(c.fingerprints[j]) for j in c.new[:fresh]] == list(known)[base:]
         assert (c.start[c.origin[:fresh]] <= c.new[:fresh]).all()
         assert (c.new[:fresh] < c.start[c.origin[:fresh]] + c.size[c.origin[:fresh]]).all()
         for p in away:
-            if not found.parts[p].away:
-                found.parts[p].put_away()
+            if not found.shards[p].is_spilled:
+                found.shards[p].put_away()
     prints, numbers = (
         np.frombuffer(b"".join(known), np.uint64).reshape(-1, width),
         np.full(len(known), visited.UNKNOWN),
     )
-    for parts in loaded(found.parts):
-        visited.find(where(parts), prints, 0, len(prints), numbers)
+    for parts in with_each_shard_loaded(found.shards):
+        visited.find(shard_addresses(parts), prints, 0, len(prints), numbers)
     assert numbers.tolist() == list(range(len(known)))
 
 
 def test_a_part_that_grows_while_another_is_fetched_keeps_its_numbers() -> None:
-    limit = int(FULLEST * FIRST)
+    limit = int(MAX_LOAD_FACTOR * INITIAL_SHARD_CAPACITY)
     # so that part 0, which is away, has to grow, and part 1 is found nearly full then
     first, second = limit + 1, limit - 1
     prints = np.random.default_rng(3).integers(0, 1 << 59, (first + second, 1), np.uint64)
     prints[first:] |= np.uint64(1) << visited.SHARD_SHIFT
     found, n = VisitedSet(1, None, each), len(prints)
-    found.parts[0].put_away()
+    found.shards[0].spill()
     c = Candidates(n, n, 1)
-    c.prints[:], c.start[:], c.size[:] = prints, np.arange(n), 1
+    c.fingerprints[:], c.start[:], c.size[:] = prints, np.arange(n), 1
     assert found.insert(c, n, [(0, n)], 0) == n
     numbers = np.full(n, visited.UNKNOWN)
-    for parts in loaded(found.parts):
-        visited.find(where(parts), prints, 0, n, numbers)
+    for parts in with_each_shard_loaded(found.shards):
+        visited.find(shard_addresses(parts), prints, 0, n, numbers)
     assert numbers.tolist() == list(range(n))

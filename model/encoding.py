@@ -19,6 +19,7 @@ from typing import Any, get_args, get_origin, get_type_hints
 
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.spec.filters import NAME, NAME_RULE, show
+from roamcheck.spec.identity import SERIALIZATION_TAGS
 from roamcheck.spec.messages import INFINITE, KINDS, Message
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker
@@ -137,7 +138,7 @@ def _tagged(value: Any) -> Any:
     names = _field_names(kind)
     if names is not None:
         return [
-            type(value).__qualname__,
+            SERIALIZATION_TAGS.get(kind, kind.__qualname__),
             *(_tagged(getattr(value, name)) for name in names if not is_omitted(value, name)),
         ]
     if isinstance(value, tuple):

@@ -88,6 +88,19 @@ def node_identity(node: Any) -> str:
     return _instance_encoder(kind)(node) if kind.__eq__ is object.__eq__ else identity(node)
 
 
+SERIALIZATION_TAGS: dict[object, str] = {}  # by class; subclasses do not inherit a tag
+
+
+def serialized_as(tag: str) -> Callable[[T], T]:
+    """Fix the name under which a class enters stored digests, so that it can be renamed."""
+
+    def register(cls: T) -> T:
+        SERIALIZATION_TAGS[cls] = tag
+        return cls
+
+    return register
+
+
 def canonical(value: Any) -> bytes:
     """Return the encoding that is the same in every process, for digests and fingerprints."""
     return SERIAL.sub("", identity(value)).encode("ascii", "backslashreplace")
@@ -198,7 +211,10 @@ def _reference(value: Any) -> str:
         name, origin = f"{type(value).__qualname__} object", ""
         if isinstance(value, type | FunctionType):
             line = value.__code__.co_firstlineno if isinstance(value, FunctionType) else ""
-            name, origin = value.__qualname__, f"{value.__module__}{line}"
+            name, origin = (
+                SERIALIZATION_TAGS.get(value, value.__qualname__),
+                f"{value.__module__}{line}",
+            )
         elif isinstance(value, ModuleType):
             name = value.__name__
         # The origin comes first so that namesakes sort in the same order in every process.

@@ -49,7 +49,7 @@ from types import AsyncGeneratorType, CoroutineType, GeneratorType, MemberDescri
 from typing import Any, Final, TypeAlias, TypeVar
 
 from .errors import HandlerError, ModelError, RoamcheckError
-from .identity import SET, attributes, encoders, identity, is_copy, node_identity
+from .identity import SET, attributes, encoders, identity, is_copy, node_identity, serialized_as
 from .mutation import MutationGuard, nested_code
 from .sends import FIFO, SendOrder
 from .sends import Close as Close
@@ -115,6 +115,7 @@ class HandlerCall:
         return f"{self.name}.{self.event}({', '.join(map(repr, self.arguments))})"
 
 
+@serialized_as("Place")
 @dataclass(frozen=True, slots=True, eq=False)
 class Place:
     """A node with its current neighbours and crash status. Drivers call it through `react`."""

@@ -7,8 +7,10 @@ from typing import Any
 
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import ALL
+from roamcheck.spec.identity import serialized_as
 
 
+@serialized_as("Left")
 @dataclass(frozen=True, slots=True)
 class Left:
     """The indices of the moves that have not happened yet, and the remaining fault budgets."""

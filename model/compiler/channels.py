@@ -9,7 +9,16 @@ from enum import Enum
 from typing import Any
 
 from roamcheck.model.interface import Value
-from roamcheck.spec.identity import SCALARS, SET, canonical, distinct, identity, index_of, memoize
+from roamcheck.spec.identity import (
+    SCALARS,
+    SERIALIZATION_TAGS,
+    SET,
+    canonical,
+    distinct,
+    identity,
+    index_of,
+    memoize,
+)
 
 ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+(?=>)")
 
@@ -45,7 +54,7 @@ def append_distinct(append: Callable[..., Value], value: Value, items: tuple[Any
 
 @memoize
 def sort_key(value: Any) -> tuple[str, str]:
-    """Order messages by `digest_text`, since stored traces refer to that order, and then exactly."""
+    """Order messages by `digest_text`, since stored traces refer to that order, then exactly."""
     return digest_text(value), identity(value)
 
 
@@ -61,7 +70,7 @@ def digest_text(value: Any, format_part: Callable[[Any], str] | None = None) -> 
         return f"({', '.join(map(text, value))})"
     if is_dataclass(type(value)):
         inside = ", ".join(text(getattr(value, field.name, None)) for field in fields(value))
-        return f"{type(value).__name__}({inside})"
+        return f"{SERIALIZATION_TAGS.get(type(value), type(value).__name__)}({inside})"
     if isinstance(value, Enum):
         return str(value)
     is_stable = type(value) in SCALARS or not (

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 
 from roamcheck.model.interface import Disabled
 from roamcheck.model.scenario import Scenario
+from roamcheck.spec.identity import serialized_as
 from roamcheck.spec.messages import SubscriberId
 
 FREE_BUDGETS = (
@@ -24,6 +25,7 @@ HEARTBEAT_BUDGETS = ("heartbeats-lost", "heartbeats-late")
 PERIODS = "periods"
 
 
+@serialized_as("Budget")
 @dataclass(frozen=True, slots=True)
 class Budget:
     """The listed moves that have fired, and the remaining budgets for free moves."""

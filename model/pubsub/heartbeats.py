@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 
 from roamcheck.model.scenario import Scenario
 from roamcheck.spec.heartbeats import Heartbeat, Member
+from roamcheck.spec.identity import serialized_as
 from roamcheck.spec.messages import BrokerId
 
 from .overlay import Link, Overlay, initial_overlay, link
@@ -17,6 +18,7 @@ from .overlay import Link, Overlay, initial_overlay, link
 RadioChannel = tuple[BrokerId, BrokerId]  # sender, receiver
 
 
+@serialized_as("Heartbeats")
 @dataclass(frozen=True, slots=True)
 class Heartbeats(Overlay):
     """An overlay that the brokers maintain by heartbeats.

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 
 from roamcheck.model.scenario import Scenario
+from roamcheck.spec.identity import serialized_as
 from roamcheck.spec.messages import BrokerId
 
 Link = tuple[BrokerId, BrokerId]  # in name order
@@ -18,6 +19,7 @@ def link(u: BrokerId, v: BrokerId) -> Link:
     return (u, v) if u < v else (v, u)
 
 
+@serialized_as("Overlay")
 @dataclass(frozen=True, slots=True)
 class Overlay:
     """A forest of brokers.

@@ -25,7 +25,7 @@ from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker
 
 from .interface import State, Value
-from .pubsub.budget import Budget
+from .pubsub.budget import ScenarioBudget
 from .scenario import JSON
 
 DIGEST = re.compile(r"[0-9a-f]{32}")  # what `digest` returns
@@ -37,7 +37,7 @@ MAPS = {
     (ArrowBroker, "directions"),
     (ArrowBroker, "greeted"),
     (Overlay, "parents"),
-    (Budget, "left"),
+    (ScenarioBudget, "left"),
 }  # these fields hold sorted (name, value) pairs
 _HOPS = re.compile(r"∞(\+[1-9][0-9]{0,17})?")
 

@@ -117,7 +117,7 @@ class HandlerCall:
 
 @serialized_as("Place")
 @dataclass(frozen=True, slots=True, eq=False)
-class Place:
+class NodeState:
     """A node with its current neighbours and crash status. Drivers call it through `react`."""
 
     node: Any
@@ -125,7 +125,7 @@ class Place:
     up: bool = True
 
     def __eq__(self, other: object) -> bool:
-        return type(other) is Place and identity(self) == identity(other)
+        return type(other) is NodeState and identity(self) == identity(other)
 
     def __hash__(self) -> int:
         return hash(identity(self))
@@ -134,10 +134,10 @@ class Place:
         """Return whether the node considers its link to `other` up."""
         return other in self.links
 
-    def with_link(self, other: str) -> Place:
+    def with_link(self, other: str) -> NodeState:
         return replace(self, links=self.links | {other})
 
-    def without_link(self, other: str) -> Place:
+    def without_link(self, other: str) -> NodeState:
         return replace(self, links=self.links - {other})
 
     def react(
@@ -147,7 +147,7 @@ class Place:
         *arguments: Any,
         known: Collection[str] | None = None,
         order: SendOrder = FIFO,
-    ) -> tuple[tuple[Place, Any], ...]:
+    ) -> tuple[tuple[NodeState, Any], ...]:
         """Call the handler for `event` and return each outcome as (next state, sends).
 
         An empty result means LATER. `me` is the node's name, and `known` lists its potential
@@ -160,7 +160,7 @@ class Place:
                 kind = type(self.node).__name__
                 raise ModelError(f"{where}: {kind} has no method `{event}`; write one")
             return ((self, ()),)
-        outcomes: list[tuple[Place, tuple[Any, ...]]] = []
+        outcomes: list[tuple[NodeState, tuple[Any, ...]]] = []
         if known is not None and method_of(self.node, "returned") is not None:
             order = SendOrder(order.is_fifo, {*order.observed, *({*known} - self.links)})
         for node, sends in handler_outcomes(where, self.node, order):
@@ -170,7 +170,9 @@ class Place:
                     f"{where} answers {node!r}, which is no {kind}; answer a node, or (node, sends)"
                 )
             require_hashable(node, where)
-            branches: list[tuple[Place, tuple[Any, ...]]] = [(Place(node, self.links, self.up), ())]
+            branches: list[tuple[NodeState, tuple[Any, ...]]] = [
+                (NodeState(node, self.links, self.up), ())
+            ]
             for send in sends:
                 require_hashable(send, where)
                 if isinstance(send, REQUESTS):
@@ -198,11 +200,14 @@ class Place:
         return tuple(outcomes)
 
 
-def encode_node_state(state: Place) -> str:
+Place = NodeState  # its name in release 0.1
+
+
+def encode_node_state(state: NodeState) -> str:
     return f"Place({node_identity(state.node)},{identity(state.links)},{state.up})"
 
 
-encoders[Place] = encode_node_state
+encoders[NodeState] = encode_node_state
 
 
 def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> list[Outcome]:
@@ -228,7 +233,7 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
     return outcomes
 
 
-def call_timers(state: Place) -> Any:
+def call_timers(state: NodeState) -> Any:
     """Return the node's timers, in an order that is the same in every process."""
 
     def key(timers: Any) -> frozenset[str]:

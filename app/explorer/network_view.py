@@ -13,7 +13,7 @@ from roamcheck.checker.traces import fates
 from roamcheck.checker.traces.changes import diff_values, display_value
 from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.model.interface import PropertyKind, State
-from roamcheck.spec.node import Place, method_of
+from roamcheck.spec.node import NodeState, method_of
 
 from .view import (
     Arrow,
@@ -173,7 +173,7 @@ def net(slots: Sequence[str], state: State) -> Topology:
     places = {
         name: value
         for name, value in zip(slots, state, strict=True)
-        if isinstance(value, Place) and not is_witness(value.node)
+        if isinstance(value, NodeState) and not is_witness(value.node)
     }
     links = {
         (u, v) if u < v else (v, u)
@@ -195,11 +195,11 @@ def tables(slots: Sequence[str], state: State) -> dict[str, Table]:
     return {
         name: table(value)
         for name, value in zip(slots, state, strict=True)
-        if isinstance(value, Place)
+        if isinstance(value, NodeState)
     }
 
 
-def table(place: Place) -> Table:
+def table(place: NodeState) -> Table:
     """A node's fields; and whether it is down."""
     node = place.node
     if not is_dataclass(node):

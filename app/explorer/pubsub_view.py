@@ -21,7 +21,7 @@ from roamcheck.checker.traces import fates
 from roamcheck.checker.traces.changes import Change
 from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.model.interface import PropertyKind, State
-from roamcheck.model.pubsub.heartbeats import Heartbeats
+from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.model.scenario.data import BROKERS_APART
 from roamcheck.spec.messages import KINDS, describe, format_hops
@@ -348,7 +348,7 @@ def build_topology(state: State) -> Topology:
 def node_tables(state: State) -> dict[str, Table]:
     """Return the state of each node as a table."""
     by_node = {v.me: node_table(v) for v in state if isinstance(v, tuple(NODE_KINDS))}  # type: ignore[attr-defined]
-    for member in state[0].members if isinstance(state[0], Heartbeats) else ():
+    for member in state[0].members if isinstance(state[0], HeartbeatOverlay) else ():
         hop = member.hop or "nobody"
         overlay_rows: Table = [("its leader", [member.leader]), ("next hop", [hop])]
         by_node[member.me] = [

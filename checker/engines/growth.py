@@ -10,7 +10,7 @@ from time import monotonic
 from typing import Any
 
 from roamcheck.checker.verdict import Progress
-from roamcheck.model.compiler.budget import Left
+from roamcheck.model.compiler.budget import NetworkBudget
 
 from .memo_tables import Rows
 
@@ -31,7 +31,7 @@ def fastest_growing(rows: Rows) -> str:
                 for field in filter(lambda field: field.compare, fields(node)):
                     values = parts.setdefault(f"field {field.name} of {spec.name}", {})
                     values.setdefault(getattr(node, field.name), number)
-            elif not isinstance(value, Left):
+            elif not isinstance(value, NetworkBudget):
                 parts.setdefault(spec.name, {})[value] = number
         for name, values in parts.items():
             growth = sum(number > recent for number in values.values()), len(values)

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass, fields, is_dataclass
 from typing import Any
 
-from roamcheck.model.compiler.budget import Left
+from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.channels import stable_repr, stable_str
 from roamcheck.model.interface import Value
 from roamcheck.spec.identity import identity, index_of, is_same, node_identity
 from roamcheck.spec.messages import KINDS, describe
-from roamcheck.spec.node import Place
+from roamcheck.spec.node import NodeState
 
 from .display import display_change
 
@@ -59,14 +59,14 @@ def diff_multiset(old: Any, new: Any) -> Iterator[str]:
 def diff_values(old: Value, new: Value) -> Iterator[str]:
     """Yield the differences between two values, recursing into the fields of dataclasses."""
     match old, new:
-        case Place(), Place():
+        case NodeState(), NodeState():
             if node_identity(old.node) != node_identity(new.node):
                 yield from diff_values(old.node, new.node)
             yield from (f"its link to {other} falls" for other in sorted(old.links - new.links))
             yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
             yield from ("it is down",) if old.up and not new.up else ()
             yield from ("it is up again",) if new.up and not old.up else ()
-        case Left(), Left():
+        case NetworkBudget(), NetworkBudget():
             return
         case frozenset(), frozenset():
             yield from diff_multiset(sorted(old, key=stable_repr), sorted(new, key=stable_repr))

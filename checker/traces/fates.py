@@ -15,11 +15,11 @@ from roamcheck.model.encoding import to_data
 from roamcheck.model.interface import Model, State, Step
 from roamcheck.spec.identity import identity, index_of, is_same
 from roamcheck.spec.messages import KINDS
-from roamcheck.spec.node import Place, method_of
+from roamcheck.spec.node import NodeState, method_of
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 Channel = tuple[str, str]
-NODE_TYPES = (Place, Broker, Subscriber, Publisher)
+NODE_TYPES = (NodeState, Broker, Subscriber, Publisher)
 DELIVERED, LOST, RETURNED, DROPPED, IN_FLIGHT = "taken", "lost", "returned", "gone", "under way"
 FATE_TEXTS = {  # each completes "PUB e1 from b1 to b2 …"
     DELIVERED: "arrived",
@@ -223,4 +223,4 @@ def is_delivery_to_crashed_node(step: Step, before: State) -> bool:
     if step.action not in DELIVERIES:
         return False
     receiver = before[step.footprint.reads[0]]  # a delivery reads its receiver first
-    return isinstance(receiver, Place) and not receiver.up
+    return isinstance(receiver, NodeState) and not receiver.up

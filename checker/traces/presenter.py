@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Any
 
 from roamcheck.checker.failures import INDENT
-from roamcheck.model.compiler.budget import Left
+from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.validation import BUDGETS
 from roamcheck.model.interface import Model, State, Step, Value, extend, step_input
 from roamcheck.spec.identity import index_of, is_same
-from roamcheck.spec.node import Place
+from roamcheck.spec.node import NodeState
 
 from . import fates
 from .changes import Change, diff_multiset, diff_values, display_value
@@ -34,7 +34,7 @@ HEADLINES = {  # by action; the other placeholders are the step's arguments
 class NodePresenter(Presenter):
     def nodes(self, model: Model, state: State) -> dict[str, Any]:
         slots = zip(model.layout.slots, state, strict=True)
-        return {spec.name: value.node for spec, value in slots if isinstance(value, Place)}
+        return {spec.name: value.node for spec, value in slots if isinstance(value, NodeState)}
 
     def message(self, step: Step, before: State) -> Any:
         context = step_input(step, before)
@@ -83,10 +83,10 @@ class NodePresenter(Presenter):
         return changes
 
     def slot_lines(self, value: Value) -> list[str]:
-        if isinstance(value, Place):
+        if isinstance(value, NodeState):
             links = f"links: {', '.join(sorted(value.links))}"
             return [display_value(value.node), links, *([] if value.up else ["crashed"])]
-        if isinstance(value, Left):
+        if isinstance(value, NetworkBudget):
             budgets = [f"{name}={getattr(value, name)}" for name in BUDGETS]
             return [
                 f"remaining: moves={len(value.moves)}, {', '.join(budgets).replace('inf', 'ALL')}"

@@ -12,7 +12,7 @@ from roamcheck.spec.identity import serialized_as
 
 @serialized_as("Left")
 @dataclass(frozen=True, slots=True)
-class Left:
+class NetworkBudget:
     """The indices of the moves that have not happened yet, and the remaining fault budgets."""
 
     moves: tuple[int, ...]
@@ -32,11 +32,11 @@ class BudgetCost:
     resource: int | str
     after: int | None = None
 
-    def __call__(self, budget: Any) -> Left | Disabled:
+    def __call__(self, budget: Any) -> NetworkBudget | Disabled:
         """Return the budget after paying this cost, or why it cannot be paid."""
         if isinstance(self.resource, str):
             n = getattr(budget, self.resource)
-            spent: Left = replace(budget, **{self.resource: n - 1})
+            spent: NetworkBudget = replace(budget, **{self.resource: n - 1})
             return spent if n else Disabled(f"{self.resource} are left", permanent=True)
         if self.resource not in budget.moves:
             return Disabled("it has not happened yet", permanent=True)

@@ -18,7 +18,7 @@ from roamcheck.spec.identity import attributes, identity, memoize, node_identity
 from roamcheck.spec.mutation import MutationGuard
 from roamcheck.spec.node import (
     METHODS,
-    Place,
+    NodeState,
     call_timers,
     handler_error,
     method_of,
@@ -30,7 +30,7 @@ from roamcheck.spec.node import (
 from roamcheck.spec.sends import FIFO, SendOrder
 from roamcheck.spec.set_order import call_order_free
 
-from .budget import Left
+from .budget import NetworkBudget
 from .channels import append_distinct, append_unordered
 from .dialling import enqueue
 from .validation import flatten_moves, validate_change, validate_keywords, validate_nodes
@@ -67,7 +67,7 @@ class NodeLayout:
 
     def __init__(self, net: Network, has_dialling: bool = False, has_resets: bool = False) -> None:
         self.net, self.has_dialling = net, has_dialling
-        self.reactions: dict[tuple[object, ...], tuple[tuple[Place, Any], ...]] = {}
+        self.reactions: dict[tuple[object, ...], tuple[tuple[NodeState, Any], ...]] = {}
         validate_keywords(net)
         initial_nodes = [net.nodes] if isinstance(net.nodes, Mapping) else list(net.nodes)
         if not initial_nodes or not initial_nodes[0]:
@@ -216,7 +216,7 @@ class NodeLayout:
         """Yield the slot values of each initial state before `start` is called."""
         net = self.net
         moves = tuple(range(len(self.moves)))
-        budget = Left(moves, net.at_most, net.losses, net.duplicates, net.early)
+        budget = NetworkBudget(moves, net.at_most, net.losses, net.duplicates, net.early)
         shared: dict[SlotName, Any] = dict.fromkeys(self.names, ())
         shared |= {name: False for name in self.names if has_tag(name, "fallen")}
         shared |= {
@@ -229,7 +229,7 @@ class NodeLayout:
             if self.origin_nodes:
                 key = tuple(self.restart_key(nodes[name]) for name in self.origin_nodes)
                 shared[ORIGIN] = origins.setdefault(key, Origin(index))
-            yield shared | {name: Place(node, self.links[name]) for name, node in nodes.items()}
+            yield shared | {name: NodeState(node, self.links[name]) for name, node in nodes.items()}
 
     def synchronous_channels(self) -> frozenset[Channel]:
         """Return both directions of each `at_once` link."""
@@ -299,8 +299,8 @@ class NodeLayout:
         }
 
     def react(
-        self, node_name: str, state: Place, event: str, *arguments: Any
-    ) -> tuple[tuple[Place, Any], ...]:
+        self, node_name: str, state: NodeState, event: str, *arguments: Any
+    ) -> tuple[tuple[NodeState, Any], ...]:
         """Return `Place.react` for this network, memoized by the identity of its inputs."""
         key = node_name, event, self.has_dialling, identity(state), *map(identity, arguments)
         if (outcomes := self.reactions.get(key)) is not None:
@@ -325,8 +325,8 @@ class NodeLayout:
         return outcomes
 
     def react_deterministically(
-        self, node_name: str, state: Place, event: str, *arguments: Any
-    ) -> tuple[Place, Any]:
+        self, node_name: str, state: NodeState, event: str, *arguments: Any
+    ) -> tuple[NodeState, Any]:
         """Return a handler's only outcome. Raises ModelError if it has several."""
         outcomes = self.react(node_name, state, event, *arguments)
         if len(outcomes) != 1:
@@ -334,7 +334,7 @@ class NodeLayout:
         return outcomes[0]
 
     @cached_property
-    def timers_of(self) -> Callable[[Place], Any]:
+    def timers_of(self) -> Callable[[NodeState], Any]:
         return memoize(call_timers, MAX_REACTIONS)
 
     def timers(self, state: Any) -> Mapping[str, float]:

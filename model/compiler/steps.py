@@ -46,9 +46,9 @@ from roamcheck.spec.errors import (
     RebuildModel,
 )
 from roamcheck.spec.identity import ExactTuple, distinct, identity, is_same, memoize
-from roamcheck.spec.node import Place
+from roamcheck.spec.node import NodeState
 
-from .budget import BudgetCost, Left
+from .budget import BudgetCost, NetworkBudget
 from .channels import Removal, distinct_messages, stable_str
 from .dialling import Queue, serve
 from .execution import Outcome, StepExecution
@@ -669,12 +669,12 @@ class NetworkCompiler(NodeLayout):
 
     def seems_idle(self, slot: int, value: Value) -> bool:
         """Return whether a slot has no pending work. This only guides the reduction."""
-        if isinstance(value, Place):
+        if isinstance(value, NodeState):
             try:
                 return not self.timers(replace(value, up=True))
             except HandlerError:
                 return False  # the node's timeout step reports it
-        return not value or isinstance(value, Left) or self.names[slot] in (GROUND, ORIGIN)
+        return not value or isinstance(value, NetworkBudget) or self.names[slot] in (GROUND, ORIGIN)
 
 
 def move_label(move: Any) -> tuple[str, tuple[tuple[str, str], ...]]:

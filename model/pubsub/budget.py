@@ -27,7 +27,7 @@ PERIODS = "periods"
 
 @serialized_as("Budget")
 @dataclass(frozen=True, slots=True)
-class Budget:
+class ScenarioBudget:
     """The listed moves that have fired, and the remaining budgets for free moves."""
 
     fired: tuple[str, ...]  # move ids, sorted
@@ -61,7 +61,7 @@ class MoveCost:
     starts_roaming: str = ""  # the subscriber that detaches
     stops_roaming: str = ""  # the subscriber that attaches
 
-    def __call__(self, budget: Budget) -> Budget | Disabled:
+    def __call__(self, budget: ScenarioBudget) -> ScenarioBudget | Disabled:
         """Return the budget after paying this cost, or why it cannot be paid."""
         if self.move:
             if self.move in budget.fired:

@@ -20,7 +20,7 @@ RadioChannel = tuple[BrokerId, BrokerId]  # sender, receiver
 
 @serialized_as("Heartbeats")
 @dataclass(frozen=True, slots=True)
-class Heartbeats(Overlay):
+class HeartbeatOverlay(Overlay):
     """An overlay that the brokers maintain by heartbeats.
 
     The inherited fields are derived: a link joins a broker to its next hop while they are in range.
@@ -52,12 +52,14 @@ class Heartbeats(Overlay):
         """Return b's local state."""
         return next(i for i in self.members if i.me == b)
 
-    def with_member(self, i: Member) -> Heartbeats:
+    def with_member(self, i: Member) -> HeartbeatOverlay:
         """Return the overlay with one broker's state replaced."""
         members = tuple([i if other.me == i.me else other for other in self.members])
         return self.with_members(members, self.radio)
 
-    def with_members(self, members: tuple[Member, ...], radio: tuple[Link, ...]) -> Heartbeats:
+    def with_members(
+        self, members: tuple[Member, ...], radio: tuple[Link, ...]
+    ) -> HeartbeatOverlay:
         """Return the overlay with these members and radio links, and its derived fields updated."""
         hops = {i.me: link(i.me, i.hop) for i in members if i.hop is not None}
         healed = tuple([b for b in self.healed if hops.get(b) in radio])
@@ -78,7 +80,7 @@ class Heartbeats(Overlay):
 
     def with_broadcast(
         self, b: BrokerId, beat: Heartbeat, excluded: BrokerId | None = None
-    ) -> Heartbeats:
+    ) -> HeartbeatOverlay:
         """Return the overlay after b sends a heartbeat to all in range except `excluded`."""
         air = dict(self.air)
         for to in self.in_range_of(b):
@@ -86,12 +88,12 @@ class Heartbeats(Overlay):
                 air[b, to] = (*air.get((b, to), ()), beat)
         return replace(self, air=tuple(sorted(air.items())))
 
-    def without_head(self, channel: RadioChannel) -> Heartbeats:
+    def without_head(self, channel: RadioChannel) -> HeartbeatOverlay:
         """Return the overlay without the first heartbeat on a channel."""
         air = ((other, beats[other == channel :]) for other, beats in self.air)
         return replace(self, air=tuple([(other, beats) for other, beats in air if beats]))
 
-    def with_radio(self, pairs: tuple[Link, ...]) -> Heartbeats:
+    def with_radio(self, pairs: tuple[Link, ...]) -> HeartbeatOverlay:
         """Return the overlay with these radio links. Heartbeats on removed links are lost."""
         radio = tuple(sorted(pairs))
         pruned = replace(
@@ -110,4 +112,4 @@ def initial_ground(scenario: Scenario) -> Overlay:
     leader = {b: tree.path_to_leader(b)[-1] for b, _ in tree.parents}
     members = tuple([Member(b, leader[b], tree.parent(b), 0) for b, _ in tree.parents])
     radio = tuple(sorted(link(BrokerId(u), BrokerId(v)) for u, v in rules.radio))
-    return Heartbeats((), (), misses=rules.misses).with_members(members, radio)
+    return HeartbeatOverlay((), (), misses=rules.misses).with_members(members, radio)

@@ -12,7 +12,7 @@ from roamcheck.spec.messages import NOBODY, BrokerId, FilterId, PublisherId, Sub
 from roamcheck.spec.repaired.frames import LayeredPublisher, LayeredSubscriber
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .budget import Budget, free_budget
+from .budget import ScenarioBudget, free_budget
 from .heartbeats import initial_ground
 from .overlay import Overlay
 from .world import World
@@ -24,7 +24,7 @@ def initial_state(world: World) -> State:
     overlay = initial_ground(scenario)
     slots: dict[SlotName, Any] = dict.fromkeys(world.names, ())
     slots |= {("fallen", *end): False for end in world.half_open_ends}
-    slots |= {GROUND: overlay, BUDGET: Budget((), free_budget(scenario))}
+    slots |= {GROUND: overlay, BUDGET: ScenarioBudget((), free_budget(scenario))}
     brokers = {b: initial_broker(world, overlay, b) for b in world.broker}
     for p in scenario.publishers:
         kind = LayeredPublisher if world.layered else Publisher

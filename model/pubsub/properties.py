@@ -14,7 +14,7 @@ from roamcheck.spec.repaired.arrow import arrow
 from roamcheck.spec.state import Broker, Subscriber
 from roamcheck.spec.violation import Violation
 
-from .heartbeats import Heartbeats
+from .heartbeats import HeartbeatOverlay
 from .overlay import Overlay
 from .view import OverlayView
 from .world import World
@@ -37,7 +37,7 @@ PROPERTY_KINDS = {
     p.RECURRING_QUIESCENT: PropertyKind.RECURRENT,
     p.EVENTUALLY_CONSTANT: PropertyKind.STABILIZATION,
 }
-OVERLAY_PREDICATES: dict[str, Callable[[Heartbeats], Violation | None]] = {
+OVERLAY_PREDICATES: dict[str, Callable[[HeartbeatOverlay], Violation | None]] = {
     "no-hop-cycle": lambda o: h.no_hop_cycle(o.members),
     "settles": lambda o: h.next_hops(o.members),
     "one-leader": lambda o: h.one_leader(o.members, o.radio),
@@ -151,7 +151,7 @@ def universe_of(world: World) -> p.Universe:
 
 
 def _check_overlay(
-    predicate: Callable[[Heartbeats], Violation | None], values: Values
+    predicate: Callable[[HeartbeatOverlay], Violation | None], values: Values
 ) -> Violation | None:
     return predicate(values[0])
 

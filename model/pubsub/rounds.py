@@ -20,7 +20,7 @@ from roamcheck.spec.messages import BrokerId
 
 from .action import ScenarioAction, ends_to_await
 from .budget import PERIODS, MoveCost
-from .heartbeats import Heartbeats, RadioChannel
+from .heartbeats import HeartbeatOverlay, RadioChannel
 from .overlay import link
 from .world import World
 
@@ -82,7 +82,7 @@ class HeartbeatRounds:
             for number in range(min(self.rules.late, kinds)):
                 yield OverlayStep(self.hear(channel, number), StepKind.LOSS)
 
-    def is_deferred(self, overlay: Heartbeats, channel: RadioChannel) -> bool:
+    def is_deferred(self, overlay: HeartbeatOverlay, channel: RadioChannel) -> bool:
         """Return whether the channel's first heartbeat waits for the second half of the round.
 
         Under the reading next-hop = patient, it does if it would lead the receiver away from a next
@@ -107,17 +107,17 @@ class HeartbeatRounds:
         self,
         action: str,
         arguments: tuple[tuple[str, str], ...],
-        effect: Callable[[Heartbeats], Heartbeats | str],
+        effect: Callable[[HeartbeatOverlay], HeartbeatOverlay | str],
     ) -> ScenarioAction:
         """Return an action that changes only the overlay, unseen by the pub/sub layer."""
 
-        def change(overlay: Heartbeats) -> Change | str:
+        def change(overlay: HeartbeatOverlay) -> Change | str:
             after = effect(overlay)
             return after if isinstance(after, str) else Change(ground=after)
 
         return ScenarioAction(action, arguments, GROUND, change, Change())
 
-    def next_period(self, overlay: Heartbeats) -> Heartbeats | str:
+    def next_period(self, overlay: HeartbeatOverlay) -> HeartbeatOverlay | str:
         """period: begin the next round, which ages all relative round numbers."""
         if not overlay.idle:
             return "the round is at its end"
@@ -133,7 +133,7 @@ class HeartbeatRounds:
         )
         return replace(overlay, members=members, late=late, half=False)
 
-    def second_half(self, overlay: Heartbeats) -> Heartbeats | str:
+    def second_half(self, overlay: HeartbeatOverlay) -> HeartbeatOverlay | str:
         """half: from now on, a broker that has not heard its next hop accepts other heartbeats."""
         all_deferred = (
             overlay.air
@@ -145,8 +145,8 @@ class HeartbeatRounds:
         return replace(overlay, half=True)
 
     def lose_or_delay(
-        self, channel: RadioChannel, overlay: Heartbeats, late: bool
-    ) -> Heartbeats | str:
+        self, channel: RadioChannel, overlay: HeartbeatOverlay, late: bool
+    ) -> HeartbeatOverlay | str:
         """miss, delay: remove the channel's first heartbeat, and keep it for later if `late`."""
         if channel not in dict(overlay.air):
             return f"a heartbeat of {channel[0]} is on its way to {channel[1]}"
@@ -157,7 +157,7 @@ class HeartbeatRounds:
     def beat(self, b: BrokerId) -> ScenarioAction:
         """beat(b): a leader begins a round."""
 
-        def effect(overlay: Heartbeats) -> Heartbeats | str:
+        def effect(overlay: HeartbeatOverlay) -> HeartbeatOverlay | str:
             i = overlay.member(b)
             if i.hop is not None or i.newest == 0:
                 return f"{b} leads, and has yet to begin this round"
@@ -168,7 +168,7 @@ class HeartbeatRounds:
     def stand(self, b: BrokerId) -> ScenarioAction:
         """stand(b): b has missed too many heartbeats and becomes a leader."""
 
-        def effect(overlay: Heartbeats) -> Change | str:
+        def effect(overlay: HeartbeatOverlay) -> Change | str:
             i = overlay.member(b)
             if i.missed <= self.rules.misses:
                 return f"{b} has missed more than {self.rules.misses} of its leader's rounds"
@@ -187,7 +187,7 @@ class HeartbeatRounds:
         if late is not None:
             arguments = (*arguments, ("late", str(late + 1)))
 
-        def effect(overlay: Heartbeats) -> Change | str:
+        def effect(overlay: HeartbeatOverlay) -> Change | str:
             beats = dict(overlay.air).get(channel, ())
             if late is not None:
                 beats = tuple(
@@ -214,7 +214,9 @@ class HeartbeatRounds:
 
     # ---- effects on the pub/sub layer ------------------------------------------------------------
 
-    def next_hop_change(self, overlay: Heartbeats, after: Heartbeats, b: BrokerId) -> Change:
+    def next_hop_change(
+        self, overlay: HeartbeatOverlay, after: HeartbeatOverlay, b: BrokerId
+    ) -> Change:
         """Return the link changes that result when b takes another next hop or becomes a leader."""
         if not self.world.broker:
             return Change(ground=after)
@@ -250,7 +252,7 @@ class HeartbeatRounds:
         """link-up(u, v), link-down(u, v): two brokers enter or leave each other's radio range."""
         pair, up = link(u, v), do == "link-up"
 
-        def effect(overlay: Heartbeats) -> Change | str:
+        def effect(overlay: HeartbeatOverlay) -> Change | str:
             if (pair in overlay.radio) == up:
                 return f"{u} and {v} {'do not hear' if up else 'hear'} each other"
             radio = (
@@ -279,7 +281,7 @@ class HeartbeatRounds:
         """crash(b): b loses all radio links. After a volatile crash it is its own leader."""
         world, clients = self.world, self.world.visitors[b]
 
-        def effect(overlay: Heartbeats) -> Change:
+        def effect(overlay: HeartbeatOverlay) -> Change:
             after = overlay.with_radio(
                 tuple([radio_link for radio_link in overlay.radio if b not in radio_link])
             )

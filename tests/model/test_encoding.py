@@ -1,6 +1,4 @@
-"""Values as data, digests that tell states apart and are the same
-everywhere, and messages taken back.
-"""
+"""JSON encoding of states, stable digests, and parsing of messages."""
 
 import json
 from dataclasses import dataclass
@@ -20,7 +18,7 @@ from roamcheck.model.encoding import (
     message_from_data,
     to_data,
 )
-from roamcheck.model.pubsub.budget import Budget
+from roamcheck.model.pubsub.budget import ScenarioBudget
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.spec.messages import (
     INFINITE,
@@ -109,16 +107,14 @@ VALUES: st.SearchStrategy[Any] = st.recursive(
 )
 
 
-def told_apart(value: Any) -> Any:
-    """The value with its type beside every part, so that == is as
-    strict as the encoding should be.
-    """
+def with_types(value: Any) -> Any:
+    """Pair every part with its type, so that == is as strict as the encoding should be."""
     if isinstance(value, frozenset):
-        return frozenset, frozenset(map(told_apart, value))
+        return frozenset, frozenset(map(with_types, value))
     if isinstance(value, tuple):
-        return type(value), tuple(map(told_apart, value))
+        return type(value), tuple(map(with_types, value))
     if isinstance(value, Left | Right):
-        return type(value), told_apart(value.value)
+        return type(value), with_types(value.value)
     return type(value), value
 
 
@@ -126,13 +122,13 @@ def told_apart(value: Any) -> Any:
 
 
 @given(MESSAGES)
-def test_a_message_is_taken_back_from_its_data(message: Message) -> None:
+def test_message_round_trips_through_json(message: Message) -> None:
     data = json.loads(json.dumps(to_data(message)))
     assert data["kind"] == KINDS[type(message)]
     assert message_from_data(data) == message
 
 
-def test_data_are_for_reading() -> None:
+def test_to_data_uses_field_names() -> None:
     broker: Any = Broker(
         "b1",
         ("b2",),
@@ -158,7 +154,7 @@ def test_data_are_for_reading() -> None:
         "turning": [],
         "tops": [],
     }
-    assert to_data(Budget(("cut",), (("publish", 2),))) == {
+    assert to_data(ScenarioBudget(("cut",), (("publish", 2),))) == {
         "fired": ["cut"],
         "left": {"publish": 2},
         "roaming": [],
@@ -166,7 +162,7 @@ def test_data_are_for_reading() -> None:
     assert to_data((True, frozenset({2, 1}), Colour.RED)) == [True, [1, 2], "RED"]
 
 
-def test_what_has_no_place_in_a_state_is_refused() -> None:
+def test_unsupported_state_types_are_rejected() -> None:
     for value in (1.5, [1], {"a": 1}, object()):
         with pytest.raises(TypeError, match="has no place in a state"):
             to_data(value)
@@ -203,7 +199,9 @@ def test_what_has_no_place_in_a_state_is_refused() -> None:
         ),
     ],
 )
-def test_data_that_are_no_message(data: object, path: tuple[str, ...], problem: str) -> None:
+def test_invalid_message_reports_path_and_problem(
+    data: object, path: tuple[str, ...], problem: str
+) -> None:
     with pytest.raises(InvalidMessage) as refused:
         message_from_data(data)
     assert (refused.value.path, refused.value.problem) == (path, problem)
@@ -227,7 +225,7 @@ JUNK: st.SearchStrategy[Any] = st.recursive(
 
 
 @given(JUNK)
-def test_any_data_are_a_message_or_refused(data: object) -> None:
+def test_arbitrary_json_round_trips_or_is_rejected(data: object) -> None:
     try:
         message = message_from_data(data)
     except InvalidMessage:
@@ -240,7 +238,7 @@ def test_any_data_are_a_message_or_refused(data: object) -> None:
 
 @given(VALUES, VALUES)
 def test_equal_encodings_mean_equal_values_of_equal_types(one: Any, other: Any) -> None:
-    assert (canonical(one) == canonical(other)) == (told_apart(one) == told_apart(other))
+    assert (canonical(one) == canonical(other)) == (with_types(one) == with_types(other))
 
 
 @pytest.mark.parametrize(
@@ -265,10 +263,8 @@ def test_different_types_never_collide(one: Any, other: Any) -> None:
     assert digest((one,)) != digest((other,))
 
 
-def test_a_digest_is_the_same_in_every_process_and_for_ever() -> None:
-    """Traces hold digests: a change of the encoding makes those
-    that were written before useless.
-    """
+def test_digest_is_stable_across_releases() -> None:
+    """Stored traces contain digests, so changing the encoding would invalidate them."""
     state: Any = (
         Sub("f1", "s1", 1, INFINITE),
         frozenset({"b", "a", "c"}),
@@ -286,12 +282,12 @@ def test_a_digest_is_the_same_in_every_process_and_for_ever() -> None:
     assert DIGEST.fullmatch(digest(state))
 
 
-def test_an_order_in_which_a_set_was_filled_does_not_show() -> None:
+def test_digest_ignores_set_insertion_order() -> None:
     names = [f"x{k}" for k in range(40)]
     assert digest((frozenset(names),)) == digest((frozenset(reversed(names)),))
 
 
-def test_the_states_of_models_have_different_digests() -> None:
+def test_distinct_states_have_distinct_digests() -> None:
     scenario = ideal_config(load_scenario("child-above-parent"))
     for model in (TwoPhase(3).model(), scenario.model()):
         states = naive.explore(model).depth

@@ -13,7 +13,7 @@ import pytest
 import roamcheck
 from roamcheck import LATER, Change, Network, Tell
 from roamcheck.spec.errors import ModelError
-from roamcheck.spec.node import Place
+from roamcheck.spec.node import NodeState
 from roamcheck.spec.sends import SendOrder
 
 MANY = "bcdefghijk"
@@ -33,7 +33,7 @@ class Node:
 
 
 def outcomes(handle, peers="bcd", message=None, **keywords):
-    place = Place(Node(frozenset(peers), handle), frozenset(MANY))
+    place = NodeState(Node(frozenset(peers), handle), frozenset(MANY))
     return place.react("a", "receive", None, message, **keywords)
 
 
@@ -122,7 +122,7 @@ def test_orders_that_cannot_be_explored_are_refused():
         outcomes(lambda node, _: LATER if next(iter(node.peers)) == "c" else node)
     node = Node(frozenset("bc"), lambda node, _: replace(node, result=tuple(node.peers)))
     with pytest.raises(ModelError, match=r"a\.link_up.*order of a set"):
-        Place(node, frozenset()).react("a", "link_up", "b")
+        NodeState(node, frozenset()).react("a", "link_up", "b")
 
 
 def test_order_dependent_timers_and_moves_are_refused():

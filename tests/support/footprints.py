@@ -1,7 +1,7 @@
-"""Holds steps to what they declare and promise, in the states of random walks.
+"""Validate steps against their footprints and reduction hints, in the states of random walks.
 
-A step sees nothing but what it declares; so what can be wrong is that it is not pure, declares
-nonsense, or promises to touch less than it does.
+A step sees only the slots that it declares. It can still be impure, declare invalid slots, or
+access more than its dynamic footprint.
 """
 
 from __future__ import annotations
@@ -25,12 +25,12 @@ from roamcheck.model.interface import (
 )
 
 
-class Cheat(AssertionError):
-    """A step is not what it declares."""
+class ContractViolation(AssertionError):
+    """A step does not behave as it declares."""
 
 
-def name_of(step: Step) -> str:
-    """The action; for attach and detach with the kind of client."""
+def action_name(step: Step) -> str:
+    """Return the step's action, with the client's role for attach and detach."""
     return (
         f"{step.action} {step.arguments[0][0]}"
         if step.action in ("attach", "detach")
@@ -39,7 +39,7 @@ def name_of(step: Step) -> str:
 
 
 def enabled(model: Model, state: State) -> Iterator[tuple[Step, State]]:
-    """The steps that can fire, each with the state after it."""
+    """Yield the enabled steps, each with its successor state."""
     for step in model.steps:
         after = fire(model, step, state)
         if not isinstance(after, Disabled):
@@ -47,9 +47,7 @@ def enabled(model: Model, state: State) -> Iterator[tuple[Step, State]]:
 
 
 def walk(model: Model, seed: int, states: int, length: int = 16) -> list[State]:
-    """So many distinct states, or all within reach of many walks; rare actions
-    are preferred, so that each has its turn.
-    """
+    """Return up to `states` distinct states from random walks that favour rarely taken actions."""
     rng, seen, taken = random.Random(seed), {model.initial_states[0]: None}, dict[str, int]()
     for _ in range(states):
         state = model.initial_states[0]
@@ -57,11 +55,11 @@ def walk(model: Model, seed: int, states: int, length: int = 16) -> list[State]:
             choices = list(enabled(model, state))
             if not choices or len(seen) >= states:
                 break
-            names = list(dict.fromkeys(name_of(step) for step, _ in choices))
+            names = list(dict.fromkeys(action_name(step) for step, _ in choices))
             (name,) = rng.choices(names, [1 / (1 + taken.get(name, 0)) for name in names])
             taken[name] = taken.get(name, 0) + 1
             _, state = rng.choice(
-                [(step, after) for step, after in choices if name_of(step) == name]
+                [(step, after) for step, after in choices if action_name(step) == name]
             )
             seen[state] = None
         if len(seen) >= states:
@@ -69,72 +67,73 @@ def walk(model: Model, seed: int, states: int, length: int = 16) -> list[State]:
     return list(seen)
 
 
-def answer(step: Step, state: State) -> tuple[object, ...]:
-    """What the step does with what it sees."""
-    at = step_input(step, state)
-    return step.act(at), tuple(at.items()), tuple(at.sent.items())
+def step_result(step: Step, state: State) -> tuple[object, ...]:
+    """Return everything that one evaluation of the step produces."""
+    context = step_input(step, state)
+    return step.act(context), tuple(context.items()), tuple(context.sent.items())
 
 
 def check_step(model: Model, step: Step, state: State) -> bool:
-    """Raise Cheat where the step is not what it declares; whether it was enabled there."""
+    """Return whether the step is enabled. Raises ContractViolation if it misbehaves."""
     takes = step.footprint.takes
     if takes is not None and not state[takes]:
         return False
     slots = (*step.footprint.reads, *step.footprint.appends)
     if not all(0 <= slot < len(model.layout.slots) for slot in slots):
-        raise Cheat(f"{step}: declares a slot that is not there")
+        raise ContractViolation(f"{step}: declares a slot that does not exist")
     if step.cost is not None and step.cost[0] in slots:
-        raise Cheat(f"{step}: sees what it claims of")
+        raise ContractViolation(f"{step}: accesses its own budget slot")
     try:
         after = fire(model, step, state)
-        once = answer(step, state)
-        if once != answer(step, state) or once != answer(step, copy.deepcopy(state)):
-            raise Cheat(f"{step}: equal arguments, different answers")
+        first = step_result(step, state)
+        if first != step_result(step, state) or first != step_result(step, copy.deepcopy(state)):
+            raise ContractViolation(f"{step}: equal arguments, different results")
         hash(after)
     except (FootprintError, TypeError) as error:
-        raise Cheat(f"{step}: {error}") from None
+        raise ContractViolation(f"{step}: {error}") from None
     if isinstance(after, Disabled):
         return False
     for spec, old, new in zip(model.layout.slots, state, after, strict=True):
         if type(old) is not type(new):
-            raise Cheat(f"{step}: leaves a {type(new).__name__} in {spec.name}")
-    keeps_promises(model, step, state, after)
+            raise ContractViolation(f"{step}: leaves a {type(new).__name__} in {spec.name}")
+    check_hints(model, step, state, after)
     return True
 
 
-def keeps_promises(model: Model, step: Step, state: State, after: State) -> None:
-    """Raise Cheat where the step touches more than is promised."""
+def check_hints(model: Model, step: Step, state: State, after: State) -> None:
+    """Raise ContractViolation if the step accesses more than the reduction hints allow."""
     footprint = footprint_in_state(model, step, state)
     if not isinstance(footprint, Footprint) or not lies_within(footprint, step.footprint):
-        raise Cheat(f"{step}: goes beyond what it promises")
+        raise ContractViolation(f"{step}: exceeds its dynamic footprint")
     takes = footprint.takes
     head = None if takes is None else state[takes][0]  # type: ignore[index]
     try:
-        at = evaluate_step(step, footprint, head, (state[slot] for slot in footprint.reads))
+        context = evaluate_step(step, footprint, head, (state[slot] for slot in footprint.reads))
     except FootprintError:
-        raise Cheat(f"{step}: goes beyond what it promises") from None
-    assert isinstance(at, StepContext)
+        raise ContractViolation(f"{step}: exceeds its dynamic footprint") from None
+    assert isinstance(context, StepContext)
     changed = {slot for slot, (a, b) in enumerate(zip(state, after, strict=True)) if a != b}
-    claimed = set() if step.cost is None else {step.cost[0]}
-    if not changed <= {*at, *at.sent, takes, *claimed}:
-        raise Cheat(f"{step}: goes beyond what it promises")
-    slot, narrows = model.hints.append_bounds.get(
-        (step.action, step.arguments), (0, lambda _: frozenset(at.sent))
+    budget = set() if step.cost is None else {step.cost[0]}
+    if not changed <= {*context, *context.sent, takes, *budget}:
+        raise ContractViolation(f"{step}: exceeds its dynamic footprint")
+    slot, append_bound = model.hints.append_bounds.get(
+        (step.action, step.arguments), (0, lambda _: frozenset(context.sent))
     )
-    if not at.sent.keys() <= narrows(state[slot]):
-        raise Cheat(f"{step}: sends to more than it narrows itself to")
+    if not context.sent.keys() <= append_bound(state[slot]):
+        raise ContractViolation(f"{step}: exceeds its append bound")
 
 
-def lies_within(footprint: Footprint, most: Footprint) -> bool:
-    """Whatever is taken or read may be read, and whatever is appended to may be appended to."""
+def lies_within(footprint: Footprint, bound: Footprint) -> bool:
+    """Return whether `bound` allows every access of `footprint`."""
     touched = {*footprint.reads, *(() if footprint.takes is None else (footprint.takes,))}
-    return touched <= {*most.reads, most.takes} and set(footprint.appends) <= set(most.appends)
+    return touched <= {*bound.reads, bound.takes} and set(footprint.appends) <= set(bound.appends)
 
 
 def check_walk(model: Model, states: Sequence[State]) -> set[str]:
-    """Check every step in every one of these states; the names of
-    those that were enabled somewhere.
-    """
+    """Check every step in every state, and return the actions that were ever enabled."""
     return {
-        name_of(step) for state in states for step in model.steps if check_step(model, step, state)
+        action_name(step)
+        for state in states
+        for step in model.steps
+        if check_step(model, step, state)
     }

@@ -1,9 +1,7 @@
-"""Which steps a reduction may take to be independent, by what a model promises; and what holds of
-independent steps, over `fire`.
+"""Derive the independence relation from a model's hints, and validate it against `fire`.
 
-Two steps are independent if they are harmless on every slot that both touch: both only look at
-it, to select their footprints; or one takes the head of a sequence to which the other appends; or
-the model says that what they do there is unordered.
+Two steps are independent if, for every slot that both access, they only inspect it, or one dequeues
+what the other appends, or the model declares that their updates commute.
 """
 
 from __future__ import annotations
@@ -14,101 +12,108 @@ from dataclasses import dataclass
 from roamcheck.model.interface import Disabled, Model, Slot, State, Step, extend, fire
 
 # how a step may ever touch a slot: "looks", "takes", "reads", "appends"
-Touched = Mapping[Slot, frozenset[str]]
-Unordered = Callable[[Slot, Step, Step], bool]
+AccessModes = Mapping[Slot, frozenset[str]]
+Commute = Callable[[Slot, Step, Step], bool]
 
 
 class Dependent(AssertionError):
-    """Two steps that pass for independent are not."""
+    """Two steps that the hints declare independent are dependent."""
 
 
 @dataclass(frozen=True)
 class Pair:
-    """Two independent steps, by number; `feeds`: one may append what
-    the other takes, and so enable it.
-    """
+    """The indices of two independent steps. `feeds`: one may enable the other by appending."""
 
-    one: int
-    other: int
+    first: int
+    second: int
     feeds: bool
 
 
-def touched(model: Model, step: Step) -> Touched:
-    """All slots that the step may ever touch.  One that waits for quiescence looks everywhere."""
-    found: dict[Slot, set[str]] = {}
+def access_modes(model: Model, step: Step) -> AccessModes:
+    """Return how the step may access each slot. A quiescence guard inspects every slot."""
+    by_slot: dict[Slot, set[str]] = {}
     footprint = step.footprint
-    for how, slots in (
+    for mode, slots in (
         ("takes", [] if footprint.takes is None else [footprint.takes]),
         ("reads", footprint.reads if step.cost is None else (step.cost[0], *footprint.reads)),
         ("appends", footprint.appends),
     ):
         for slot in slots:
-            found.setdefault(slot, set()).add(how)
+            by_slot.setdefault(slot, set()).add(mode)
     for slot in range(len(model.layout.slots)) if step.only_when_quiescent else ():
-        found.setdefault(slot, set()).add("looks")
-    return {slot: frozenset(hows) for slot, hows in found.items()}
+        by_slot.setdefault(slot, set()).add("looks")
+    return {slot: frozenset(modes) for slot, modes in by_slot.items()}
 
 
-def independent(model: Model, unordered: Unordered | None = None) -> list[Pair]:
-    """All pairs of independent steps; `unordered` stands in for what the model says."""
-    unordered = unordered or model.hints.commute
-    reach = [touched(model, step) for step in model.steps]
-    found = []
-    for one, first in enumerate(model.steps):
-        for other in range(one):
-            shared = reach[one].keys() & reach[other].keys()
+def independent(model: Model, commute: Commute | None = None) -> list[Pair]:
+    """Return all pairs of independent steps. `commute` overrides the model's hint."""
+    commute = commute or model.hints.commute
+    accesses = [access_modes(model, step) for step in model.steps]
+    pairs = []
+    for i, first in enumerate(model.steps):
+        for j in range(i):
+            shared = accesses[i].keys() & accesses[j].keys()
             fed = {
-                slot for slot in shared if feeds(model, slot, reach[one][slot], reach[other][slot])
+                slot for slot in shared if feeds(model, slot, accesses[i][slot], accesses[j][slot])
             }
-            looks = {slot for slot in shared if reach[one][slot] == reach[other][slot] == {"looks"}}
-            if all(unordered(slot, first, model.steps[other]) for slot in shared - fed - looks):
-                found.append(Pair(one, other, bool(fed)))
-    return found
+            looks = {slot for slot in shared if accesses[i][slot] == accesses[j][slot] == {"looks"}}
+            if all(commute(slot, first, model.steps[j]) for slot in shared - fed - looks):
+                pairs.append(Pair(i, j, bool(fed)))
+    return pairs
 
 
-def feeds(model: Model, slot: Slot, *hows: frozenset[str]) -> bool:
-    """One takes the head of a sequence, the other appends to it."""
-    return model.layout.slots[slot].append is extend and set(hows) == {
+def feeds(model: Model, slot: Slot, *modes: frozenset[str]) -> bool:
+    """Return whether one step only dequeues from this FIFO slot and the other only appends."""
+    return model.layout.slots[slot].append is extend and set(modes) == {
         frozenset({"takes"}),
         frozenset({"appends"}),
     }
 
 
 def check_commute(model: Model, pairs: Iterable[Pair], states: Collection[State]) -> int:
-    """Raise Dependent unless independent steps commute in these states and do not disable
-    each other, nor enable but by feeding; how many did.
+    """Check the diamond property of each pair in each state, and return how many diamonds closed.
+
+    Raises Dependent if two steps do not commute, disable each other, or enable each other except by
+    feeding a channel.
     """
     listed, commuted = list(pairs), 0
     for state in states:
         after = [fire(model, step, state) for step in model.steps]
         for pair in listed:
-            one, other = after[pair.one], after[pair.other]
-            first, second = model.steps[pair.one], model.steps[pair.other]
-            if isinstance(one, Disabled) and isinstance(other, Disabled):
+            after_first, after_second = after[pair.first], after[pair.second]
+            first, second = model.steps[pair.first], model.steps[pair.second]
+            if isinstance(after_first, Disabled) and isinstance(after_second, Disabled):
                 continue
-            both = None if isinstance(one, Disabled) else fire(model, second, one)
-            again = None if isinstance(other, Disabled) else fire(model, first, other)
-            if both is None or again is None:
-                if not pair.feeds and not isinstance(again if both is None else both, Disabled):
+            forward = (
+                None if isinstance(after_first, Disabled) else fire(model, second, after_first)
+            )
+            backward = (
+                None if isinstance(after_second, Disabled) else fire(model, first, after_second)
+            )
+            if forward is None or backward is None:
+                if not pair.feeds and not isinstance(
+                    backward if forward is None else forward, Disabled
+                ):
                     raise Dependent(f"one of {first} and {second} enables the other")
                 continue
-            if isinstance(both, Disabled) or isinstance(again, Disabled):
+            if isinstance(forward, Disabled) or isinstance(backward, Disabled):
                 raise Dependent(f"one of {first} and {second} disables the other")
-            if both != again:
+            if forward != backward:
                 raise Dependent(f"{first} and {second} do not commute")
             commuted += 1
     return commuted
 
 
-def check_for_good(model: Model, most: int) -> set[str]:
-    """Raise Dependent if a step fires, among the states nearest to the start, after
-    it was disabled for good; the guards that said so.
+def check_permanent_guards(model: Model, max_states: int) -> set[str]:
+    """Return the guards marked permanent in the first BFS states.
+
+    Raises Dependent if a permanently disabled step fires later.
     """
-    # a bit for each step that was disabled for good on some way here
+    # By state, a bit for each step that was permanently disabled on some path to it.
     dead = dict.fromkeys(model.initial_states, 0)
     after: dict[State, list[State | Disabled]] = {}
     guards, frontier = set(), list(dead)
-    for state in frontier:  # grows; a state comes again whenever more is dead there
+    for state in frontier:  # a worklist; a state is revisited whenever it gains a bit
         if state not in after:
             after[state] = [fire(model, step, state) for step in model.steps]
         for number, result in enumerate(after[state]):
@@ -116,12 +121,12 @@ def check_for_good(model: Model, most: int) -> set[str]:
                 guards.add(result.guard)
                 dead[state] |= 1 << number
             elif not isinstance(result, Disabled) and dead[state] >> number & 1:
-                raise Dependent(f"{model.steps[number]} was disabled for good, and fires")
+                raise Dependent(f"{model.steps[number]} was permanently disabled, but fires")
         for result in after[state]:
             known = None if isinstance(result, Disabled) else dead.get(result)
             if (
                 isinstance(result, Disabled)
-                or (known is None and len(dead) >= most)
+                or (known is None and len(dead) >= max_states)
                 or (known is not None and known | dead[state] == known)
             ):
                 continue

@@ -1,4 +1,4 @@
-"""Small networks, each of which some plausible reading of its words gets wrong."""
+"""Small nodes for tests of the network semantics."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from roamcheck import LATER
 
 @dataclass(frozen=True)
 class Sender:
-    """Says these words to the reader at the beginning."""
+    """Sends its messages to the reader on start."""
 
     words: tuple[str, ...]
 
@@ -20,7 +20,7 @@ class Sender:
 
 @dataclass(frozen=True)
 class Reader:
-    """Hears of no greeting."""
+    """Records every message except "hello"."""
 
     got: tuple[str, ...] = ()
 
@@ -30,7 +30,7 @@ class Reader:
 
 @dataclass(frozen=True)
 class Inn:
-    """Keeps letters for guests who are away."""
+    """Forwards letters to its guest, and stores them while the guest is disconnected."""
 
     guests: tuple[str, ...] = ()
     kept: tuple[str, ...] = ()
@@ -52,7 +52,7 @@ class Inn:
 
 @dataclass(frozen=True)
 class Heart:
-    """Beats for ever."""
+    """Sends a letter on every tick, forever."""
 
     def timers(self) -> Any:
         return {"beat": 1}
@@ -63,7 +63,7 @@ class Heart:
 
 @dataclass(frozen=True)
 class Listener:
-    """Remembers what it heard, not how often."""
+    """Records the set of messages received."""
 
     got: frozenset[str] = frozenset()
 
@@ -73,7 +73,7 @@ class Listener:
 
 @dataclass(frozen=True)
 class Worker:
-    """Tries, and counts."""
+    """Counts its timeouts without bound."""
 
     tried: int = 0
 
@@ -103,7 +103,7 @@ class Player:
 
 @dataclass(frozen=True)
 class Lamp:
-    """Is switched by messages."""
+    """Is switched on and off by messages."""
 
     on: bool = False
 
@@ -111,16 +111,15 @@ class Lamp:
         return Lamp(word == "on")
 
 
-def forgets(node: Any, _: str | None, word: str) -> Any:
-    """It names its answer, and does not give it."""
+def assigns_without_return(node: Any, _: str | None, word: str) -> Any:
+    """A `receive` that stores its result in a variable and does not return it."""
     now = replace(node, n=word)  # noqa: F841
 
 
-def drops(node: Any, _: str | None, word: str) -> Any:
+def discards_result(node: Any, _: str | None, word: str) -> Any:
     """A `receive` without its `return`."""
     replace(node, n=word)
 
 
-async def late(node: Any, _: str | None, word: str) -> Any:
-    """A `receive` that cannot answer at once."""
+async def async_receive(node: Any, _: str | None, word: str) -> Any:
     return node

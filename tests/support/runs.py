@@ -1,4 +1,4 @@
-"""A run driven by hand: a scenario in a few words, steps by name, local states by name."""
+"""Build a small scenario, fire its steps by name, and inspect its slots by name."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ E1, E2 = Pub("e1"), Pub("e2")
 
 
 class Run:
-    """One run through a scenario of ours: f1 matches e1, e2 and e4, f2 matches e3 and e4."""
+    """A scripted execution of a test scenario. f1 matches e1, e2 and e4; f2 matches e3 and e4."""
 
     def __init__(
         self,
@@ -52,31 +52,31 @@ class Run:
             if publishers
             else {},
             "start": {"subscriptions": start},
-            "moves": [parsed(text) for text in moves],
+            "moves": [parse_move(text) for text in moves],
             "free": free or {},
             "assume": {"world": "ideal", **(assume or {})},
         }
-        asked = ideal_config(
+        config = ideal_config(
             from_data(data, "test"), protocol=protocol, readings=readings, reading=reading
         )
-        self.world = asked.world(algorithms)
-        self.model: Model = asked.model(algorithms)
+        self.world = config.world(algorithms)
+        self.model: Model = config.model(algorithms)
         self.state: State = self.model.initial_states[0]
 
     def __getitem__(self, name: str) -> Any:
-        """What a slot holds: run["b1→b2"]."""
+        """Return a slot's current value: run["b1→b2"]."""
         return self.state[self.model.layout.index(name)]
 
     def step(self, text: str) -> Step:
-        """ "deliver b1 b2": the step whose action and first arguments these are."""
+        """Return the first step with this action and leading arguments, as in "deliver b1 b2"."""
         action, *arguments = text.split()
-        found = [
+        matching = [
             s
             for s in self.model.steps
             if s.action == action and [v for _, v in s.arguments][: len(arguments)] == arguments
         ]
-        assert found, text
-        return found[0]
+        assert matching, text
+        return matching[0]
 
     def do(self, *texts: str) -> Run:
         """Fire these steps in turn."""
@@ -87,18 +87,18 @@ class Run:
         return self
 
     def refused(self, text: str) -> str:
-        """The guard that fails."""
+        """Assert that the step is disabled, and return its unmet guard."""
         after = fire(self.model, self.step(text), self.state)
         assert isinstance(after, Disabled), text
         return after.guard
 
     def why(self, text: str) -> str | None:
-        """The guard that fails, or None where the step can fire."""
+        """Return the step's unmet guard, or None if it is enabled."""
         after = fire(self.model, self.step(text), self.state)
         return after.guard if isinstance(after, Disabled) else None
 
     def offered(self, *actions: str) -> list[str]:
-        """The steps that can fire, of these actions."""
+        """Return the enabled steps, restricted to these actions if any are given."""
         return [
             f"{s.action} {' '.join(v for _, v in s.arguments)}"
             for s, _ in enabled(self.model, self.state)
@@ -106,7 +106,7 @@ class Run:
         ]
 
     def settle(self) -> Run:
-        """Protocol steps, the first in order again and again, until none is owed."""
+        """Fire the first enabled protocol step until the state is quiescent."""
         for _ in range(300):
             after = next(
                 (
@@ -129,19 +129,19 @@ class Run:
     def spent(self) -> bool:
         return self.model.spent(tuple(self.state[slot] for slot in self.model.budget))
 
-    def under_way(self) -> dict[str, Any]:
-        """The slots with messages in them."""
+    def in_flight(self) -> dict[str, Any]:
+        """Return the non-empty channels by name."""
         slots = zip(self.model.layout.slots, self.state, strict=True)
         return {spec.name: value for spec, value in slots if "→" in spec.name and value}
 
 
-def parsed(text: str) -> dict[str, Any]:
-    """A move in one line: "id: migrate b3 b2 after other, another when quiescent"."""
+def parse_move(text: str) -> dict[str, Any]:
+    """Parse a move such as "id: migrate b3 b2 after other, another when quiescent"."""
     name, _, rest = text.partition(": ")
     rest, _, when = rest.partition(" when ")
     rest, _, after = rest.partition(" after ")
-    do, *given = rest.split()
-    client = "publisher" if given[0].startswith("p") else "subscriber"
+    do, *values = rest.split()
+    client = "publisher" if values[0].startswith("p") else "subscriber"
     keys = {
         "publish": ["event"],
         "subscribe": ["subscriber", "filter"],
@@ -153,7 +153,7 @@ def parsed(text: str) -> dict[str, Any]:
         "crash": ["broker", "state"],
     }
     arguments: dict[str, Any] = (
-        {"link": given} if do == "link-down" else dict(zip(keys[do], given, strict=True))
+        {"link": values} if do == "link-down" else dict(zip(keys[do], values, strict=True))
     )
     return {
         "id": name,

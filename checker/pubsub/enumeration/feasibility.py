@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from roamcheck.model.pubsub.heartbeats import Heartbeats, initial_ground
+from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay, initial_ground
 from roamcheck.model.pubsub.overlay import Overlay, link
 from roamcheck.model.scenario import Move, Scenario
 from roamcheck.spec.messages import BrokerId
@@ -84,7 +84,7 @@ def _apply_move(scenario: Scenario, move: Move, state: TopologyState) -> Topolog
             )
         case "attach":
             return state.with_attachment(client, to) if state.broker_of(client) is None else None
-        case "link-down" | "link-up" if isinstance(overlay, Heartbeats):
+        case "link-down" | "link-up" if isinstance(overlay, HeartbeatOverlay):
             assert move.link is not None
             pair, up = link(*map(BrokerId, move.link)), move.do == "link-up"
             if (pair in overlay.radio) == up:
@@ -119,7 +119,7 @@ def _apply_move(scenario: Scenario, move: Move, state: TopologyState) -> Topolog
                 state, overlay=replace(overlay.with_link(b, to).with_parent(b, to), turning=turning)
             )
         case "crash":
-            if isinstance(overlay, Heartbeats):
+            if isinstance(overlay, HeartbeatOverlay):
                 overlay = overlay.with_radio(tuple(o for o in overlay.radio if b not in o))
             for neighbour in overlay.neighbours(b):
                 overlay = overlay.without_link(b, neighbour)

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from roamcheck.checker.traces.changes import Change, diff_queue, display_value
 from roamcheck.model.interface import Model, State, Value
-from roamcheck.model.pubsub.budget import Budget
-from roamcheck.model.pubsub.heartbeats import Heartbeats
+from roamcheck.model.pubsub.budget import ScenarioBudget
+from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
 from roamcheck.model.pubsub.overlay import Overlay, link
 from roamcheck.spec.messages import Timestamp, format_hops
 from roamcheck.spec.repaired.state import ArrowBroker
@@ -35,7 +35,7 @@ def diff_slot(old: Value, new: Value) -> Iterator[str]:
             yield from _diff_publisher(old, new)
         case Overlay(), Overlay():
             yield from _diff_overlay(old, new)
-        case Budget(), Budget():
+        case ScenarioBudget(), ScenarioBudget():
             yield from _diff_budget(old, new)
         case tuple(), tuple():
             yield from diff_queue(old, new)
@@ -117,14 +117,14 @@ def _diff_publisher(old: Publisher, new: Publisher) -> Iterator[str]:
 
 
 def _diff_overlay(old: Overlay, new: Overlay) -> Iterator[str]:
-    has_heartbeats = isinstance(new, Heartbeats)  # brokers then choose their links
+    has_heartbeats = isinstance(new, HeartbeatOverlay)  # brokers then choose their links
     for u, v in old.links:
         if (u, v) not in new.links:
             yield f"{u} and {v} part" if has_heartbeats else f"link {u}–{v} falls"
     for u, v in new.links:
         if (u, v) not in old.links:
             yield f"{u} and {v} are neighbours" if has_heartbeats else f"link {u}–{v} comes up"
-    if isinstance(old, Heartbeats) and isinstance(new, Heartbeats):
+    if isinstance(old, HeartbeatOverlay) and isinstance(new, HeartbeatOverlay):
         for (u, v), beats in old.air:
             if link(u, v) not in new.radio:
                 yield from (f"{u}→{v}: {beat} is gone with the link" for beat in beats)
@@ -138,7 +138,7 @@ def _diff_overlay(old: Overlay, new: Overlay) -> Iterator[str]:
         yield "still to turn: " + "; ".join(", ".join(path[1:]) for path in new.turning)
 
 
-def _diff_budget(old: Budget, new: Budget) -> Iterator[str]:
+def _diff_budget(old: ScenarioBudget, new: ScenarioBudget) -> Iterator[str]:
     for name, remaining in new.left:
         if old.remaining(name) != remaining:
             yield f"free {name} left: {remaining}"
@@ -179,7 +179,7 @@ def format_slot(value: Value) -> Iterator[str]:
                 yield "next hops still to reverse: " + "; ".join(
                     ", ".join(path[1:]) for path in value.turning
                 )
-            if isinstance(value, Heartbeats):
+            if isinstance(value, HeartbeatOverlay):
                 yield "radio links " + ", ".join(f"{u}–{v}" for u, v in value.radio)
                 yield from (
                     f"{i.me} follows {i.leader}; periods since its newest round: {-i.newest}"
@@ -190,7 +190,7 @@ def format_slot(value: Value) -> Iterator[str]:
                     f"in flight from {u} to {v}: {', '.join(map(str, beats))}"
                     for (u, v), beats in value.air
                 )
-        case Budget():
+        case ScenarioBudget():
             yield f"moves fired: {_format_list(value.fired)}"
             yield "free: " + (", ".join(f"{name} {n}" for name, n in value.left) or "nothing")
         case tuple():

@@ -7,7 +7,7 @@ from typing import Any
 from roamcheck.checker.traces.export import itf_value
 from roamcheck.checker.traces.trace import Presenter
 from roamcheck.model.encoding import MAPS
-from roamcheck.model.pubsub.budget import Budget
+from roamcheck.model.pubsub.budget import ScenarioBudget
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.spec.state import Broker, Subscriber
 
@@ -20,8 +20,8 @@ SET_FIELDS = {  # fields that the papers treat as sets, kept as sorted tuples
     (Subscriber, "asked"),
     (Subscriber, "owed"),
     (Subscriber, "unwanted"),
-    (Budget, "fired"),
-    (Budget, "roaming"),
+    (ScenarioBudget, "fired"),
+    (ScenarioBudget, "roaming"),
     (Overlay, "tops"),
 }  # subclasses inherit their entries
 

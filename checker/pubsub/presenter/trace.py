@@ -23,7 +23,7 @@ from roamcheck.checker.traces.fates import (
 )
 from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.model.interface import Model, State, Step, Value, step_input
-from roamcheck.model.pubsub.heartbeats import Heartbeats
+from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.spec import properties
 from roamcheck.spec.heartbeats import Heartbeat
@@ -227,7 +227,7 @@ def headline(step: TraceStep) -> str:
 def heartbeat_of(step: TraceStep) -> Heartbeat:
     """Return the heartbeat that a `hear`, `miss` or `delay` step consumes."""
     overlay, arguments = step.before[0], dict(step.step.arguments)
-    assert isinstance(overlay, Heartbeats)
+    assert isinstance(overlay, HeartbeatOverlay)
     channel = (arguments["from"], arguments["to"])
     if "late" in arguments:
         return sorted({beat for candidate, beat in overlay.late if candidate == channel})[
@@ -242,7 +242,7 @@ def track_heartbeats(trace: Trace) -> Iterator[TrackedMessage]:
     late: dict[Channel, list[TrackedMessage]] = defaultdict(list)
     for step in trace.steps:
         overlay, arguments = step.after[0], dict(step.step.arguments)
-        if not isinstance(overlay, Heartbeats):
+        if not isinstance(overlay, HeartbeatOverlay):
             return
         if step.step.action in ("hear", "miss", "delay"):
             channel = arguments["from"], arguments["to"]

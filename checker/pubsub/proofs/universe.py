@@ -18,7 +18,7 @@ from typing import Any, cast
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Disabled, Footprint, Model, Slot, State, Step, fire
-from roamcheck.model.pubsub.budget import Budget
+from roamcheck.model.pubsub.budget import ScenarioBudget
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.initial import initial_broker
 from roamcheck.model.pubsub.overlay import Overlay
@@ -371,10 +371,12 @@ class Universe:
             )
         return frame
 
-    def _budget(self) -> Budget:
+    def _budget(self) -> ScenarioBudget:
         start = self.model.initial_states[0][self.world.budget]
-        assert isinstance(start, Budget)
-        return Budget((), start.left, SUBSCRIBERS if "client-moves" in dict(start.left) else ())
+        assert isinstance(start, ScenarioBudget)
+        return ScenarioBudget(
+            (), start.left, SUBSCRIBERS if "client-moves" in dict(start.left) else ()
+        )
 
     def _empty_broker(self, b: BrokerId) -> Broker:
         return Broker(b, tuple(other for other in BROKERS if other != b), (), ())

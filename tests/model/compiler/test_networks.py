@@ -1,6 +1,4 @@
-"""What a network of nodes means: published counts, and models that a plausible other meaning of the
-same words gets wrong.
-"""
+"""Network semantics: published state counts, corner cases, and errors for invalid models."""
 
 from __future__ import annotations
 
@@ -35,22 +33,22 @@ from support.networks import (
     Reader,
     Sender,
     Worker,
-    drops,
-    forgets,
-    late,
+    assigns_without_return,
+    async_receive,
+    discards_result,
 )
 
 
 def verdicts(net: Network, **options: Any) -> dict[str, tuple[str, int | None]]:
-    """Each verdict, and how long the run is that shows it."""
-    found = check(net, **options)
-    assert found.failure is None, found.failure
-    said = {}
-    for name, verdict in found.verdicts.items():
+    """Return each property's verdict type and trace length."""
+    result = check(net, **options)
+    assert result.failure is None, result.failure
+    summary = {}
+    for name, verdict in result.verdicts.items():
         run = verdict.counterexample if isinstance(verdict, Violated) else None
         run = verdict.run if isinstance(verdict, Reachable) else run
-        said[name] = (type(verdict).__name__, None if run is None else run.length)
-    return said
+        summary[name] = (type(verdict).__name__, None if run is None else run.length)
+    return summary
 
 
 # ---- published counts ----------------------------------------------------------------------------
@@ -74,11 +72,11 @@ def game(highest: int, **links: Any) -> Network:
         (game(5), 11),
     ],
 )
-def test_ping_pong_has_the_states_that_stateright_counts(net: Network, states: int) -> None:
+def test_ping_pong_state_counts_match_stateright(net: Network, states: int) -> None:
     assert check(net).stats.states == states
 
 
-# ---- what could have been meant otherwise --------------------------------------------------------
+# ---- corner cases --------------------------------------------------------------------------------
 
 
 def once(reader: Any) -> bool:
@@ -89,7 +87,7 @@ def arrives(reader: Any) -> bool:
     return "letter" in reader.got
 
 
-def few(net: Any) -> bool:
+def few_in_flight(net: Any) -> bool:
     return len(net.under_way) <= 2
 
 
@@ -112,7 +110,7 @@ def never_both_on(a: Lamp, b: Lamp) -> bool:
 GREETING = {"sender": Sender(("hello", "news", "news")), "reader": Reader()}
 INNS = {"a": Inn(("reader",)), "b": Inn(), "reader": Reader()}
 THERE_AND_BACK = [Walk("reader", "a", "b"), Walk("reader", "b", "a")]
-BEATS = Network({"heart": Heart(), "reader": Listener()}, at_last=[arrives], within=few)
+BEATS = Network({"heart": Heart(), "reader": Listener()}, at_last=[arrives], within=few_in_flight)
 LETTER = Network(INNS, [("a", "reader")], [Tell("a", "letter")], at_last=[arrives])
 BACK = [*LETTER.moves, *THERE_AND_BACK]
 SWITCHES = [[Tell(lamp, "on"), Tell(lamp, "off")] for lamp in ("a", "b")]
@@ -122,36 +120,36 @@ SWITCHES = [[Tell(lamp, "on"), Tell(lamp, "off")] for lamp in ("a", "b")]
 @pytest.mark.parametrize(
     ("net", "verdict"),
     [
-        # None means that the greeting is taken, and does not block the link
+        # returning None consumes the greeting, so it does not block the channel
         (Network(GREETING, always=[once]), ("Violated", 3)),
-        # who walks away for good never gets the letter, who comes back does
+        # the reader gets the letter only if it must walk back
         (replace(LETTER, moves=BACK, world="ideal"), ("Holds", None)),
         (replace(LETTER, may=THERE_AND_BACK, at_most=2, world="ideal"), ("Violated", 2)),
-        # unless the letter comes back to the inn when the guest is there already
+        # in the real world, the letter may be returned after the reader is back
         (replace(LETTER, moves=BACK), ("Violated", 6)),
-        # some protocols never rest, and links may lose without limit, but not all for ever
+        # liveness holds without termination, even with unlimited (fair) loss
         (BEATS, ("Holds", None)),
         (replace(BEATS, losses=ALL), ("Holds", None)),
-        # every run leaves the bound: nothing is known of how it ends
+        # every execution leaves the state constraint, so liveness is undecided
         (Network({"worker": Worker()}, at_last=[done], within=early), ("Unknown", None)),
-        # nothing holds where there is nothing
+        # no state satisfies the constraint
         (Network({"worker": Worker()}, always=[done], within=nowhere), ("Unknown", None)),
-        # a breach that mends again is a breach
+        # a transient violation counts
         (
             Network({"a": Lamp(), "b": Lamp()}, [], SWITCHES, always=[never_both_on]),
             ("Violated", 2),
         ),
     ],
 )
-def test_what_its_words_mean(net: Network, verdict: tuple[str, Any], engine: str) -> None:
+def test_corner_case_verdicts(net: Network, verdict: tuple[str, Any], engine: str) -> None:
     assert [*verdicts(net, engine=engine).values()] == [verdict]
 
 
-# ---- links that fall -----------------------------------------------------------------------------
+# ---- disconnects, crashes and termination --------------------------------------------------------
 
 
-def test_on_a_real_network_each_end_notices_a_fall_by_itself() -> None:
-    """The inn writes to a guest who has left, and gets the letter back when it notices."""
+def test_each_end_detects_a_disconnect_separately_in_the_real_world() -> None:
+    """The inn sends on a half-open link, and gets the letter back on detection."""
     away = replace(LETTER, moves=[Tell("a", "letter"), LinkDown("reader", "a")], at_last=[])
 
     def kept(a: Inn) -> bool:
@@ -160,37 +158,37 @@ def test_on_a_real_network_each_end_notices_a_fall_by_itself() -> None:
     def sent_into_the_void(net: Any) -> bool:
         return ("a", "reader", "letter") in net.under_way and not net.nodes["reader"].got
 
-    asked = replace(away, sometimes=[kept, sent_into_the_void])
-    real, ideal = check(asked), check(replace(asked, world="ideal"))
+    network = replace(away, sometimes=[kept, sent_into_the_void])
+    real, ideal = check(network), check(replace(network, world="ideal"))
     assert real.stats.states > ideal.stats.states
     assert all(isinstance(verdict, Reachable) for verdict in real.verdicts.values())
 
 
-def test_a_node_that_is_down_hears_nothing_until_it_restarts() -> None:
+def test_crashed_node_loses_messages() -> None:
     nodes = {"sender": Sender(("letter",)), "reader": Reader()}
     down = Network(nodes, moves=[[Crash("reader"), Restart("reader")]], at_last=[arrives])
     assert verdicts(down) == {"arrives": ("Violated", 3)}
 
 
-def test_what_never_comes_about_is_said() -> None:
-    found = check(Network(GREETING, sometimes=[arrives]))
-    assert isinstance(found.verdicts["arrives"], Unreachable)
+def test_unreachable_goal_is_reported() -> None:
+    result = check(Network(GREETING, sometimes=[arrives]))
+    assert isinstance(result.verdicts["arrives"], Unreachable)
 
 
-def test_a_run_that_goes_on_for_ever_does_not_rest() -> None:
-    found = check(replace(BEATS, at_last=[], rests=True))
-    verdict = found.verdicts["rests"]
+def test_infinite_execution_violates_termination() -> None:
+    result = check(replace(BEATS, at_last=[], rests=True))
+    verdict = result.verdicts["rests"]
     assert isinstance(verdict, Violated)
     assert verdict.counterexample.loop is not None
     assert isinstance(check(Network(GREETING, rests=True)).verdicts["rests"], Holds)
 
 
-def test_nothing_is_asked_at_rest_where_nothing_rests() -> None:
-    found = check(replace(BEATS, at_last=[], at_rest=[arrives]))
-    assert isinstance(found.verdicts["arrives"], Unknown)
+def test_at_rest_is_unknown_without_quiescent_states() -> None:
+    result = check(replace(BEATS, at_last=[], at_rest=[arrives]))
+    assert isinstance(result.verdicts["arrives"], Unknown)
 
 
-# ---- several possible answers --------------------------------------------------------------------
+# ---- nondeterminism ------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True)
@@ -206,12 +204,12 @@ def lands(coin: Coin) -> bool:
     return coin.side == "tails"
 
 
-def test_each_of_several_answers_is_tried() -> None:
-    found = verdicts(Network({"coin": Coin()}, moves=[Tell("coin", "flip")], sometimes=[lands]))
-    assert found == {"lands": ("Reachable", 1)}
+def test_every_handler_alternative_is_explored() -> None:
+    result = verdicts(Network({"coin": Coin()}, moves=[Tell("coin", "flip")], sometimes=[lands]))
+    assert result == {"lands": ("Reachable", 1)}
 
 
-# ---- mistakes ------------------------------------------------------------------------------------
+# ---- invalid models ------------------------------------------------------------------------------
 
 
 def node(**methods: Callable[..., Any]) -> Any:
@@ -220,27 +218,27 @@ def node(**methods: Callable[..., Any]) -> Any:
     return dataclass(frozen=True)(kind)()
 
 
-def tells(answer: Callable[..., Any]) -> Network:
-    """A node that answers so when it is told something."""
-    return Network({"a": node(receive=answer), "b": Reader()}, moves=[Tell("a", "x")])
+def with_receive(handler: Callable[..., Any]) -> Network:
+    """Return a network that calls this `receive` handler once."""
+    return Network({"a": node(receive=handler), "b": Reader()}, moves=[Tell("a", "x")])
 
 
-def test_questions_that_are_called_alike_are_all_asked() -> None:
+def test_properties_with_equal_names_are_all_checked() -> None:
     lamp = Network(
         {"a": Lamp()}, [], [Tell("a", "on")], always=[lambda a: True, lambda a: not a.on]
     )
     assert sorted(verdicts(lamp).values()) == [("Holds", None), ("Violated", 1)]
 
 
-def test_on_a_link_in_order_what_arrives_twice_does_not_block_the_rest() -> None:
+def test_fifo_duplicate_does_not_block_later_messages() -> None:
     nodes = {"sender": Sender(("news", "letter")), "reader": Listener()}
     twice = Network(nodes, duplicates=ALL)
     assert verdicts(replace(twice, at_last=[arrives])) == {"arrives": ("Holds", None)}
 
 
 @dataclass(frozen=True)
-class Patient:
-    """Says two things again and again."""
+class Alternator:
+    """Sends two messages alternately, forever."""
 
     said: int = 0
 
@@ -248,33 +246,33 @@ class Patient:
         return {"reader": 1}
 
     def timeout(self, _: str) -> Any:
-        return Patient(1 - self.said), [("reader", ("news", "letter")[self.said])]
+        return Alternator(1 - self.said), [("reader", ("news", "letter")[self.said])]
 
 
-def test_each_message_that_is_sent_for_ever_arrives_some_time() -> None:
-    net = Network({"sender": Patient(), "reader": Listener()}, losses=ALL, at_last=[arrives])
+def test_message_sent_infinitely_often_eventually_arrives() -> None:
+    net = Network({"sender": Alternator(), "reader": Listener()}, losses=ALL, at_last=[arrives])
     assert verdicts(net) == {"arrives": ("Holds", None)}
 
 
-def test_a_beginning_beyond_the_bound_is_none() -> None:
-    found = check(Network({"worker": Worker(9)}, within=early, at_last=[done]))
-    assert found.stats.states == 0
-    assert isinstance(found.verdicts["done"], Unknown)
+def test_initial_state_outside_the_constraint_is_excluded() -> None:
+    result = check(Network({"worker": Worker(9)}, within=early, at_last=[done]))
+    assert result.stats.states == 0
+    assert isinstance(result.verdicts["done"], Unknown)
 
 
 @dataclass
-class Loose:
-    def receive(self, _: str | None, word: str) -> Any:
+class MutableNode:
+    def receive(self, _: str | None, message: str) -> Any:
         return None
 
 
 @dataclass(frozen=True)
-class Stubborn:
-    def receive(self, _: str | None, word: str) -> Any:
-        return self, [("c", word)]
+class EndlessResender:
+    def receive(self, _: str | None, message: str) -> Any:
+        return self, [("c", message)]
 
-    def returned(self, other: str, word: str) -> Any:
-        return self, [(other, word)]
+    def returned(self, other: str, message: str) -> Any:
+        return self, [(other, message)]
 
 
 SEEN: list[int] = []
@@ -288,24 +286,42 @@ def lit(p: Lamp) -> bool:
 @pytest.mark.parametrize(
     ("net", "message"),
     [
-        (tells(lambda self, _, m: (self, ("b", m))), "a list of (to, message) is meant"),
-        (tells(lambda self, _, m: (self, [("b", m)], 1)), "a node, or (node, sends), is meant"),
-        (tells(lambda self, _, m: "x"), "'x', which is no Mine"),
-        (tells(lambda self, _, m: (self, [("c", m)])), "a is never linked with anybody but b"),
+        (with_receive(lambda self, _, m: (self, ("b", m))), "a list of (to, message) is meant"),
+        (
+            with_receive(lambda self, _, m: (self, [("b", m)], 1)),
+            "a node, or (node, sends), is meant",
+        ),
+        (with_receive(lambda self, _, m: "x"), "'x', which is no Mine"),
+        (
+            with_receive(lambda self, _, m: (self, [("c", m)])),
+            "a is never linked with anybody but b",
+        ),
         (Network({"a": Reader([1])}), "a: field got: [1] is a list, which can change"),
-        (tells(forgets), "Mine.receive drops its answer: write `return replace(node, n=word)`"),
+        (
+            with_receive(assigns_without_return),
+            "Mine.receive drops its answer: write `return replace(node, n=word)`",
+        ),
         (Network({"a": node(timers=lambda self: None)}), "answers None: {name: seconds} is meant"),
-        (tells(lambda self, _, m: replace(self, n=[])), "field n: [] is a list, which can change"),
-        (tells(lambda self, _, m: (self, [("b", {})])), "{} is a dict, which can change"),
-        (tells(lambda self, _, m: SEEN.append(1) or replace(self, n=len(SEEN))), "state (SEEN)"),
-        (tells(lambda self, _, m: replace(self, n=next(TICKS))), "asked again"),
+        (
+            with_receive(lambda self, _, m: replace(self, n=[])),
+            "field n: [] is a list, which can change",
+        ),
+        (with_receive(lambda self, _, m: (self, [("b", {})])), "{} is a dict, which can change"),
+        (
+            with_receive(lambda self, _, m: SEEN.append(1) or replace(self, n=len(SEEN))),
+            "state (SEEN)",
+        ),
+        (with_receive(lambda self, _, m: replace(self, n=next(TICKS))), "asked again"),
         (Network({}), "the network has no nodes"),
         (Network({"a": 3}), "int is no node"),
         (Network({1: Reader()}), "a node is called 1: names are text"),
         (Network({"a": Reader}), "a is the class Reader itself: write Reader(…)"),
         (Network({"a": Reader("hey")}), "a: got='hey' is text, and no tuple: write ('hey',)"),
-        (tells(drops), "Mine.receive drops its answer: write `return replace(node, n=word)`"),
-        (tells(late), "write `def`, and not `async def`"),
+        (
+            with_receive(discards_result),
+            "Mine.receive drops its answer: write `return replace(node, n=word)`",
+        ),
+        (with_receive(async_receive), "write `def`, and not `async def`"),
         (Network({"a": node(recieve=lambda self, _, m: None)}), "did you mean receive?"),
         (Network({"a": Reader()}, [("a", "z")]), "there is no node 'z', only a"),
         (Network({"a": Reader()}, ["ab"]), "links are pairs of names"),
@@ -319,7 +335,7 @@ def lit(p: Lamp) -> bool:
         ),
         (Network({"a": Reader()}, always=[True]), "True is no question"),
         (Network({"p": Reader()}, always=[lit]), "lit: p is a node, a Reader and no Lamp"),
-        (Network({"a": Loose()}), "Loose can change: write @dataclass(frozen=True)"),
+        (Network({"a": MutableNode()}), "Loose can change: write @dataclass(frozen=True)"),
         (Network({"a": Reader()}, order="random"), "choose from fifo, any"),
         (Network({"a": Reader()}, losses=-1), "a number from 0 on, or ALL"),
         (Network({"a": Reader()}, losses="ALL"), "a number from 0 on, or ALL"),
@@ -328,19 +344,21 @@ def lit(p: Lamp) -> bool:
         (Network({"a": Reader()}, leads_to=[arrives, done]), "leads_to holds pairs"),
         (Network([Reader(), Reader()]), "nodes are given by name"),
         (
-            Network({"a": Stubborn(), "c": Reader()}, [], [Tell("a", "x"), Walk("a", None, "c")]),
+            Network(
+                {"a": EndlessResender(), "c": Reader()}, [], [Tell("a", "x"), Walk("a", None, "c")]
+            ),
             "a.returned sends on and on to somebody who is no neighbour",
         ),
         (Network({"a": node(start=lambda self: LATER)}), "only receive and timeout can be put off"),
         (Network({"": Reader()}), "a node has no name"),
-        (tells(lambda self, who, m: (self, [(who, m)])), "answers the outside"),
+        (with_receive(lambda self, who, m: (self, [(who, m)])), "answers the outside"),
     ],
 )
-def test_a_mistake_is_one_clear_line(net: Network, message: str) -> None:
-    with pytest.raises(ModelError) as told:
+def test_invalid_model_raises_a_one_line_error(net: Network, message: str) -> None:
+    with pytest.raises(ModelError) as raised:
         check(net)
-    assert message in str(told.value)
-    assert "\n" not in str(told.value)
+    assert message in str(raised.value)
+    assert "\n" not in str(raised.value)
 
 
 def two_at_once(net: Any) -> bool:
@@ -348,8 +366,8 @@ def two_at_once(net: Any) -> bool:
 
 
 @dataclass(frozen=True)
-class Chatty:
-    """Writes twice, and calls its timer after whom it writes to."""
+class PeerTimerSender:
+    """Sends twice, from a timer that is named after the receiver."""
 
     left: int = 2
 
@@ -366,25 +384,28 @@ class Chatty:
         (Network({"p": Lamp(), "q": Lamp()}, always=[lit]), "lit was asked of p alone"),
         (Network({"p": Lamp()}, always=[lit]), None),
         (
-            Network({"a": Chatty(), "reader": Reader()}, always=[two_at_once]),
+            Network({"a": PeerTimerSender(), "reader": Reader()}, always=[two_at_once]),
             "timer of a for reader",
         ),
-        (Network({"a": Chatty(), "reader": Reader()}, early=ALL, always=[two_at_once]), None),
+        (
+            Network({"a": PeerTimerSender(), "reader": Reader()}, early=ALL, always=[two_at_once]),
+            None,
+        ),
     ],
 )
-def test_what_holds_but_may_mean_less_than_it_seems_is_said(net: Network, note: str | None) -> None:
+def test_limited_verdict_comes_with_a_warning(net: Network, note: str | None) -> None:
     warnings = "\n".join(check(net).warnings)
     assert (note in warnings) if note else not warnings
 
 
-# ---- less usual words ----------------------------------------------------------------------------
+# ---- advanced keywords ---------------------------------------------------------------------------
 
 
 def got_all(reader: Any) -> bool:
     return bool(reader.got == ("news", "news"))
 
 
-def test_what_passes_at_once_is_handled_in_the_step_that_sends_it() -> None:
+def test_at_once_message_is_delivered_in_the_sending_step() -> None:
     net = Network(GREETING, at_once=[("sender", "reader")], always=[got_all])
     assert check(net).stats.states == 1
     assert verdicts(net) == {"got_all": ("Holds", None)}
@@ -397,45 +418,45 @@ class Roamer:
     got: tuple[str, ...] = ()
     came_from: str | None = None
 
-    def receive(self, _: str | None, word: str) -> Any:
-        if word == "go":
+    def receive(self, _: str | None, message: str) -> Any:
+        if message == "go":
             return self, [Close("a"), Open("b")]
-        return replace(self, got=(*self.got, word))
+        return replace(self, got=(*self.got, message))
 
     def opened(self, other: str, instead_of: str | None) -> Any:
         return replace(self, came_from=instead_of)
 
 
-def went_over(net: Any) -> bool:
+def handed_over(net: Any) -> bool:
     return bool(net.nodes["reader"].came_from == "a" and ("b", "reader") in net.links)
 
 
-def test_a_node_changes_its_own_links() -> None:
+def test_node_hands_over_with_close_and_open() -> None:
     nodes = {"a": Inn(("reader",)), "b": Inn(), "reader": Roamer()}
-    net = Network(nodes, [("a", "reader")], [Tell("reader", "go")], at_last=[went_over])
+    net = Network(nodes, [("a", "reader")], [Tell("reader", "go")], at_last=[handed_over])
     assert verdicts(net) == {"went_over": ("Holds", None)}
 
 
 @dataclass(frozen=True)
-class Careful:
-    """Sends again what did not arrive."""
+class Retransmitter:
+    """Resends every returned message."""
 
     def start(self) -> Any:
         return self, [("reader", "letter")]
 
-    def returned(self, other: str, word: str) -> Any:
-        return self, [(other, word)]
+    def returned(self, other: str, message: str) -> Any:
+        return self, [(other, message)]
 
 
 @pytest.mark.parametrize(("told", "verdict"), [(True, "Holds"), (False, "Violated")])
-def test_a_sender_may_learn_of_a_loss(told: bool, verdict: str) -> None:
-    nodes = {"sender": Careful(), "reader": Reader()}
+def test_loss_told_returns_lost_messages(told: bool, verdict: str) -> None:
+    nodes = {"sender": Retransmitter(), "reader": Reader()}
     net = Network(nodes, losses=2, loss_told=told, at_last=[arrives])
     assert verdicts(net)["arrives"][0] == verdict
 
 
 def enters(ground: int) -> Change | str:
-    """Somebody opens a link as long as there is room."""
+    """Open a link while the capacity `ground` is positive."""
     if ground == 0:
         return "there is no room"
     return Change(opens=[("reader", "a")], tells=[("a", "letter")], ground=ground - 1)
@@ -448,14 +469,14 @@ def shrinks(ground: int) -> Change | str:
 @pytest.mark.parametrize(
     ("room", "reached"), [(0, "Unreachable"), (1, "Reachable"), (2, "Reachable")]
 )
-def test_a_move_of_ones_own_is_a_function_of_the_ground(room: int, reached: str) -> None:
+def test_function_move_reads_the_environment_state(room: int, reached: str) -> None:
     nodes = {"a": Inn(), "reader": Reader()}
     net = Network(nodes, [], [enters], ground=room, settles=[shrinks], sometimes=[arrives])
     assert verdicts(net)["arrives"][0] == reached
 
 
-def test_the_ground_settles_by_itself() -> None:
+def test_settles_moves_run_until_quiescence() -> None:
     net = Network({"reader": Reader()}, [], ground=3, settles=[shrinks], at_rest=[arrives])
-    found = check(net)
-    assert found.stats.states == 3
-    assert found.stats.quiescent == 1
+    result = check(net)
+    assert result.stats.states == 3
+    assert result.stats.quiescent == 1

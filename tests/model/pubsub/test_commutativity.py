@@ -1,6 +1,4 @@
-"""What the model promises to a reduction: independent steps commute, who is blamed is
-to blame, what is over is over, no step reaches further.
-"""
+"""The reduction hints of scenarios are sound: independence, permanent guards and footprints."""
 
 from __future__ import annotations
 
@@ -17,10 +15,10 @@ from roamcheck.spec.protocols import PROTOCOLS
 from support.footprints import check_walk, walk
 from support.ideal_world import ideal_config
 from support.independence import (
+    Commute,
     Dependent,
-    Unordered,
     check_commute,
-    check_for_good,
+    check_permanent_guards,
     independent,
 )
 from support.runs import Run
@@ -91,7 +89,7 @@ CASES: dict[str, tuple[str, dict[str, Any]]] = {  # scenario, options
     "seven brokers": ("peers-f", {"assumptions": INSTANT}),
     "a link comes back": ("link-lost-and-found", {"protocol": "mft-pubsub"}),
 }
-NONE_COMMUTE = {  # every broker may hand something to each subscriber at once, wherever that roams
+NONE_COMMUTE = {  # every broker may deliver synchronously to every roaming subscriber
     "client and broker move, instant",
     "two subscribers roam, instant",
     "merge, instant, late returns",
@@ -112,12 +110,12 @@ def states_of(case: str) -> list[State]:
     )
 
 
-# ---- steps that pass for independent -------------------------------------------------------------
+# ---- independent steps ---------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("case", CASES)
 @pytest.mark.integration
-def test_independent_steps_commute_and_neither_disables_the_other_nor_enables_it_but_by_feeding(
+def test_independent_steps_commute(
     case: str,
 ) -> None:
     model = model_of(case)
@@ -127,32 +125,30 @@ def test_independent_steps_commute_and_neither_disables_the_other_nor_enables_it
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_the_promise_does_not_depend_on_who_is_named_first(case: str) -> None:
+def test_commute_hint_is_symmetric(case: str) -> None:
     model = model_of(case)
     for slot in (
         *model.budget,
         *(slot for slot, spec in enumerate(model.layout.slots) if spec.name.startswith("s")),
     ):
-        for one in model.steps:
+        for first in model.steps:
             assert all(
-                model.hints.commute(slot, one, other) == model.hints.commute(slot, other, one)
+                model.hints.commute(slot, first, other) == model.hints.commute(slot, other, first)
                 for other in model.steps
             )
 
 
-def test_claims_on_the_budget_and_debts_commute_where_they_have_nothing_to_do_with_each_other() -> (
-    None
-):
+def test_only_independent_costs_commute_on_the_budget() -> None:
     model, slot = model_of("two subscribers roam"), model_of("two subscribers roam").layout.index
-    publish, other = named(model, "publish", "p1", "e1"), named(model, "detach", "s1")
+    publish, other = find_step(model, "publish", "p1", "e1"), find_step(model, "detach", "s1")
     assert model.hints.commute(slot("(environment)"), publish, other)
-    assert not model.hints.commute(slot("(environment)"), named(model, "detach", "s2"), other)
-    assert not model.hints.commute(slot("(environment)"), named(model, "attach", "s1"), other)
-    assert model.hints.commute(slot("(environment)"), named(model, "attach", "s2"), other)
+    assert not model.hints.commute(slot("(environment)"), find_step(model, "detach", "s2"), other)
+    assert not model.hints.commute(slot("(environment)"), find_step(model, "attach", "s1"), other)
+    assert model.hints.commute(slot("(environment)"), find_step(model, "attach", "s2"), other)
     assert not model.hints.commute(slot("(overlay)"), publish, other)
 
 
-def named(model: Model, action: str, *arguments: str) -> Step:
+def find_step(model: Model, action: str, *arguments: str) -> Step:
     return next(
         s
         for s in model.steps
@@ -161,64 +157,66 @@ def named(model: Model, action: str, *arguments: str) -> Step:
     )
 
 
-# ---- too much promised ---------------------------------------------------------------------------
+# ---- unsound hints -------------------------------------------------------------------------------
 
 
-def everything(model: Model) -> Unordered:
-    return lambda slot, one, other: True
+def commute_everywhere(model: Model) -> Commute:
+    return lambda slot, first, other: True
 
 
-def the_whole_budget(model: Model) -> Unordered:
-    return lambda slot, one, other: slot in model.budget or model.hints.commute(slot, one, other)
-
-
-def all_of_a_subscriber(model: Model) -> Unordered:
-    return lambda slot, one, other: (
-        model.layout.slots[slot].name == "s1" or model.hints.commute(slot, one, other)
+def commute_on_budget(model: Model) -> Commute:
+    return lambda slot, first, other: (
+        slot in model.budget or model.hints.commute(slot, first, other)
     )
 
 
-WAITS = {"moves": ("a: publish e1", "b: subscribe s1 f2 after a")}
+def commute_on_subscriber(model: Model) -> Commute:
+    return lambda slot, first, other: (
+        model.layout.slots[slot].name == "s1" or model.hints.commute(slot, first, other)
+    )
+
+
+ORDERED = {"moves": ("a: publish e1", "b: subscribe s1 f2 after a")}
 ONE_LOSS = {
     "moves": ("a: publish e1", "b: subscribe s1 f2"),
     "free": {"losses": 1},
     "assume": {"radio": "silent"},
 }
-WAVERS = {"moves": ("a: unsubscribe s1 f1", "b: subscribe s1 f1 after a", "c: publish e1")}
+RESUBSCRIBES = {"moves": ("a: unsubscribe s1 f1", "b: subscribe s1 f1 after a", "c: publish e1")}
 
 
 @pytest.mark.parametrize(
-    ("options", "mutant", "said"),
+    ("options", "mutant", "message"),
     [
-        (WAITS, everything, "commute|disables|enables"),
-        (WAITS, the_whole_budget, "publish.* enables the other"),
-        (ONE_LOSS, the_whole_budget, "lose.* disables the other"),
-        (WAVERS, all_of_a_subscriber, "subscribe.* do not commute"),
+        (ORDERED, commute_everywhere, "commute|disables|enables"),
+        (ORDERED, commute_on_budget, "publish.* enables the other"),
+        (ONE_LOSS, commute_on_budget, "lose.* disables the other"),
+        (RESUBSCRIBES, commute_on_subscriber, "subscribe.* do not commute"),
     ],
 )
 @pytest.mark.integration
-def test_a_model_that_promises_too_much_is_found_out(
-    options: dict[str, Any], mutant: Callable[[Model], Unordered], said: str
+def test_unsound_commute_hint_is_detected(
+    options: dict[str, Any], mutant: Callable[[Model], Commute], message: str
 ) -> None:
     model = Run(**options).model
     states = walk(model, seed=1, states=200)
     assert check_commute(model, independent(model), states) > 0
-    with pytest.raises(Dependent, match=said):
+    with pytest.raises(Dependent, match=message):
         check_commute(model, independent(model, mutant(model)), states)
 
 
-def test_a_step_that_reaches_beyond_its_bound_is_found_out() -> None:
-    """A publisher that roams is thought to stay where it began."""
+def test_unsound_dynamic_footprint_is_detected() -> None:
+    """The mutated hint assumes that a roaming publisher never moves."""
     case = "publisher roams, instant"
     model = model_of(case)
     start = model.initial_states[0]
     tight = {
-        key: (slot, lambda _, slot=slot, of=of: of(start[slot]))
-        for key, (slot, of) in model.hints.dynamic_footprints.items()
+        key: (slot, lambda _, slot=slot, narrow=narrow: narrow(start[slot]))
+        for key, (slot, narrow) in model.hints.dynamic_footprints.items()
     }
-    promises = replace(model.hints, dynamic_footprints=tight)
-    with pytest.raises(AssertionError, match="goes beyond"):
-        check_walk(replace(model, hints=promises), states_of(case))
+    hints = replace(model.hints, dynamic_footprints=tight)
+    with pytest.raises(AssertionError, match="exceeds its dynamic footprint"):
+        check_walk(replace(model, hints=hints), states_of(case))
 
 
 # ---- why a step is disabled ----------------------------------------------------------------------
@@ -226,8 +224,8 @@ def test_a_step_that_reaches_beyond_its_bound_is_found_out() -> None:
 
 @pytest.mark.parametrize("case", CASES)
 @pytest.mark.integration
-def test_a_step_that_is_disabled_for_good_never_fires_again(case: str) -> None:
-    assert check_for_good(model_of(case), 250)
+def test_permanently_disabled_step_never_fires_again(case: str) -> None:
+    assert check_permanent_guards(model_of(case), 250)
 
 
 CUT = ("a: link-down b2 b3", "b: migrate b1 b3 after a", "z: link-down b2 b3")
@@ -235,8 +233,8 @@ ROAM = {"free": {"client-moves": 1}}
 PUBLISH, SILENT = ("a: publish e1",), {"radio": "silent", "lossy": ["MIG"]}
 TWICE = {"free": {"publish": 2}}
 AWAY = {"subscribers": {"s1": {"filters": ["f1"]}}, "publishers": {"p1": {}}}
-# options, steps before, a step, its guard, who is to blame, for good
-REFUSED: list[tuple[dict[str, Any], str, str, str, str | None, bool]] = [
+# options, preceding steps, the step, its unmet guard, whether that is permanent
+DISABLED_CASES: list[tuple[dict[str, Any], str, str, str, bool]] = [
     ({"moves": PUBLISH}, "publish", "publish", "a has not fired yet", True),
     (
         {"moves": ("a: publish e1 after b", "b: publish e2")},
@@ -362,28 +360,28 @@ REFUSED: list[tuple[dict[str, Any], str, str, str, str | None, bool]] = [
 ]
 
 
-@pytest.mark.parametrize(("options", "before", "step", "guard", "for_good"), REFUSED)
-def test_which_guard_refuses_and_for_how_long(
-    options: dict[str, Any], before: str, step: str, guard: str, for_good: bool
+@pytest.mark.parametrize(("options", "before", "step", "guard", "permanent"), DISABLED_CASES)
+def test_disabled_step_reports_guard_and_permanence(
+    options: dict[str, Any], before: str, step: str, guard: str, permanent: bool
 ) -> None:
     run = Run(**options).do(*filter(None, before.split(",")))
     refused = fire(run.model, run.step(step), run.state)
     assert isinstance(refused, Disabled)
-    assert (refused.guard, refused.permanent) == (guard, for_good)
+    assert (refused.guard, refused.permanent) == (guard, permanent)
 
 
-def blaming(model: Model, action: str, **blame: Any) -> Model:
-    """The model whose steps of this action say of every refusal that it is as `blame` says."""
+def with_disabled_fields(model: Model, action: str, **overrides: Any) -> Model:
+    """Return the model with these fields overridden in every Disabled result of `action`."""
 
-    def blamed(answers: Any) -> Any:
+    def wrap(function: Any) -> Any:
         def changed(*arguments: Any) -> Any:
-            outcome = answers(*arguments)
-            return replace(outcome, **blame) if isinstance(outcome, Disabled) else outcome
+            outcome = function(*arguments)
+            return replace(outcome, **overrides) if isinstance(outcome, Disabled) else outcome
 
         return changed
 
     steps = (
-        replace(s, act=blamed(s.act), cost=s.cost and (s.cost[0], blamed(s.cost[1])))
+        replace(s, act=wrap(s.act), cost=s.cost and (s.cost[0], wrap(s.cost[1])))
         if s.action == action
         else s
         for s in model.steps
@@ -391,9 +389,11 @@ def blaming(model: Model, action: str, **blame: Any) -> Model:
     return replace(model, steps=tuple(steps))
 
 
-def test_a_step_that_is_only_disabled_for_now_is_found_out() -> None:
-    with pytest.raises(Dependent, match="disabled for good, and fires"):
-        check_for_good(blaming(model_of("client and broker move"), "attach", for_good=True), 250)
+def test_wrongly_permanent_guard_is_detected() -> None:
+    with pytest.raises(Dependent, match="permanently disabled, but fires"):
+        check_permanent_guards(
+            with_disabled_fields(model_of("client and broker move"), "attach", permanent=True), 250
+        )
 
 
 # ---- the long sweep ------------------------------------------------------------------------------
@@ -406,23 +406,23 @@ def test_a_step_that_is_only_disabled_for_now_is_found_out() -> None:
     [{}, INSTANT, LATER, INSTANT | LATER],
     ids=["queued", "instant", "later", "instant later"],
 )
-def test_every_promise_is_kept_in_every_bundled_scenario(
+def test_hints_are_sound_in_every_bundled_scenario(
     protocol: str, assumptions: dict[str, str]
 ) -> None:
     for name in bundled_scenarios():
-        asked = ideal_config(
+        config = ideal_config(
             load_scenario(name),
             protocol=protocol,
             assumptions=assumptions,
             reading={"flush": "return"},
         )
-        if asked.why_not_applicable() is None:
-            model = asked.model()
+        if config.why_not_applicable() is None:
+            model = config.model()
             states = list(
                 dict.fromkeys(
                     (*walk(model, seed=3, states=40), *walk(model, seed=4, states=40, length=40))
                 )
             )
             check_commute(model, independent(model), states)
-            check_for_good(model, 250)
+            check_permanent_guards(model, 250)
             check_walk(model, states[:10])

@@ -1,4 +1,4 @@
-"""notice = apart: the two ends of a link that falls notice it in steps of their own."""
+"""Under notice = apart, each end of a link detects a disconnect in its own step."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ TWO_LINKS = [["b1", "b2"], ["b2", "b3"]]
 
 
 def cut(**options: Any) -> Run:
-    """The event is on the link b1–b2 when it falls; another is published meanwhile."""
+    """Return a run in which the link b1–b2 went down with e1 in flight."""
     moves = ("a: publish e1", "b: publish e2", "c: link-down b1 b2", "d: migrate b2 b1 after c")
     run = Run(
         [["b1", "b2"]], {"s1": {"at": "b2", "filters": ["f1"]}}, moves, assume=APART, **options
@@ -32,7 +32,7 @@ def cut(**options: Any) -> Run:
     return run.do("publish p1 e1", "deliver p1 b1", "link-down b1–b2")
 
 
-def test_neither_end_knows_and_nothing_arrives_any_more() -> None:
+def test_undetected_disconnect_blocks_delivery() -> None:
     run = cut()
     assert (run["b1"].neighbours, run["b2"].neighbours) == (("b2",), ("b1",))
     assert run["(overlay)"].links == ()
@@ -41,7 +41,7 @@ def test_neither_end_knows_and_nothing_arrives_any_more() -> None:
     assert not run.quiescent
 
 
-def test_what_is_sent_before_the_sender_notices_comes_back_too() -> None:
+def test_message_sent_on_a_half_open_link_is_returned() -> None:
     run = cut().do("publish p1 e2", "deliver p1 b1")
     assert [type(m) for m in run["b1→b2"]] == [Pub, Pub]
     run.do("notice b1 b2")
@@ -51,7 +51,7 @@ def test_what_is_sent_before_the_sender_notices_comes_back_too() -> None:
     assert run.do("notice b2 b1").quiescent
 
 
-def test_a_link_comes_up_again_when_both_ends_have_noticed_that_it_had_fallen() -> None:
+def test_reconnect_waits_until_both_ends_have_detected_the_disconnect() -> None:
     run = cut()
     assert run.refused("migrate b2 b1") == "b2 has noticed that its link to b1 has fallen"
     run.do("notice b2 b1")
@@ -61,7 +61,7 @@ def test_a_link_comes_up_again_when_both_ends_have_noticed_that_it_had_fallen() 
     assert run.settle()["s1"].received == ("e1",)
 
 
-def test_a_broker_that_moves_knows_and_its_old_parent_does_not() -> None:
+def test_old_parent_detects_a_migration_later() -> None:
     run = Run(
         TWO_LINKS, {"s1": {"at": "b3", "filters": ["f1"]}}, ("a: migrate b3 b1",), assume=APART
     ).do("migrate b3 b1")
@@ -71,7 +71,7 @@ def test_a_broker_that_moves_knows_and_its_old_parent_does_not() -> None:
     assert run["b2"].neighbours == ("b1",)
 
 
-def test_the_neighbours_of_a_broker_that_crashes_notice_one_by_one() -> None:
+def test_neighbours_detect_a_crash_separately() -> None:
     run = Run(
         TWO_LINKS, {"s1": {"at": "b3", "filters": ["f1"]}}, ("a: crash b2 durable",), assume=APART
     ).do("crash b2")
@@ -85,12 +85,14 @@ def test_the_neighbours_of_a_broker_that_crashes_notice_one_by_one() -> None:
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_engines_agree_for_every_protocol(protocol: str) -> None:
-    asked = ideal_config(load_scenario("link-lost-and-found"), protocol=protocol, assumptions=APART)
-    if asked.why_not_applicable() is not None:
-        asked = ideal_config(
+    config = ideal_config(
+        load_scenario("link-lost-and-found"), protocol=protocol, assumptions=APART
+    )
+    if config.why_not_applicable() is not None:
+        config = ideal_config(
             load_scenario("shared-filter-unsubscribe"), protocol=protocol, assumptions=APART
         )
-    model = asked.model()
+    model = config.model()
     slow, fast, reduced = (
         reference.explore(model),
         compiled.explore(model),
@@ -98,8 +100,8 @@ def test_engines_agree_for_every_protocol(protocol: str) -> None:
     )
     assert slow.counts == fast.counts
     violated = [
-        {name for name, verdict in found.verdicts.items() if isinstance(verdict, Violated)}
-        for found in (slow, fast, reduced)
+        {name for name, verdict in exploration.verdicts.items() if isinstance(verdict, Violated)}
+        for exploration in (slow, fast, reduced)
     ]
     assert violated[0] == violated[1] == violated[2]
 
@@ -114,27 +116,27 @@ def test_engines_agree_for_every_protocol(protocol: str) -> None:
         "merge-reroot",
     ],
 )
-def test_the_repaired_protocol_holds(scenario: str) -> None:
-    found = compiled.explore(
+def test_repaired_protocol_holds_with_separate_detection(scenario: str) -> None:
+    exploration = compiled.explore(
         ideal_config(load_scenario(scenario), protocol="mft-pubsub-r", assumptions=APART).model()
     )
-    assert found.complete
-    assert {name for name, verdict in found.verdicts.items() if isinstance(verdict, Violated)} <= {
-        "publisher-order"
-    }
+    assert exploration.complete
+    assert {
+        name for name, verdict in exploration.verdicts.items() if isinstance(verdict, Violated)
+    } <= {"publisher-order"}
 
 
-def test_it_is_written_where_it_is_apart_alone() -> None:
+def test_notice_is_serialized_only_when_set() -> None:
     scenario = load_scenario("free-star")
     data = as_data(scenario)
     assert "notice" not in data["assume"]  # type: ignore[operator]
     data["assume"] = {**data["assume"], **APART}  # type: ignore[dict-item]
-    again = from_data(data, "again")
-    assert again.assume.notice == "apart"
-    assert as_data(again)["assume"] == data["assume"]
+    reloaded = from_data(data, "again")
+    assert reloaded.assume.notice == "apart"
+    assert as_data(reloaded)["assume"] == data["assume"]
 
 
-def test_a_trace_bears_it_and_replays(tmp_path: Path) -> None:
+def test_trace_stores_the_notice_assumption_and_replays(tmp_path: Path) -> None:
     system = load("child-above-parent", protocol="mft-pubsub", assumptions=APART, world="ideal")
     trace = check(system).traces["no-routing-loop"]
     assert loads(trace.dumps(), "mine").header.assume.notice == "apart"

@@ -1,6 +1,4 @@
-"""Semantics sections 2–4, point by point: who says what on attaching, what falls with
-a link, who learns of it and when, what moves wait for.
-"""
+"""Scenario semantics: initial states, clients, losses, budgets and delivery obligations."""
 
 from __future__ import annotations
 
@@ -26,7 +24,7 @@ from support.runs import E1, E2, S1_AT_B3, Run, merging
 # ---- the start -----------------------------------------------------------------------------------
 
 
-def test_a_settled_subscriber_has_sent_its_filters_and_is_known_at_its_distance():
+def test_settled_start_has_flooded_routes_and_timestamps():
     run = Run(subscribers={"s1": {"at": "b3", "filters": ["f1", "f2"]}})
     assert (run["s1"].sent, run["s1"].attached, run["s1"].broker) == (2, True, "b3")
     assert {b: dict(run[b].timestamps) for b in ("b1", "b2", "b3")} == {
@@ -41,7 +39,7 @@ def test_a_settled_subscriber_has_sent_its_filters_and_is_known_at_its_distance(
     assert run["b1"].publishers == ("p1",)
 
 
-def test_a_settled_start_is_what_the_flooded_subscriptions_of_start_none_settle_to():
+def test_unsettled_start_converges_to_the_settled_start():
     for protocol in PROTOCOLS:
         for links in ("queued", "instant"):
             options = {
@@ -52,14 +50,14 @@ def test_a_settled_start_is_what_the_flooded_subscriptions_of_start_none_settle_
             assert Run(**options, start="none").settle().state == Run(**options).state
 
 
-def test_nobody_in_another_component_has_heard_of_a_settled_subscriber():
+def test_settled_subscription_stays_within_its_component():
     run = Run([["b1", "b2"], ["b3", "b4"]], leaders=("b1", "b4"))
     assert run["b4"].routing == (("f1", "b3", "s1"),)
     assert (run["b1"].routing, run["b1"].timestamps) == ((), ())
 
 
 @pytest.mark.parametrize("protocol", ["phoenix", "modular-2016"])
-def test_without_timestamps_a_settled_subscriber_has_sent_nothing_and_none_are_kept(protocol):
+def test_settled_start_has_no_timestamps_if_the_protocol_has_none(protocol):
     run = Run(protocol=protocol)
     assert (run["s1"].sent, run["b1"].timestamps, run["b1"].routing) == (
         0,
@@ -68,11 +66,11 @@ def test_without_timestamps_a_settled_subscriber_has_sent_nothing_and_none_are_k
     )
 
 
-def test_the_settled_tables_of_simple_routing_name_nobody():
+def test_simple_routing_entries_have_no_subscriber():
     assert Run(protocol="simple-routing")["b1"].routing == (("f1", "b2", ""),)
 
 
-def test_each_leader_follows_nobody_and_the_others_their_next_hop_to_it():
+def test_initial_parents_point_towards_the_leader():
     run = Run([["b1", "b2"], ["b2", "b3"], ["b4", "b5"]], leaders=("b2", "b5"))
     assert dict(run["(overlay)"].parents) == {
         "b1": "b2",
@@ -83,15 +81,15 @@ def test_each_leader_follows_nobody_and_the_others_their_next_hop_to_it():
     }
 
 
-def test_start_none_has_the_subscriptions_under_way_and_nobody_knows():
+def test_unsettled_start_has_subscriptions_in_flight():
     run = Run(subscribers={"s1": {"at": "b3", "filters": ["f1", "f2"]}}, start="none")
-    assert run.under_way() == {"s1→b3": (Sub("f1", "s1", 1, 0), Sub("f2", "s1", 2, 0))}
+    assert run.in_flight() == {"s1→b3": (Sub("f1", "s1", 1, 0), Sub("f2", "s1", 2, 0))}
     assert (run["s1"].sent, run["b3"].routing, run.quiescent) == (2, (), False)
 
 
-def test_start_none_over_instant_links_has_them_at_the_first_neighbour_already():
+def test_unsettled_start_on_instant_links_reaches_the_home_broker():
     run = Run(start="none", assume={"client-links": "instant"})
-    assert run.under_way() == {"b3→b2": (Sub("f1", "s1", 1, 1),)}
+    assert run.in_flight() == {"b3→b2": (Sub("f1", "s1", 1, 1),)}
     assert run["b3"].stamp("s1") == (1, 1)
 
 
@@ -100,7 +98,7 @@ def test_start_none_over_instant_links_has_them_at_the_first_neighbour_already()
 NOWHERE = {"s1": {"filters": ["f1", "f2"]}}
 
 
-def test_a_first_attach_sends_sub_for_each_filter_and_a_later_one_mig_with_the_broker_before():
+def test_first_attach_sends_sub_and_later_attach_sends_mig():
     run = Run(
         subscribers=NOWHERE,
         moves=("a: attach s1 b1", "b: detach s1 after a", "c: attach s1 b2 after b"),
@@ -116,29 +114,29 @@ def test_a_first_attach_sends_sub_for_each_filter_and_a_later_one_mig_with_the_b
     assert (run["s1"].sent, run["s1"].broker) == (3, "b2")
 
 
-def test_attaching_again_where_it_was_names_that_broker():
+def test_reattach_to_the_same_broker_names_it_in_mig():
     run = Run(moves=("a: detach s1", "b: attach s1 b3 after a")).do("detach s1", "attach s1 b3")
     assert run["s1→b3"] == (Mig("s1", "b3", 2, 0),)
 
 
-def test_without_timestamps_what_a_subscriber_sends_bears_no_number():
+def test_mig_is_unnumbered_without_timestamps():
     run = Run(moves=("a: detach s1", "b: attach s1 b1 after a"), protocol="phoenix").do(
         "detach s1", "attach s1 b1"
     )
     assert run["s1→b1"] == (Mig("s1", "b3", 0, 0),)
 
 
-def test_a_subscriber_that_wants_nothing_says_nothing_the_first_time_and_mig_the_second():
+def test_subscriber_without_filters_sends_only_mig():
     run = Run(
         subscribers={"s1": {"filters": []}},
         moves=("a: attach s1 b1", "b: detach s1 after a", "c: attach s1 b2 after b"),
     )
     run.do("attach s1 b1")
-    assert run.under_way() == {}
+    assert run.in_flight() == {}
     assert run.do("detach s1", "attach s1 b2")["s1→b2"] == (Mig("s1", "b1", 1, 0),)
 
 
-def test_every_message_of_a_subscriber_takes_the_next_number_and_changes_while_detached_take_none():
+def test_only_sent_messages_advance_the_sequence_number():
     moves = (
         "a: subscribe s1 f2",
         "b: unsubscribe s1 f1 after a",
@@ -149,11 +147,11 @@ def test_every_message_of_a_subscriber_takes_the_next_number_and_changes_while_d
     run = Run(moves=moves).do("subscribe s1 f2", "unsubscribe s1 f1")
     assert run["s1→b3"] == (Sub("f2", "s1", 2, 0), Uns("f1", "s1", 3, 0))
     run.do("detach s1", "subscribe s1 f1")
-    assert (run["s1"].wants, run["s1"].sent, run.under_way()) == (("f1", "f2"), 3, {})
+    assert (run["s1"].wants, run["s1"].sent, run.in_flight()) == (("f1", "f2"), 3, {})
     assert run.do("attach s1 b3")["s1→b3"] == (Mig("s1", "b3", 4, 0),)
 
 
-def test_on_filters_a_subscriber_asks_for_what_is_missing_and_gives_up_what_it_does_not_want():
+def test_subscriber_reconciles_its_subscriptions_on_filters():
     moves = (
         "a: detach s1",
         "b: subscribe s1 f2 after a",
@@ -171,7 +169,7 @@ def test_on_filters_a_subscriber_asks_for_what_is_missing_and_gives_up_what_it_d
     assert (run["s1"].wants, run["s1"].asked) == (("f2",), ("f1", "f2"))
 
 
-def test_over_instant_links_the_whole_conversation_is_in_the_step_that_attaches():
+def test_instant_attach_completes_the_handshake_in_one_step():
     moves = ("a: detach s1", "b: subscribe s1 f2 after a", "c: attach s1 b2 after b")
     run = Run(moves=moves, assume={"client-links": "instant"}).do(
         "detach s1", "subscribe s1 f2", "attach s1 b2"
@@ -182,7 +180,7 @@ def test_over_instant_links_the_whole_conversation_is_in_the_step_that_attaches(
     assert run["b2→b3"] == (Mig("s1", "b3", 2, 1), Sub("f2", "s1", 3, 1))
 
 
-def test_attaching_wants_a_detached_client_and_detaching_an_attached_one():
+def test_client_moves_require_the_right_attachment_state():
     run = Run(moves=("a: attach s1 b1", "b: detach s1", "c: attach p1 b2", "d: detach p1"))
     assert (run.refused("attach s1"), run.refused("attach p1")) == (
         "s1 is detached",
@@ -200,7 +198,7 @@ def test_attaching_wants_a_detached_client_and_detaching_an_attached_one():
     )
 
 
-def test_subscribing_wants_a_filter_not_wanted_yet_and_unsubscribing_one_that_is():
+def test_redundant_subscribe_and_unsubscribe_are_disabled():
     run = Run(moves=("a: subscribe s1 f1", "b: unsubscribe s1 f2"))
     assert (run.refused("subscribe"), run.refused("unsubscribe")) == (
         "s1 does not want f1",
@@ -208,7 +206,7 @@ def test_subscribing_wants_a_filter_not_wanted_yet_and_unsubscribing_one_that_is
     )
 
 
-def test_what_reaches_a_subscriber_is_recorded_in_order():
+def test_subscriber_records_events_in_order():
     run = (
         Run(moves=("a: publish e1", "b: publish e2 after a"))
         .do("publish p1 e1", "publish p1 e2")
@@ -218,21 +216,21 @@ def test_what_reaches_a_subscriber_is_recorded_in_order():
     assert run["p1"].published == ("e1", "e2")
 
 
-def test_a_publisher_speaks_through_its_broker_and_loses_what_it_had_under_way():
+def test_detaching_publisher_loses_its_messages_in_flight():
     run = Run(moves=("a: publish e1", "b: detach p1", "c: attach p1 b2", "d: publish e2")).do(
         "publish p1 e1"
     )
-    assert run.under_way() == {"p1→b1": (E1,)}
+    assert run.in_flight() == {"p1→b1": (E1,)}
     run.do("detach p1")
-    assert (run.under_way(), run["b1"].publishers) == ({}, ())
+    assert (run.in_flight(), run["b1"].publishers) == ({}, ())
     run.do("attach p1 b2", "publish p1 e2")
-    assert (run.under_way(), run["b2"].publishers) == ({"p1→b2": (E2,)}, ("p1",))
+    assert (run.in_flight(), run["b2"].publishers) == ({"p1→b2": (E2,)}, ("p1",))
 
 
 # ---- radio ---------------------------------------------------------------------------------------
 
 
-def test_a_reliable_radio_loses_nothing():
+def test_reliable_radio_has_no_loss_steps():
     assert not [
         s
         for s in Run(moves=("a: publish e1",), free={"losses": 1}).model.steps
@@ -246,7 +244,7 @@ def radio(**assume: Any) -> Run:
     )
 
 
-def test_a_silent_loss_takes_the_head_of_a_channel_unseen_once_for_each_of_the_budget():
+def test_silent_loss_drops_the_head_and_spends_the_budget():
     run = radio(radio="silent").do("publish p1 e2", "deliver p1 b1")
     assert run["b1→b2"] == (E1, E2)
     run.do("lose b1 b2")
@@ -257,7 +255,7 @@ def test_a_silent_loss_takes_the_head_of_a_channel_unseen_once_for_each_of_the_b
     )
 
 
-def test_a_detected_loss_is_learnt_by_the_sender_at_once_or_later():
+def test_detected_loss_returns_the_message_to_its_sender():
     run = radio(radio="detected").do("lose b1 b2")
     assert (run["b1→b2"], run["b1"].queue("s1")) == ((), ("e1",))
     run = radio(radio="detected", bounce="later").do("lose b1 b2")
@@ -265,13 +263,13 @@ def test_a_detected_loss_is_learnt_by_the_sender_at_once_or_later():
     assert run.do("return b2 b1")["b1"].queue("s1") == ("e1",)
 
 
-def test_a_detected_loss_is_told_under_in_flight_lost_too():
+def test_detected_loss_is_returned_even_under_in_flight_lost():
     assert radio(**{"radio": "detected", "in-flight": "lost"}).do("lose b1 b2")["b1"].queue(
         "s1"
     ) == ("e1",)
 
 
-def test_a_detected_loss_is_sent_again_at_once_where_that_is_what_a_return_means():
+def test_amended_reading_resends_a_detected_loss():
     run = Run(
         moves=("a: publish e1",),
         free={"losses": 1},
@@ -293,7 +291,7 @@ def test_only_the_lossy_kinds_are_lost():
     assert radio(radio="silent", lossy=["PUB"]).offered("lose") == ["lose b1 b2"]
 
 
-def test_losses_that_the_radio_may_still_cause_are_not_owed():
+def test_unused_losses_do_not_keep_the_budget_unspent():
     run = radio(radio="silent")
     assert not run.spent
     assert run.do("publish p1 e2").spent
@@ -302,7 +300,7 @@ def test_losses_that_the_radio_may_still_cause_are_not_owed():
 # ---- client links: queued and instant ------------------------------------------------------------
 
 
-def test_over_instant_links_brokers_handle_and_subscribers_receive_at_once():
+def test_instant_client_links_deliver_without_channels():
     run = Run(
         [["b1", "b2"]],
         {"s1": {"at": "b1", "filters": ["f1"]}},
@@ -337,21 +335,21 @@ AGREE = [
 
 
 @cache
-def explored(scenario: str, links: str, readings: str) -> tuple[int, frozenset[str]]:
-    given = check(
+def states_and_violations(scenario: str, links: str, readings: str) -> tuple[int, frozenset[str]]:
+    result = check(
         load(scenario, readings=readings, world="ideal", assumptions={"client-links": links})
     )
-    return given.stats.states, frozenset(
-        name for name, v in given.verdicts.items() if isinstance(v, Violated)
+    return result.stats.states, frozenset(
+        name for name, v in result.verdicts.items() if isinstance(v, Violated)
     )
 
 
 @pytest.mark.parametrize("readings", ["printed", "amended"])
 @pytest.mark.parametrize("scenario", AGREE)
-def test_instant_links_give_the_verdicts_of_queued_ones_with_no_more_states(scenario, readings):
+def test_instant_links_keep_the_verdicts_and_add_no_states(scenario, readings):
     queued, instant = (
-        explored(scenario, "queued", readings),
-        explored(scenario, "instant", readings),
+        states_and_violations(scenario, "queued", readings),
+        states_and_violations(scenario, "instant", readings),
     )
     assert instant[0] <= queued[0]
     assert instant[1] == queued[1]
@@ -366,14 +364,14 @@ def test_instant_links_give_the_verdicts_of_queued_ones_with_no_more_states(scen
     ],
 )
 def test_the_known_faults_are_found_over_either_kind_of_client_link(scenario, name):
-    assert name in explored(scenario, "queued", "printed")[1]
-    assert name in explored(scenario, "instant", "printed")[1]
+    assert name in states_and_violations(scenario, "queued", "printed")[1]
+    assert name in states_and_violations(scenario, "instant", "printed")[1]
 
 
 # ---- free budgets, quiescence, spent -------------------------------------------------------------
 
 
-def test_the_attach_after_a_free_detach_goes_anywhere_for_nothing_and_is_not_owed():
+def test_attach_after_a_free_detach_is_optional_and_costs_nothing():
     run = Run(
         subscribers={**S1_AT_B3, "s2": {"at": "b1", "filters": ["f1"]}}, free={"client-moves": 1}
     )
@@ -387,7 +385,7 @@ def test_the_attach_after_a_free_detach_goes_anywhere_for_nothing_and_is_not_owe
     assert (run.offered(), run.spent) == ([], True)
 
 
-def test_a_free_attach_is_for_who_left_on_a_free_move_alone():
+def test_free_attach_requires_a_free_detach():
     run = Run(
         subscribers={"s1": {"filters": ["f1"]}},
         moves=("x: crash b3 durable",),
@@ -396,7 +394,7 @@ def test_a_free_attach_is_for_who_left_on_a_free_move_alone():
     assert run.refused("attach s1 b1") == "s1 is on a free client move"
 
 
-def test_a_free_detach_also_pays_for_an_attach_of_the_scenario():
+def test_listed_attach_ends_a_free_client_move():
     run = Run(moves=("a: attach s1 b2", "b: detach s1 after a"), free={"client-moves": 1})
     free = next(
         step
@@ -408,7 +406,7 @@ def test_a_free_detach_also_pays_for_an_attach_of_the_scenario():
     assert run.offered("attach") == []
 
 
-def test_each_free_counter_pays_for_its_own_kind_alone():
+def test_each_free_budget_limits_only_its_own_moves():
     free = {"publish": 2, "link-failures": 1, "merges": 1, "crashes": 1, "volatile-crashes": 1}
     run = Run(free=free)
     assert len(run.offered("publish")) == 4
@@ -429,7 +427,7 @@ def test_each_free_counter_pays_for_its_own_kind_alone():
     assert (run.offered("crash"), run.spent) == ([], True)
 
 
-def test_events_that_a_move_publishes_are_not_for_the_free_budget():
+def test_free_publish_excludes_events_of_listed_moves():
     run = Run(moves=("a: publish e1",), free={"publish": 9})
     assert run.offered("publish") == [
         "publish p1 e1 a",
@@ -440,7 +438,7 @@ def test_events_that_a_move_publishes_are_not_for_the_free_budget():
     assert run["(environment)"].remaining("publish") == 3  # no more than there are events
 
 
-def test_moves_happen_once_and_after_those_that_they_follow():
+def test_listed_moves_fire_once_after_their_predecessors():
     run = Run(moves=("a: publish e1", "b: publish e2", "c: detach s1 after a, b"))
     assert run.refused("detach s1") == "c comes after a, b"
     run.do("publish p1 e2")
@@ -461,7 +459,7 @@ def test_a_move_that_waits_for_quiescence_waits_for_channels_returns_and_turns()
         assume={"bounce": "later"},
     )
     run.do("publish p1 e1", "deliver p1 b1", "deliver b1 b2", "deliver b2 b3", "detach s1")
-    assert (run.under_way(), run.refused("attach s1")) == (
+    assert (run.in_flight(), run.refused("attach s1")) == (
         {"returned b3→s1": (E1,)},
         "the network is quiescent",
     )
@@ -475,7 +473,7 @@ def test_a_move_that_waits_for_quiescence_waits_for_channels_returns_and_turns()
     run.settle().do("detach s1")
 
 
-def test_environment_and_loss_steps_are_not_owed():
+def test_environment_and_loss_steps_do_not_prevent_quiescence():
     run = Run(moves=("a: publish e1",), free={"losses": 1}, assume={"radio": "silent"})
     assert run.quiescent
     assert not run.spent
@@ -488,7 +486,7 @@ def test_environment_and_loss_steps_are_not_owed():
     }
 
 
-# ---- what a protocol knows -----------------------------------------------------------------------
+# ---- supported moves -----------------------------------------------------------------------------
 
 KNOWN = [
     (
@@ -535,21 +533,19 @@ KNOWN = [
 ]
 
 
-@pytest.mark.parametrize(("protocol", "asked", "unknown"), KNOWN)
-def test_a_scenario_with_a_move_that_the_protocol_does_not_know_is_not_applicable(
-    protocol, asked, unknown
-):
-    moves, free = asked
+@pytest.mark.parametrize(("protocol", "scenario_moves", "unknown"), KNOWN)
+def test_scenario_with_unsupported_moves_is_not_applicable(protocol, scenario_moves, unknown):
+    moves, free = scenario_moves
     data = Run(moves=moves, free=free).world.scenario
     assert unsupported_moves(data, PROTOCOLS[protocol]) == unknown
-    why = ideal_config(data, protocol=protocol).why_not_applicable()
-    assert why == (f"{protocol} does not support {', '.join(unknown)}" if unknown else None)
+    reason = ideal_config(data, protocol=protocol).why_not_applicable()
+    assert reason == (f"{protocol} does not support {', '.join(unknown)}" if unknown else None)
 
 
-# ---- debts ---------------------------------------------------------------------------------------
+# ---- delivery obligations ------------------------------------------------------------------------
 
 
-def test_an_event_is_owed_to_those_in_the_table_of_the_publishers_broker():
+def test_delivery_obligations_follow_the_first_brokers_table():
     subscribers = {**S1_AT_B3, "s2": {"at": "b1", "filters": ["f2"]}, "s3": {"filters": ["f1"]}}
     run = Run(subscribers=subscribers, moves=("a: publish e1",)).do("publish p1 e1")
     assert [run[s].owed for s in ("s1", "s2", "s3")] == [(), (), ()]
@@ -560,7 +556,7 @@ def test_an_event_is_owed_to_those_in_the_table_of_the_publishers_broker():
     assert [run[s].owed for s in ("s1", "s2", "s3")] == [("e1",), (), ()]
 
 
-def test_a_debt_does_not_arise_at_brokers_on_the_way():
+def test_intermediate_brokers_create_no_delivery_obligation():
     run = Run(moves=("a: publish e3", "b: subscribe s1 f2")).do(
         "publish p1 e3", "subscribe s1", "deliver s1 b3", "deliver b3 b2", "deliver p1 b1"
     )
@@ -568,14 +564,14 @@ def test_a_debt_does_not_arise_at_brokers_on_the_way():
     assert run.settle()["s1"].owed == ()
 
 
-def test_a_detached_subscriber_is_owed_what_its_entries_match():
+def test_delivery_obligation_covers_a_detached_subscriber():
     run = Run(moves=("a: detach s1", "b: publish e1")).do(
         "detach s1", "publish p1 e1", "deliver p1 b1"
     )
     assert run["s1"].owed == ("e1",)
 
 
-def test_no_debt_arises_and_a_debt_is_void_once_no_wanted_filter_matches():
+def test_unsubscribe_cancels_delivery_obligations():
     run = Run(moves=("a: unsubscribe s1 f1", "b: publish e1", "c: publish e2")).do(
         "publish p1 e2", "deliver p1 b1"
     )
@@ -587,7 +583,7 @@ def test_no_debt_arises_and_a_debt_is_void_once_no_wanted_filter_matches():
     assert run["s1"].owed == ()
 
 
-def test_a_debt_stays_while_another_wanted_filter_matches():
+def test_delivery_obligation_remains_while_another_filter_matches():
     run = Run(
         subscribers={"s1": {"at": "b3", "filters": ["f1", "f2"]}},
         moves=("a: unsubscribe s1 f1", "b: publish e4", "c: publish e1"),
@@ -597,7 +593,7 @@ def test_a_debt_stays_while_another_wanted_filter_matches():
     assert run.do("unsubscribe s1")["s1"].owed == ("e4",)
 
 
-def test_in_simple_routing_an_event_is_owed_for_a_filter_that_the_broker_knows():
+def test_simple_routing_creates_obligations_for_known_filters():
     subscribers = {**S1_AT_B3, "s2": {"at": "b1", "filters": ["f2"]}, "s3": {"filters": ["f1"]}}
     run = Run(
         subscribers=subscribers, moves=("a: publish e4", "b: publish e1"), protocol="simple-routing"
@@ -609,10 +605,8 @@ def test_in_simple_routing_an_event_is_owed_for_a_filter_that_the_broker_knows()
     assert run["s1"].owed == ()
 
 
-def test_in_simple_routing_an_event_is_not_owed_for_a_filter_unknown_to_the_broker():
-    """b1 knows f1 of s1 when it handles e4, which f2 matches too;
-    that s2 wants f2 has not come so far.
-    """
+def test_simple_routing_creates_no_obligation_for_unknown_filters():
+    """e4 matches f1 and f2, but the subscription of s2 to f2 has not reached b1 yet."""
     moves = ("a: publish e4", "b: subscribe s2 f2")
     run = Run(
         subscribers={**S1_AT_B3, "s2": {"at": "b3", "filters": []}},
@@ -634,7 +628,7 @@ def test_a_failed_send_is_lost_where_there_are_no_queues():
     assert (run.quiescent, run["b1"].queues, run["s1"].owed) == (True, (), ("e1",))
 
 
-# ---- what holds in every state of a walk ---------------------------------------------------------
+# ---- invariants along random walks ---------------------------------------------------------------
 
 WALKS = [
     "free-merge",
@@ -649,13 +643,13 @@ WALKS = [
 
 
 @cache
-def walked(scenario: str, links: str) -> tuple[Any, Model, tuple[State, ...]]:
-    asked = ideal_config(
+def sample_states(scenario: str, links: str) -> tuple[Any, Model, tuple[State, ...]]:
+    config = ideal_config(
         load_scenario(scenario), assumptions={"client-links": links, "bounce": "later"}
     )
-    model = asked.model()
+    model = config.model()
     return (
-        asked.world(),
+        config.world(),
         model,
         tuple(walk(model, seed=random.Random(scenario).randrange(1000), states=60)),
     )
@@ -664,8 +658,8 @@ def walked(scenario: str, links: str) -> tuple[Any, Model, tuple[State, ...]]:
 @pytest.mark.parametrize("links", ["queued", "instant"])
 @pytest.mark.parametrize("scenario", WALKS)
 @pytest.mark.integration
-def test_the_overlay_stays_a_forest_and_brokers_clients_and_channels_agree_with_it(scenario, links):
-    world, _, states = walked(scenario, links)
+def test_overlay_stays_a_forest_consistent_with_nodes_and_channels(scenario, links):
+    world, _, states = sample_states(scenario, links)
     for state in states:
         overlay, brokers = (
             state[world.overlay],
@@ -690,10 +684,8 @@ def test_the_overlay_stays_a_forest_and_brokers_clients_and_channels_agree_with_
 
 @pytest.mark.parametrize("links", ["queued", "instant"])
 @pytest.mark.parametrize("scenario", WALKS)
-def test_a_state_is_quiescent_exactly_when_no_protocol_step_can_fire_and_spent_when_no_move_is_left(
-    scenario, links
-):
-    world, model, states = walked(scenario, links)
+def test_idle_and_spent_agree_with_the_enabled_steps(scenario, links):
+    world, model, states = sample_states(scenario, links)
     assert any(map(model.quiescent, states))
     for state in states:
         kinds = {step.kind for step, _ in enabled(model, state)}

@@ -1,6 +1,4 @@
-"""Every explored step is held to its footprint, over random walks through
-bundled scenarios; steps that cheat are found out.
-"""
+"""Steps of the bundled scenarios respect their footprints, and faulty steps are detected."""
 
 from __future__ import annotations
 
@@ -26,7 +24,7 @@ from roamcheck.model.interface import (
     step_input,
 )
 from roamcheck.model.scenario import Move
-from support.footprints import Cheat, check_step, check_walk, enabled, name_of, walk
+from support.footprints import ContractViolation, action_name, check_step, check_walk, enabled, walk
 from support.ideal_world import ideal_config
 
 # scenario, options, actions that must be seen to fire
@@ -171,7 +169,7 @@ def model_of(case: str) -> Model:
 
 @pytest.mark.parametrize("case", CASES)
 @pytest.mark.integration
-def test_every_step_of_a_walk_keeps_to_its_footprint_and_is_pure(case: str) -> None:
+def test_steps_are_pure_and_respect_their_footprints(case: str) -> None:
     model = model_of(case)
     states = list(dict.fromkeys((*walk(model, seed=1, states=30), *walk(model, seed=3, states=30))))
     exercised = check_walk(model, states)
@@ -183,15 +181,15 @@ def test_every_action_is_exercised_by_some_case() -> None:
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_no_scenario_has_an_action_that_is_not_in_the_list(case: str) -> None:
+def test_action_list_is_complete(case: str) -> None:
     assert {step.action for step in model_of(case).steps} <= {
         name.partition(" ")[0] for name in ACTIONS
     }
 
 
-# ---- effects that walks seldom meet: what comes back and is sent again, or told later ------------
+# ---- effects that walks rarely reach: returned and resent messages -------------------------------
 
-# scenario, more moves, options, what is seen to append where
+# scenario, extra moves, options, expected (action, category of the slot appended to)
 RARE: dict[str, tuple[str, tuple[Move, ...], dict[str, Any], set[tuple[str, str]]]] = {
     "a migrant's old parent sends again": (
         "free-star",
@@ -205,7 +203,7 @@ RARE: dict[str, tuple[str, tuple[Move, ...], dict[str, Any], set[tuple[str, str]
         {"readings": "amended", "assumptions": {"client-links": "instant", "bounce": "later"}},
         {("migrate", "returned"), ("return", "channel"), ("return", "ghost")},
     ),
-    "one end of a fallen link sends again": (
+    "one end of a failed link sends again": (
         "client-migration-publish",
         (Move("cut", "link-down", link=("b1", "b2")),),
         {"readings": "amended", "assumptions": {"client-links": "instant"}},
@@ -250,112 +248,116 @@ RARE: dict[str, tuple[str, tuple[Move, ...], dict[str, Any], set[tuple[str, str]
 }
 
 
-def within_reach(model: Model, most: int) -> list[State]:
-    """The states nearest to the start."""
+def first_bfs_states(model: Model, limit: int) -> list[State]:
     states = dict.fromkeys(model.initial_states)
     frontier = list(states)
     for state in frontier:  # grows
         for _, after in enabled(model, state):
-            if after not in states and len(states) < most:
+            if after not in states and len(states) < limit:
                 states[after] = None
                 frontier.append(after)
     return frontier
 
 
-def sort_of(model: Model, slot: Slot) -> str:
+def slot_category(model: Model, slot: Slot) -> str:
     name = model.layout.slots[slot].name
     return "returned" if name.startswith("returned ") else "channel" if "→" in name else "ghost"
 
 
 @pytest.mark.parametrize("case", RARE)
 @pytest.mark.integration
-def test_every_combination_of_slots_that_a_step_appends_to_is_declared(case: str) -> None:
-    scenario, more, options, expected = RARE[case]
+def test_rare_appends_are_declared(case: str) -> None:
+    scenario, extra_moves, options, expected = RARE[case]
     loaded = load_scenario(scenario)
-    model = ideal_config(replace(loaded, moves=(*loaded.moves, *more)), **options).model()
-    states = within_reach(model, 2000)
-    known, sorts = set[tuple[str, tuple[Slot, ...]]](), set[tuple[str, str]]()
+    model = ideal_config(replace(loaded, moves=(*loaded.moves, *extra_moves)), **options).model()
+    states = first_bfs_states(model, 2000)
+    known, categories = set[tuple[str, tuple[Slot, ...]]](), set[tuple[str, str]]()
     for state in states:
         for step, _ in enabled(model, state):
-            at = step_input(step, state)
-            assert step.act(at) is None
-            slots = tuple(at.sent)
+            context = step_input(step, state)
+            assert step.act(context) is None
+            slots = tuple(context.sent)
             if (str(step), slots) not in known:
                 known.add((str(step), slots))
-                sorts |= {(name_of(step), sort_of(model, slot)) for slot in slots}
+                categories |= {(action_name(step), slot_category(model, slot)) for slot in slots}
                 assert check_step(model, step, state)
-    assert sorts >= expected
+    assert categories >= expected
 
 
-# ---- cheats --------------------------------------------------------------------------------------
-# Slots: 0 and 1 hold numbers, 2 and 3 are channels.  The honest step takes from 2, adds the head to
-# 0 and passes it on to 3.
+# ---- A toy model for faulty steps. Slots 0 and 1 hold numbers, 2 and 3 are channels. The valid
+# step dequeues from 2, adds the message to 0 and forwards it to 3.
 
 STATES: list[State] = [
     (a, b, c, d)
     for a, b, c, d in itertools.product((0, 1), (5, 6), ((1,), (2,), (1, 2)), ((), (9,), (8, 9)))
 ]
-HONEST = Footprint(takes=2, reads=(0,), appends=(3,))
+VALID_FOOTPRINT = Footprint(takes=2, reads=(0,), appends=(3,))
 
 
-def honest(at: StepContext) -> None:
-    at[0] += at.head
-    at.send(3, at.head)
+def add_and_forward(context: StepContext) -> None:
+    context[0] += context.head
+    context.send(3, context.head)
 
 
-STEP = Step("deliver", (("from", "x"), ("to", "y")), StepKind.PROTOCOL, honest, HONEST)
+STEP = Step(
+    "deliver", (("from", "x"), ("to", "y")), StepKind.PROTOCOL, add_and_forward, VALID_FOOTPRINT
+)
 
 
-def toy(step: Step, promises: ReductionHints = NO_HINTS) -> Model:
+def toy(step: Step, hints: ReductionHints = NO_HINTS) -> Model:
     layout = Layout(tuple(map(SlotSpec, "abcd")))
-    return Model("toy", layout, (STATES[0],), (step,), (), lambda *_: True, hints=promises)
+    return Model("toy", layout, (STATES[0],), (step,), (), lambda *_: True, hints=hints)
 
 
 def narrow(footprint: Footprint) -> ReductionHints:
-    """A promise that the step touches no more."""
+    """Return hints that give STEP this dynamic footprint."""
     return ReductionHints({(STEP.action, STEP.arguments): (1, lambda value: footprint)})
 
 
-def test_an_honest_step_passes() -> None:
+def test_valid_step_passes_the_contract_check() -> None:
     assert all(check_step(toy(STEP), STEP, state) for state in STATES)
-    assert all(check_step(toy(STEP, narrow(HONEST)), STEP, state) for state in STATES)
+    assert all(check_step(toy(STEP, narrow(VALID_FOOTPRINT)), STEP, state) for state in STATES)
 
 
 CALLS = itertools.count()
 
 
 @pytest.mark.parametrize(
-    ("step", "promises", "said"),
+    ("step", "hints", "message"),
     [
-        (replace(STEP, act=lambda at: at.update({0: next(CALLS)})), NO_HINTS, "different answers"),
+        (replace(STEP, act=lambda at: at.update({0: next(CALLS)})), NO_HINTS, "different results"),
         (replace(STEP, act=lambda at: at.update({0: [1]})), NO_HINTS, "unhashable"),
         (replace(STEP, act=lambda at: at.send(3, {})), NO_HINTS, "unhashable"),
         (replace(STEP, act=lambda at: at.send(1, 7)), NO_HINTS, "does not declare"),
         (replace(STEP, act=lambda at: at.update({1: 7})), NO_HINTS, "does not declare"),
         (replace(STEP, act=lambda at: at.update({0: at[1]})), NO_HINTS, "slot 1 is not declared"),
         (replace(STEP, act=lambda at: at.update({0: "text"})), NO_HINTS, "leaves a str in a"),
-        (replace(STEP, footprint=replace(HONEST, appends=(4,))), NO_HINTS, "that is not there"),
-        (replace(STEP, cost=(0, lambda left: left)), NO_HINTS, "sees what it claims of"),
-        (STEP, narrow(replace(HONEST, appends=())), "goes beyond what it promises"),
-        (STEP, narrow(replace(HONEST, reads=())), "goes beyond what it promises"),
-        (STEP, narrow(replace(HONEST, reads=(0, 1))), "goes beyond what it promises"),
+        (
+            replace(STEP, footprint=replace(VALID_FOOTPRINT, appends=(4,))),
+            NO_HINTS,
+            "that does not exist",
+        ),
+        (replace(STEP, cost=(0, lambda left: left)), NO_HINTS, "accesses its own budget slot"),
+        (STEP, narrow(replace(VALID_FOOTPRINT, appends=())), "exceeds its dynamic footprint"),
+        (STEP, narrow(replace(VALID_FOOTPRINT, reads=())), "exceeds its dynamic footprint"),
+        (STEP, narrow(replace(VALID_FOOTPRINT, reads=(0, 1))), "exceeds its dynamic footprint"),
     ],
 )
-def test_a_cheating_step_is_found_out(step: Step, promises: ReductionHints, said: str) -> None:
-    model = toy(step, promises)
-    with pytest.raises(Cheat, match=said):
+def test_invalid_step_is_detected(step: Step, hints: ReductionHints, message: str) -> None:
+    model = toy(step, hints)
+    with pytest.raises(ContractViolation, match=message):
         check_walk(model, STATES)
 
 
-def test_a_step_of_the_model_that_remembers_is_found_out() -> None:
+def test_impure_scenario_step_is_detected() -> None:
     model = model_of("client and broker move")
     states = walk(model, seed=7, states=30)
     number = next(k for k, step in enumerate(model.steps) if step.action == "publish")
     step = model.steps[number]
 
-    def forgetful(at: StepContext) -> Any:
-        return step.act(at) if next(CALLS) % 2 else Disabled("forgotten")
+    def impure(context: StepContext) -> Any:
+        return step.act(context) if next(CALLS) % 2 else Disabled("forgotten")
 
-    steps = (*model.steps[:number], replace(step, act=forgetful), *model.steps[number + 1 :])
-    with pytest.raises(Cheat, match="publish"):
+    steps = (*model.steps[:number], replace(step, act=impure), *model.steps[number + 1 :])
+    with pytest.raises(ContractViolation, match="publish"):
         check_walk(replace(model, steps=steps), states)

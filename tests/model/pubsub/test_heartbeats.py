@@ -1,4 +1,4 @@
-"""The overlay by messages: its fixed points, what goes wrong on it, and its nodes on their own."""
+"""The heartbeat overlay: state counts, known violations, and its nodes outside the checker."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ from roamcheck.model.scenario import (
 from roamcheck.spec.filters import parse_filter
 from roamcheck.spec.heartbeats import Heartbeat, Member, Station, priority
 from roamcheck.spec.messages import Pub, Sub
-from roamcheck.spec.node import Close, Open, Place
+from roamcheck.spec.node import Close, NodeState, Open
 from roamcheck.spec.pubsub import BrokerNode, family
 from roamcheck.spec.readings import PRINTED
 
@@ -48,7 +48,7 @@ RING = "b1-b2 b2-b3 b1-b3"
 
 
 def network(radio: str, hops: str, *moves: str, at: str = "", **heartbeats: int) -> Scenario:
-    """Who hears whom, as "b1-b2"; who follows whom, as "b2>b1"; and moves, as "down b1-b2"."""
+    """Build a scenario from radio links ("b1-b2"), next hops ("b2>b1") and moves ("down b1-b2")."""
     pairs = tuple(tuple(pair.split("-")) for pair in radio.split())
     links = tuple(tuple(hop.split(">")) for hop in hops.split())
     changed = [(do, tuple(pair.split("-"))) for do, pair in (move.split() for move in moves)]
@@ -69,16 +69,16 @@ def network(radio: str, hops: str, *moves: str, at: str = "", **heartbeats: int)
     )
 
 
-def asked(scenario: Scenario, protocol: str = "none", **readings: str) -> Result:
-    """On an ideal network, where a heartbeat does not go back to whom it came from."""
+def check_ideal(scenario: Scenario, protocol: str = "none", **readings: str) -> Result:
+    """Check in the ideal world. By default, heartbeats are not echoed to their source."""
     chosen = {"broadcast": "all-but-source"}
     chosen |= {name.replace("_", "-"): value for name, value in readings.items()}
     return check(load(scenario, protocol=protocol, reading=chosen, world="ideal"))
 
 
-def violated(found: Result) -> dict[str, int]:
-    """The breaches, with their lengths."""
-    verdicts = found.verdicts.items()
+def violated(result: Result) -> dict[str, int]:
+    """Return the counterexample length of each violated property."""
+    verdicts = result.verdicts.items()
     return {name: v.counterexample.length for name, v in verdicts if isinstance(v, Violated)}
 
 
@@ -97,22 +97,22 @@ def violated(found: Result) -> dict[str, int]:
     ],
     ids=["two", "star", "cut", "joined", "ring", "ring, cut"],
 )
-def test_what_an_independent_exploration_found(
+def test_counts_match_an_independent_exploration(
     scenario: Scenario,
     first: tuple[int, int, int],
     restless: dict[str, int],
     patient: tuple[int, int, int],
 ) -> None:
-    """States, transitions and depth; in a ring the tree is never at rest unless brokers wait."""
-    for next_hop, counts, breaches in (("first", first, restless), ("patient", patient, {})):
-        found = asked(scenario, next_hop=next_hop)
-        of = found.stats
-        assert (of.states, of.transitions, of.depth) == counts
-        assert violated(found) == breaches
+    """Compare states, transitions and depth. A ring stabilizes only with patient brokers."""
+    for next_hop, counts, violations in (("first", first, restless), ("patient", patient, {})):
+        result = check_ideal(scenario, next_hop=next_hop)
+        stats = result.stats
+        assert (stats.states, stats.transitions, stats.depth) == counts
+        assert violated(result) == violations
 
 
-def test_planted_faults_are_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    """No leader yields; or brokers keep their next hop, whomever they hear."""
+def test_overlay_mutants_are_detected(monkeypatch: pytest.MonkeyPatch) -> None:
+    """One mutant never yields leadership; the other never changes its next hop."""
     takes, follows = Member.takes, Member.follows
     with monkeypatch.context() as patch:
         patch.setattr(
@@ -120,21 +120,21 @@ def test_planted_faults_are_found(monkeypatch: pytest.MonkeyPatch) -> None:
             "takes",
             lambda i, beat, *rest: beat.leader == i.leader and takes(i, beat, *rest),
         )
-        assert "one-leader" in violated(asked(network("", "", "up b1-b2")))
+        assert "one-leader" in violated(check_ideal(network("", "", "up b1-b2")))
     with monkeypatch.context() as patch:
         patch.setattr(Member, "follows", lambda i, beat, u: follows(i, beat, i.hop or u))
-        found = violated(asked(network(RING, "b2>b1 b3>b1", "down b1-b3")))
-        assert "spanning-tree" in found
+        lengths = violated(check_ideal(network(RING, "b2>b1 b3>b1", "down b1-b3")))
+        assert "spanning-tree" in lengths
 
 
-def test_a_leader_that_is_gone_comes_back_by_a_heartbeat_that_is_heard_late() -> None:
+def test_delayed_heartbeat_of_a_lost_leader_creates_a_hop_cycle() -> None:
     scenario = network("b1-b2 b2-b3", "b2>b1 b3>b2", "down b1-b2", late=1)
-    assert violated(asked(scenario, broadcast="all")) == {"no-hop-cycle": 11}
-    assert violated(asked(scenario, broadcast="all", stale="refused")) == {}
+    assert violated(check_ideal(scenario, broadcast="all")) == {"no-hop-cycle": 11}
+    assert violated(check_ideal(scenario, broadcast="all", stale="refused")) == {}
 
 
-def test_heartbeats_with_ages_and_with_numbers_reach_the_same_states() -> None:
-    """Period by period: the checker knows how old a round is, and these brokers its number."""
+def test_relative_and_absolute_round_numbers_reach_the_same_states() -> None:
+    """Compare the model with a separate implementation, period by period."""
     for scenario in (
         network("b1-b2", "b2>b1", "down b1-b2"),
         network("b1-b2 b2-b3", "b2>b1 b3>b2", "down b1-b2", "up b1-b3"),
@@ -144,19 +144,22 @@ def test_heartbeats_with_ages_and_with_numbers_reach_the_same_states() -> None:
         network("b2-b10 b1-b2", "b2>b1 b10>b2", "down b1-b2"),
     ):
         for next_hop in ("first", "patient"):
-            aged, numbered = by_age(scenario, next_hop), Numbered(scenario, next_hop).periods()
+            aged, numbered = (
+                by_age(scenario, next_hop),
+                AbsoluteRounds(scenario, next_hop).periods(),
+            )
             for _ in range(8):
                 assert next(aged) == next(numbered)
 
 
 def by_age(scenario: Scenario, next_hop: str) -> Iterator[set[Any]]:
-    """The states of each period, as the checker has them."""
+    """Yield the model's states for each period."""
     chosen = {"next-hop": next_hop, "broadcast": "all-but-source"}
     model = make_config(scenario, protocol="none", reading=chosen, world="ideal").model()
-    begins: set[State] = {*model.initial_states}
+    period_starts: set[State] = {*model.initial_states}
     while True:
-        known, todo = set(begins), deque(begins)
-        begins = set()
+        known, todo = set(period_starts), deque(period_starts)
+        period_starts = set()
         while todo:
             state = todo.popleft()
             for step in model.steps:
@@ -164,18 +167,18 @@ def by_age(scenario: Scenario, next_hop: str) -> Iterator[set[Any]]:
                 if isinstance(after, Disabled):
                     continue
                 if step.kind is StepKind.MAY:
-                    begins.add(after)
+                    period_starts.add(after)
                 elif after not in known:
                     known.add(after)
                     todo.append(after)
         yield {
-            (o.radio, o.members, o.air, o.half, len(left.fired))  # type: ignore[attr-defined]
-            for o, left in known
+            (overlay.radio, overlay.members, overlay.air, overlay.half, len(budget.fired))  # type: ignore[attr-defined]
+            for overlay, budget in known
         }
 
 
-class Numbered:
-    """The same overlay, whose rounds have numbers that grow for ever."""
+class AbsoluteRounds:
+    """A separate implementation of the overlay, with unbounded round numbers."""
 
     def __init__(self, scenario: Scenario, next_hop: str) -> None:
         assert scenario.overlay is not None
@@ -191,11 +194,11 @@ class Numbered:
         self.start = (radio, members, frozenset[Any](), False, 0)
 
     def periods(self) -> Iterator[set[Any]]:
-        """The states of each, with ages for numbers."""
-        begins: set[Any] = {self.start}
+        """Yield the states of each period, converted to relative round numbers."""
+        period_starts: set[Any] = {self.start}
         for now in count():
-            known, todo = set(begins), deque(begins)
-            begins = set()
+            known, todo = set(period_starts), deque(period_starts)
+            period_starts = set()
             while todo:
                 state = todo.popleft()
                 for after in self.steps(state, now):
@@ -203,34 +206,36 @@ class Numbered:
                         known.add(after)
                         todo.append(after)
                 radio, members, air, _, fired = state
-                if not air and not any(self.owes(i, now) for i in members):
+                if not air and not any(self.must_lead(i, now) for i in members):
                     older = [replace(i, missed=i.missed + (i.hop is not None)) for i in members]
-                    begins.add((radio, tuple(older), air, False, fired))
-            yield {self.aged(state, now) for state in known}
+                    period_starts.add((radio, tuple(older), air, False, fired))
+            yield {self.to_relative(state, now) for state in known}
 
-    def owes(self, i: Member, now: int) -> bool:
-        """It leads and has yet to begin a round, or has missed too many."""
+    def must_lead(self, i: Member, now: int) -> bool:
+        """Return whether the broker must begin a round or stand as leader."""
         return i.newest < now if i.hop is None else i.missed > self.misses
 
-    def aged(self, state: Any, now: int) -> Any:
-        """As the checker would have it."""
+    def to_relative(self, state: Any, now: int) -> Any:
+        """Convert a state to the model's representation."""
         radio, members, air, half, fired = state
         oldest = -self.misses - 2
         aged = tuple(replace(i, newest=max(i.newest - now, oldest), last=None) for i in members)
-        beats = {way: tuple(Heartbeat(who, n - now) for who, n in sent) for way, sent in air}
+        beats = {
+            channel: tuple(Heartbeat(who, n - now) for who, n in sent) for channel, sent in air
+        }
         return tuple(sorted(radio)), aged, tuple(sorted(beats.items())), half, fired
 
     def steps(self, state: Any, now: int) -> Iterator[Any]:
-        """All but the next period."""
+        """Yield the successors within the current period."""
         radio, members, air, half, fired = state
-        at, flying = {i.me: i for i in members}, dict(air)
+        by_name, in_flight = {i.me: i for i in members}, dict(air)
 
         def hear(u: str, v: str) -> bool:
             return tuple(sorted((u, v))) in radio
 
-        def then(i: Member, beat: Heartbeat | None = None, source: str | None = None) -> Any:
-            sent = dict(flying)
-            for b in at if beat is not None else ():
+        def successor(i: Member, beat: Heartbeat | None = None, source: str | None = None) -> Any:
+            sent = dict(in_flight)
+            for b in by_name if beat is not None else ():
                 if b != source and hear(i.me, b):
                     sent[i.me, b] = (*sent.get((i.me, b), ()), beat)
             others = tuple(i if other.me == i.me else other for other in members)
@@ -238,45 +243,47 @@ class Numbered:
 
         held = 0
         for (u, v), (beat, *rest) in air:
-            i = at[v]
+            i = by_name[v]
             takes = i.takes(beat, now, self.misses, PRINTED)
             waits = self.patient and not half and takes and i.hop not in (None, u)
             if waits and hear(v, str(i.hop)) and i.missed <= self.misses:
                 held += 1
                 continue
-            flying = dict(air) | {(u, v): tuple(rest)}
-            flying = {way: sent for way, sent in flying.items() if sent}
-            yield then(i.follows(beat, u), beat, u) if takes else then(i)  # type: ignore[arg-type]
-        flying = dict(air)
-        if air and held == len(air) and not any(self.owes(i, now) for i in members):
+            in_flight = dict(air) | {(u, v): tuple(rest)}
+            in_flight = {channel: sent for channel, sent in in_flight.items() if sent}
+            yield successor(i.follows(beat, u), beat, u) if takes else successor(i)  # type: ignore[arg-type]
+        in_flight = dict(air)
+        if air and held == len(air) and not any(self.must_lead(i, now) for i in members):
             yield radio, members, air, True, fired
         for i in members:
             if i.hop is None and i.newest < now:
-                yield then(i.begins(now), Heartbeat(i.me, now))
+                yield successor(i.begins(now), Heartbeat(i.me, now))
             elif i.hop is not None and i.missed > self.misses:
-                yield then(replace(i.stands(now), last=None))
+                yield successor(replace(i.stands(now), last=None))
         for move in self.moves[fired : fired + 1]:
             assert move.link is not None
             pair = tuple(sorted(move.link))
-            there = radio | {pair} if move.do == "link-up" else radio - {pair}
-            if there != radio:
-                left = {way: sent for way, sent in air if tuple(sorted(way)) in there}
-                yield there, members, frozenset(left.items()), half, fired + 1
+            new_radio = radio | {pair} if move.do == "link-up" else radio - {pair}
+            if new_radio != radio:
+                remaining = {
+                    channel: sent for channel, sent in air if tuple(sorted(channel)) in new_radio
+                }
+                yield new_radio, members, frozenset(remaining.items()), half, fired + 1
 
 
-def test_next_hops_never_lead_round_for_any_number_of_brokers(
+def test_no_hop_cycle_is_inductive(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """By induction; not if a broker takes a round twice, or leads as soon as it has missed one."""
+    """The proof must fail for a mutant that accepts the same round twice."""
 
     def proof() -> InductionResult:
-        found = InductionResult()
-        induct(PRINTED, Oracle(), lambda paths: None, found)
-        return found
+        induction = InductionResult()
+        induct(PRINTED, Oracle(), lambda paths: None, induction)
+        return induction
 
-    kept = proof()
-    assert not kept.counterexamples
-    assert set(kept.paths) == {reaction for reaction, _ in CASES}
+    original = proof()
+    assert not original.counterexamples
+    assert set(original.paths) == {reaction for reaction, _ in CASES}
 
     def twice(i: Member, beat: Heartbeat, *rest: Any) -> bool:
         return i.hop is not None and beat.round >= i.newest
@@ -285,20 +292,20 @@ def test_next_hops_never_lead_round_for_any_number_of_brokers(
     assert (NO_HOP_CYCLE, RECEIVE_HEARTBEAT, RANK_ORDER) in proof().counterexamples
 
 
-def test_all_networks_of_brokers_that_hear_each_other_are_enumerated() -> None:
-    """Cayley's trees, each in all graphs that have its links."""
+def test_enumeration_covers_all_radio_graphs() -> None:
+    """Expect every labelled tree (Cayley's formula) with every set of additional links."""
     for brokers in (2, 3, 4):
         others = brokers * (brokers - 1) // 2 - (brokers - 1)
         bounds = Bounds((Size(brokers, 1, 0, 0, 0, 0, 0),), HEARTBEAT_KINDS, heartbeats=True)
-        found = {*enumerate_scenarios(bounds)}
-        assert len(found) == brokers ** (brokers - 2) * 2**others
-        for one in found:
-            scenario = to_scenario(one)
+        candidates = {*enumerate_scenarios(bounds)}
+        assert len(candidates) == brokers ** (brokers - 2) * 2**others
+        for candidate in candidates:
+            scenario = to_scenario(candidate)
             assert parse_scenario(to_toml(scenario), where="x") == scenario
 
 
 @pytest.mark.parametrize(
-    ("change", "said"),
+    ("change", "message"),
     [
         (('"b2", "b3"], ["b1"', '"b2", "b9"], ["b1"'), "b9 is no broker"),
         (('radio = [["b1", "b2"], ', "radio = ["), "b1 and b2 have a link"),
@@ -310,59 +317,57 @@ def test_all_networks_of_brokers_that_hear_each_other_are_enumerated() -> None:
         (("[[moves]]", "[free]\nbroker-moves = 1\n\n[[moves]]"), "link-changes"),
     ],
 )
-def test_what_makes_no_sense_on_such_an_overlay_is_refused(
-    change: tuple[str, str], said: str
-) -> None:
+def test_invalid_heartbeat_scenario_is_rejected(change: tuple[str, str], message: str) -> None:
     text = bundled_scenarios()["restless-ring"]
     assert change[0] in text
-    with pytest.raises(ScenarioError, match=said):
+    with pytest.raises(ScenarioError, match=message):
         parse_scenario(text.replace(*change), where="x")
 
 
 # ---- publish/subscribe on top --------------------------------------------------------------------
 
 
-def test_a_subscriber_is_lost_though_nothing_moves() -> None:
+def test_static_ring_can_lose_a_subscribers_route() -> None:
     still = network(RING, "b2>b1 b3>b2", at="b3")
     lost = {"routing-converged": 8, "no-routing-loop": 8, "hop-count-exact": 8}
-    assert violated(asked(still, "mft-pubsub")) == lost
-    assert violated(asked(still, "mft-pubsub", next_hop="patient")) == {}
-    assert violated(asked(still, "mft-pubsub-r")) == {}
+    assert violated(check_ideal(still, "mft-pubsub")) == lost
+    assert violated(check_ideal(still, "mft-pubsub", next_hop="patient")) == {}
+    assert violated(check_ideal(still, "mft-pubsub-r")) == {}
 
 
-def test_one_fallen_link_of_a_ring_is_enough() -> None:
+def test_one_link_failure_in_a_ring_causes_a_routing_loop() -> None:
     cut = network(RING, "b2>b1 b3>b2", "down b1-b2", at="b3")
-    found = violated(asked(cut, "mft-pubsub", next_hop="patient"))
-    assert found["no-routing-loop"] == 8
-    assert violated(asked(cut, "mft-pubsub-r", next_hop="patient")) == {}
+    lengths = violated(check_ideal(cut, "mft-pubsub", next_hop="patient"))
+    assert lengths["no-routing-loop"] == 8
+    assert violated(check_ideal(cut, "mft-pubsub-r", next_hop="patient")) == {}
 
 
 def test_each_addition_to_the_overlay_is_needed() -> None:
-    """Links have numbers, and a short break is a migration."""
+    """The additions are the readings old-link = numbered and short-break = migrates."""
     ring = network(RING, "b2>b1 b3>b1", at="b3")
     moves = (
         Move("leaves", "detach", subscriber="s1"),
         Move("comes", "attach", ("leaves",), subscriber="s1", to="b1"),
     )
     roaming = replace(ring, moves=moves)
-    assert "arrow" in violated(asked(roaming, "mft-pubsub-r", old_link="drains"))
-    assert violated(asked(roaming, "mft-pubsub-r", old_link="numbered")) == {}
+    assert "arrow" in violated(check_ideal(roaming, "mft-pubsub-r", old_link="drains"))
+    assert violated(check_ideal(roaming, "mft-pubsub-r", old_link="numbered")) == {}
     blinks = network("b1-b2", "b2>b1", "down b1-b2", "up b1-b2", at="b2")
     wish = Move("wish", "subscribe", subscriber="s1", filter="f1")
     blinks = replace(blinks, subscribers=(Subscriber("s1", "b2", ()),), moves=(wish, *blinks.moves))
     for protocol in ("mft-pubsub", "mft-pubsub-r"):
-        assert violated(asked(blinks, protocol))["routing-converged"] == 4
-        assert violated(asked(blinks, protocol, short_break="migrates")) == {}
+        assert violated(check_ideal(blinks, protocol))["routing-converged"] == 4
+        assert violated(check_ideal(blinks, protocol, short_break="migrates")) == {}
 
 
-def test_nothing_arrives_over_a_link_that_has_fallen_since_neighbours_parted() -> None:
-    """b3 has turned from b1 to b2; then b1 and b3 hear each other no longer."""
+def test_radio_failure_drops_messages_between_former_neighbours() -> None:
+    """b3 switches from b1 to b2, and then leaves the radio range of b1."""
     text = bundled_scenarios()["restless-ring"]
     text = text.replace('["b2", "b3"]]\n\n[over', '["b1", "b3"]]\n\n[over')
     text += 'old-link = "numbered"\n'
     text = text.replace("[readings]", CUT + "[readings]")
-    given = check(load(parse_scenario(text, where="x"), protocol="modular", world="ideal"))
-    assert violated(given)["delivered"] == 10
+    result = check(load(parse_scenario(text, where="x"), protocol="modular", world="ideal"))
+    assert violated(result)["delivered"] == 10
 
 
 CUT = """[[moves]]
@@ -374,106 +379,107 @@ after = ["publish-e1"]
 """
 
 
-def test_a_free_crash_finds_what_a_scripted_one_does() -> None:
+def test_free_crash_finds_the_same_violation_as_a_listed_one() -> None:
     scripted = load_scenario("forgetful-broker")
     moves = tuple(replace(move, after=()) for move in scripted.moves if move.do != "crash")
     free = replace(scripted, moves=moves, free=Free(volatile_crashes=1))
     for scenario in (scripted, free):
-        given = check(load(scenario, world="ideal"))
-        assert violated(given) == {"no-hop-cycle": 8}
+        result = check(load(scenario, world="ideal"))
+        assert violated(result) == {"no-hop-cycle": 8}
 
 
 # ---- its nodes, outside the checker --------------------------------------------------------------
 
 
-class Air:
-    """Brokers on stations that hear each other, in time."""
+class RadioSimulation:
+    """A discrete-event simulation of brokers on top of heartbeat stations."""
 
     def __init__(self, brokers: str, readings: Any) -> None:
-        of = family("mft-pubsub-r", {"e": frozenset({"f"})}, ["s"], ["p"])  # type: ignore[dict-item,list-item]
-        fresh = of.protocol.broker.fresh
+        protocol_family = family("mft-pubsub-r", {"e": frozenset({"f"})}, ["s"], ["p"])  # type: ignore[dict-item,list-item]
+        fresh = protocol_family.protocol.broker.fresh
         names = brokers.split()
-        self.stations = {b: Place(alone(b, readings), frozenset()) for b in names}
+        self.stations = {b: NodeState(isolated_station(b, readings), frozenset()) for b in names}
         self.brokers = {
-            b: Place(BrokerNode(fresh(b, (), (), (), None), of), frozenset()) for b in names
+            b: NodeState(BrokerNode(fresh(b, (), (), (), None), protocol_family), frozenset())
+            for b in names
         }  # type: ignore[arg-type]
         self.heap: list[Any] = []
-        self.order, self.clock, self.got = count(), 0.0, list[Any]()
-        self.waits = {b: dict[str, float]() for b in names}
+        self.order, self.clock, self.delivered = count(), 0.0, list[Any]()
+        self.timers = {b: dict[str, float]() for b in names}
         for b in names:
-            self.wait(b)
+            self.sync_timers(b)
 
-    def later(self, seconds: float, what: str, *arguments: Any) -> None:
+    def schedule(self, seconds: float, what: str, *arguments: Any) -> None:
         heappush(self.heap, (self.clock + seconds, next(self.order), what, arguments))
 
-    def wait(self, b: str) -> None:
-        """Timers that the station no longer has are forgotten, and others begin."""
+    def sync_timers(self, b: str) -> None:
+        """Schedule the station's new timers and drop those that it has cancelled."""
         timers = self.stations[b].node.timers()
-        for name in timers.keys() - self.waits[b].keys():
-            self.later(timers[name], "timeout", b, name)
-        self.waits[b] = timers
+        for name in timers.keys() - self.timers[b].keys():
+            self.schedule(timers[name], "timeout", b, name)
+        self.timers[b] = timers
 
     def run(self, seconds: float) -> None:
         end = self.clock + seconds
         while self.heap and self.heap[0][0] <= end:
             self.clock, _, what, (b, *rest) = heappop(self.heap)
             if what == "message":
-                self.brokers_do(b, "receive", *rest)
+                self.call_broker(b, "receive", *rest)
             elif what == "beat" and rest[0] in self.stations[b].links:
-                if not self.tell(b, "receive", *rest):
-                    self.later(0.1, "beat", b, *rest)
-            elif what == "timeout" and rest[0] in self.waits[b]:
-                del self.waits[b][rest[0]]
-                self.tell(b, "timeout", *rest)
+                if not self.call_station(b, "receive", *rest):
+                    self.schedule(0.1, "beat", b, *rest)
+            elif what == "timeout" and rest[0] in self.timers[b]:
+                del self.timers[b][rest[0]]
+                self.call_station(b, "timeout", *rest)
         self.clock = end
 
-    def tell(self, b: str, event: str, *arguments: Any) -> bool:
+    def call_station(self, b: str, event: str, *arguments: Any) -> bool:
         old = self.stations[b].node.member
-        answers = self.stations[b].react(b, event, *arguments)
-        for self.stations[b], sends in answers:
+        outcomes = self.stations[b].react(b, event, *arguments)
+        for self.stations[b], sends in outcomes:
             for send in sends:
                 if isinstance(send, Close):
                     self.part(b, send.other)
                 elif isinstance(send, Open):
                     self.join(b, send.other, old.hop or old.last)
                 else:
-                    self.later(0.01, "beat", send[0], b, send[1])
-            self.wait(b)
-        return bool(answers)
+                    self.schedule(0.01, "beat", send[0], b, send[1])
+            self.sync_timers(b)
+        return bool(outcomes)
 
     def join(self, b: str, other: str, instead_of: str | None) -> None:
         for one, two in ((b, other), (other, b)):
             self.brokers[one] = self.brokers[one].with_link(two)
-        self.brokers_do(other, "link_up", b)
-        self.brokers_do(b, "opened", other, instead_of)
+        self.call_broker(other, "link_up", b)
+        self.call_broker(b, "opened", other, instead_of)
 
     def part(self, b: str, other: str) -> None:
         for one, two in ((b, other), (other, b)):
             self.brokers[one] = self.brokers[one].without_link(two)
-            self.brokers_do(one, "link_down", two)
+            self.call_broker(one, "link_down", two)
 
-    def brokers_do(self, b: str, event: str, *arguments: Any) -> None:
+    def call_broker(self, b: str, event: str, *arguments: Any) -> None:
         ((self.brokers[b], sends),) = self.brokers[b].react(b, event, *arguments)
         for send in sends:
             if isinstance(send, tuple) and send[0] in self.brokers:
-                self.later(0.01, "message", send[0], b, send[1])
+                self.schedule(0.01, "message", send[0], b, send[1])
             elif isinstance(send, tuple):
-                self.got.append((b, *send))
+                self.delivered.append((b, *send))
 
-    def hear(self, u: str, v: str, up: bool = True) -> None:
+    def set_radio_link(self, u: str, v: str, up: bool = True) -> None:
         for one, two in ((u, v), (v, u)):
-            place = self.stations[one]
-            self.stations[one] = place.with_link(two) if up else place.without_link(two)
-            self.tell(one, "link_up" if up else "link_down", two)
+            state = self.stations[one]
+            self.stations[one] = state.with_link(two) if up else state.without_link(two)
+            self.call_station(one, "link_up" if up else "link_down", two)
 
 
-def alone(b: str, readings: Any) -> Station:
-    """It leads, and has yet to begin a round."""
+def isolated_station(b: str, readings: Any) -> Station:
+    """Return a station that is its own leader and has not begun a round."""
     return Station(Member(b, b, None, -1), readings=readings)  # type: ignore[arg-type]
 
 
-def test_a_station_refuses_what_is_stale_and_nobody_who_is_better() -> None:
-    """b2 has led for long when it first hears b1; later b1 is gone, and a heartbeat of its late."""
+def test_station_rejects_stale_heartbeats_but_accepts_a_better_leader() -> None:
+    """The long-time leader b2 yields to b1, loses it, and then gets a delayed heartbeat."""
     b2 = Station(Member("b2", "b2", None, 90), 1, PRINTED.with_values({"stale": "refused"}), 90)  # type: ignore[arg-type]
     b2, _ = b2.link_up("b1").receive("b1", Heartbeat("b1", 3))  # type: ignore[arg-type]
     assert b2.member.leader == "b1"
@@ -485,25 +491,25 @@ def test_a_station_refuses_what_is_stale_and_nobody_who_is_better() -> None:
 
 
 @pytest.mark.parametrize("next_hop", ["first", "patient"])
-def test_stations_keep_a_tree_and_the_brokers_above_them_deliver(next_hop: str) -> None:
-    """Four that are strangers find a leader; it goes, and an event still finds its way."""
-    air = Air("b1 b2 b3 b10", PRINTED.with_values({"next-hop": next_hop}))
+def test_events_are_delivered_after_leader_failure_in_simulation(next_hop: str) -> None:
+    """Four stations elect a leader, lose it, elect another and still deliver an event."""
+    air = RadioSimulation("b1 b2 b3 b10", PRINTED.with_values({"next-hop": next_hop}))
     for u, v in (("b1", "b2"), ("b2", "b3"), ("b1", "b3"), ("b3", "b10")):
-        air.hear(u, v)
+        air.set_radio_link(u, v)
     air.run(5)
-    leaders = {b: place.node.member.leader for b, place in air.stations.items()}
+    leaders = {b: state.node.member.leader for b, state in air.stations.items()}
     assert leaders == dict.fromkeys(air.stations, "b1")
     for client, b in (("s", "b10"), ("p", "b2")):
         air.brokers[b] = air.brokers[b].with_link(client)
-        air.brokers_do(b, "link_up", client)
-    air.brokers_do("b10", "receive", "s", Sub("f", "s", 1))  # type: ignore[arg-type]
+        air.call_broker(b, "link_up", client)
+    air.call_broker("b10", "receive", "s", Sub("f", "s", 1))  # type: ignore[arg-type]
     air.run(2)
     for other in ("b2", "b3"):
-        air.hear("b1", other, up=False)
+        air.set_radio_link("b1", other, up=False)
     air.run(8)
-    leaders = {b: place.node.member.leader for b, place in air.stations.items()}
+    leaders = {b: state.node.member.leader for b, state in air.stations.items()}
     assert leaders == {"b1": "b1", "b2": "b2", "b3": "b2", "b10": "b2"}
     assert min(leaders, key=priority) == "b1"
-    air.brokers_do("b2", "receive", "p", Pub("e"))  # type: ignore[arg-type]
+    air.call_broker("b2", "receive", "p", Pub("e"))  # type: ignore[arg-type]
     air.run(2)
-    assert ("b10", "s", Pub("e")) in air.got  # type: ignore[arg-type]
+    assert ("b10", "s", Pub("e")) in air.delivered  # type: ignore[arg-type]

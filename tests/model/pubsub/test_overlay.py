@@ -22,9 +22,7 @@ FOREST = examples(60)
 
 @st.composite
 def forests(draw: st.DrawFn, min_brokers: int = 1) -> Overlay:
-    """Up to eight brokers; each but the first of its tree hangs below an
-    earlier one, which is its next hop to the leader.
-    """
+    """Generate a rooted forest of up to eight brokers."""
     names: list[Any] = list(
         draw(st.permutations([f"b{k}" for k in range(1, draw(st.integers(min_brokers, 8)) + 1)]))
     )
@@ -36,7 +34,6 @@ def forests(draw: st.DrawFn, min_brokers: int = 1) -> Overlay:
 
 
 def graph(overlay: Overlay) -> nx.Graph:
-    """The same links, and every broker."""
     g = nx.Graph(overlay.links)
     g.add_nodes_from(b for b, _ in overlay.parents)
     return g
@@ -65,7 +62,7 @@ def roaming_model() -> Model:
 
 @FOREST
 @given(forests())
-def test_neighbours_components_distances_and_next_hops_are_those_of_the_graph(overlay):
+def test_graph_queries_match_networkx(overlay):
     g = graph(overlay)
     for u in g:
         assert overlay.neighbours(u) == tuple(sorted(g[u]))
@@ -81,7 +78,7 @@ def test_neighbours_components_distances_and_next_hops_are_those_of_the_graph(ov
 
 @FOREST
 @given(forests())
-def test_where_there_is_no_path_distance_and_next_hop_raise(overlay):
+def test_distance_and_next_hop_raise_without_a_path(overlay):
     g = graph(overlay)
     for u in g:
         for v in set(g) - nx.node_connected_component(g, u):
@@ -93,7 +90,7 @@ def test_where_there_is_no_path_distance_and_next_hop_raise(overlay):
 
 @FOREST
 @given(forests())
-def test_the_path_to_the_leader_follows_next_hops_and_the_branch_is_what_hangs_below(overlay):
+def test_path_to_leader_and_branch_match_networkx(overlay):
     g = graph(overlay)
     for u in g:
         *_, leader = path = overlay.path_to_leader(u)
@@ -121,9 +118,7 @@ def test_a_broker_whose_parent_link_is_down_leads_its_branch_and_keeps_its_paren
 
 @FOREST
 @given(forests(), st.data())
-def test_a_broker_that_broke_off_leads_still_when_its_former_parent_comes_back_below_it(
-    overlay, data
-):
+def test_detached_broker_stays_leader_when_its_old_parent_joins_it(overlay, data):
     below = [(b, p) for b, p in overlay.parents if p is not None and overlay.parent(p) is None]
     if not below:
         return
@@ -133,7 +128,7 @@ def test_a_broker_that_broke_off_leads_still_when_its_former_parent_comes_back_b
     assert back.path_to_leader(parent) == (parent, child)
 
 
-def test_the_way_of_a_broker_that_moves_while_it_is_to_turn_turns_with_it():
+def test_migration_during_rerooting_extends_the_path():
     """b4 led b5, b6 and b7; b7, which has joined b2, moves to b6 before the
     heartbeat reaches it: b6, b5 and b4 turn too.
     """
@@ -145,7 +140,7 @@ def test_the_way_of_a_broker_that_moves_while_it_is_to_turn_turns_with_it():
 
 @FOREST
 @given(forests(), st.data())
-def test_the_order_in_which_links_come_and_go_leaves_no_trace(overlay, data):
+def test_overlay_is_independent_of_link_insertion_order(overlay, data):
     links = data.draw(st.permutations(overlay.links))
     bare = Overlay((), overlay.parents)
     for u, v in links:
@@ -156,7 +151,7 @@ def test_the_order_in_which_links_come_and_go_leaves_no_trace(overlay, data):
 
 @FOREST
 @given(forests(min_brokers=3), st.data())
-def test_turns_go_up_the_path_one_by_one_and_end_with_the_old_leader_below(overlay, data):
+def test_rerooting_reverses_the_path_one_hop_at_a_time(overlay, data):
     u = data.draw(st.sampled_from([b for b, _ in overlay.parents]))
     path = overlay.path_to_leader(u)
     turning = Overlay(overlay.links, overlay.parents, (path,) if len(path) > 1 else ())
@@ -171,7 +166,7 @@ def test_turns_go_up_the_path_one_by_one_and_end_with_the_old_leader_below(overl
 
 @FOREST
 @given(forests(min_brokers=3), st.data())
-def test_a_fallen_link_cuts_the_turns_that_would_have_crossed_it_and_no_others(overlay, data):
+def test_link_failure_cuts_only_rerooting_paths_that_cross_it(overlay, data):
     path = overlay.path_to_leader(data.draw(st.sampled_from([b for b, _ in overlay.parents])))
     if not overlay.links or len(path) < 2:
         return
@@ -209,12 +204,12 @@ def test_free_moves_keep_the_overlay_a_forest(
 
 
 @examples(60)
-@example([4084, 48, 4448, 4084, 575, 196])  # what turns behind b1 meets the heartbeat that is at b3
+@example([4084, 48, 4448, 4084, 575, 196])  # two re-rooting paths meet
 @given(st.lists(st.integers(0, 10_000), max_size=14))
-def test_once_no_turn_is_pending_each_component_has_one_leader_and_every_broker_in_it_leads_there(
+def test_each_component_has_one_leader_after_rerooting(
     choices,
 ):
-    """Whatever moves, falls or crashes while the next hops of a merge turn round."""
+    """This holds whichever moves, link failures and crashes interleave with re-rooting."""
     model: Any = roaming_model()
     state, slot = model.initial_states[0], model.layout.index("(overlay)")
     for choice in choices:

@@ -1,4 +1,4 @@
-"""Links that fall, migrations, merges and crashes, point by point (semantics sections 3 and 4)."""
+"""Scenario semantics of link failures, migrations, merges and crashes."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from roamcheck.spec.messages import Bmig, BmigModular, Filters, Mig, Pub, Rep, S
 from roamcheck.spec.protocols import ALGORITHMS
 from support.runs import CHAIN, E1, E2, FAR, FORK, TWO, Run, merging
 
-# ---- links that fall: detach, link-down ----------------------------------------------------------
+# ---- disconnects: detach, link-down --------------------------------------------------------------
 
 
 def full_channel(**options: Any) -> Run:
@@ -36,30 +36,30 @@ def full_channel(**options: Any) -> Run:
     return run
 
 
-def test_a_detach_gives_the_pubs_under_way_back_to_the_broker_and_loses_the_rest_both_ways():
+def test_detach_returns_events_in_flight_and_loses_other_messages():
     run = full_channel().do("detach s1")
     assert run["b3"].queue("s1") == ("e1", "e2")
-    assert run.under_way() == {}
+    assert run.in_flight() == {}
     assert run["b3"].subscribers == ()
 
 
 def test_a_detach_loses_everything_under_in_flight_lost_and_for_protocols_without_queues():
     for options in ({"assume": {"in-flight": "lost"}}, {"protocol": "phoenix-2016"}):
         run = full_channel(**options).do("detach s1")
-        assert (run["b3"].queues, run.under_way()) == ((), {})
+        assert (run["b3"].queues, run.in_flight()) == ((), {})
 
 
-def test_under_bounce_later_the_broker_learns_in_a_step_for_each_message_first_in_first_out():
+def test_bounce_later_returns_one_message_per_step_in_order():
     run = full_channel(assume={"bounce": "later"}).do("detach s1")
-    assert run.under_way() == {"returned b3→s1": (E1, E2)}
+    assert run.in_flight() == {"returned b3→s1": (E1, E2)}
     assert (run["b3"].queue("s1"), run.quiescent) == ((), False)
     run.do("return s1 b3")
-    assert (run["b3"].queue("s1"), run.under_way()) == (("e1",), {"returned b3→s1": (E2,)})
+    assert (run["b3"].queue("s1"), run.in_flight()) == (("e1",), {"returned b3→s1": (E2,)})
     run.do("return s1 b3")
     assert (run["b3"].queue("s1"), run.quiescent) == (("e1", "e2"), True)
 
 
-def test_under_bounce_later_the_broker_may_learn_after_the_subscriber_is_back():
+def test_bounce_later_may_return_a_message_after_reattachment():
     run = Run(
         moves=("a: detach s1", "b: publish e1", "c: attach s1 b3 after a"),
         assume={"bounce": "later"},
@@ -78,7 +78,7 @@ def test_under_bounce_later_the_broker_may_learn_after_the_subscriber_is_back():
     assert run.settle()["s1"].received == ()
 
 
-def test_protocols_without_queues_have_no_returns_even_later():
+def test_protocols_without_queues_have_no_return_steps():
     assert not [
         s
         for s in Run(protocol="modular-2016", assume={"bounce": "later"}).model.steps
@@ -99,7 +99,7 @@ def crossing(**options: Any) -> Run:
     return run
 
 
-def test_both_ends_of_a_fallen_link_get_their_events_back_and_lose_the_rest():
+def test_link_failure_returns_events_to_both_ends():
     run = crossing().do("link-down b1–b2")
     assert (run["b1"].neighbours, run["b2"].neighbours) == ((), ())
     assert (run["b1"].queues, run["b2"].queues) == ((("s1", ("e4",)),), (("s2", ("e3",)),))
@@ -109,12 +109,12 @@ def test_both_ends_of_a_fallen_link_get_their_events_back_and_lose_the_rest():
     assert run["(overlay)"].parent("b2") == "b1"  # the b_o of its next migration
 
 
-def test_a_fallen_link_gives_nothing_back_under_in_flight_lost():
+def test_link_failure_returns_nothing_under_in_flight_lost():
     run = crossing(assume={"in-flight": "lost"}).do("link-down b1–b2")
     assert (run["b1"].queues, run["b2"].queues, run["b2→b1"]) == ((), (), ())
 
 
-def test_under_bounce_later_each_end_of_a_fallen_link_learns_by_itself():
+def test_bounce_later_returns_to_each_end_separately():
     run = crossing(assume={"bounce": "later"}).do("link-down b1–b2")
     assert (run["returned b1→b2"], run["returned b2→b1"]) == ((Pub("e4"),), (Rep("e3", "s2"),))
     assert sorted(run.offered("return")) == ["return b1 b2", "return b2 b1"]
@@ -122,7 +122,7 @@ def test_under_bounce_later_each_end_of_a_fallen_link_learns_by_itself():
     assert (run["b1"].queues, run["b2"].queues) == ((), (("s2", ("e3",)),))
 
 
-def test_a_link_that_is_down_cannot_fall():
+def test_link_down_requires_the_link_to_be_up():
     run = crossing()
     slot = run.model.layout.index("(overlay)")
     run.state = (
@@ -133,8 +133,8 @@ def test_a_link_that_is_down_cannot_fall():
     assert run.refused("link-down b1–b2") == "the link b1–b2 is up"
 
 
-def test_what_comes_back_may_be_sent_another_way_at_once():
-    """s1 has left b3 for b1 and b2 knows; then the link b2–b3 falls with the event on it."""
+def test_returned_event_is_rerouted_in_the_same_step():
+    """s1 has left b3 for b1 and b2 knows; then the link b2–b3 fails with the event on it."""
     moves = ("a: publish e1", "b: detach s1", "c: attach s1 b1 after b", "d: link-down b2 b3")
     run = Run(moves=moves, readings="amended").do(
         "publish p1 e1", "deliver p1 b1", "deliver b1 b2", "detach s1", "attach s1 b1"
@@ -148,17 +148,15 @@ def test_what_comes_back_may_be_sent_another_way_at_once():
 # ---- migrate -------------------------------------------------------------------------------------
 
 
-def spied(seen: list[Any]) -> dict[str, Any]:
-    """The printed algorithms, which note when a broker learns of a return and
-    when it migrates, and its neighbours then.
-    """
+def spied(calls: list[Any]) -> dict[str, Any]:
+    """Return the published algorithms, instrumented to record returns and migrations in `calls`."""
 
     def on_return(i: Any, y: Any, m: Any, rules: Any) -> Any:
-        seen.append((f"{i.me} learns that {y} did not get {m.event}", i.neighbours))
+        calls.append((f"{i.me} learns that {y} did not get {m.event}", i.neighbours))
         return ALGORITHMS["returns"].on_return(i, y, m, rules)
 
     def migrate(i: Any, b_o: Any, b_n: Any, rules: Any) -> Any:
-        seen.append((f"{i.me} migrates from {b_o} to {b_n}", i.neighbours))
+        calls.append((f"{i.me} migrates from {b_o} to {b_n}", i.neighbours))
         return ALGORITHMS["alg5_migrate"].migrate(i, b_o, b_n, rules)
 
     return {
@@ -172,7 +170,7 @@ FORKED = {"s1": {"at": "b1", "filters": ["f1"]}, "s3": {"at": "b3", "filters": [
 
 
 def crossing_migrant(**options: Any) -> Run:
-    """b3 has PUB(e1) under way to b1, and b1 REP(e3) to b3; b3 may migrate to b2."""
+    """b3 has PUB(e1) in flight to b1, and b1 REP(e3) to b3; b3 may migrate to b2."""
     run = Run(
         FORK,
         FORKED,
@@ -187,14 +185,14 @@ def crossing_migrant(**options: Any) -> Run:
 
 
 def test_a_migration_handles_returns_then_links_up_then_runs_the_algorithm():
-    seen: list[Any] = []
-    run = crossing_migrant(algorithms=spied(seen)).do("migrate b3 b2")
-    assert seen == [
+    calls: list[Any] = []
+    run = crossing_migrant(algorithms=spied(calls)).do("migrate b3 b2")
+    assert calls == [
         ("b3 learns that b1 did not get e1", ()),
         ("b1 learns that b3 did not get e3", ("b2",)),
         ("b3 migrates from b1 to b2", ("b2",)),
     ]
-    # what came back is replayed
+    # the returned event is replayed
     assert run["b3→b2"] == (
         Bmig((Stamped("s3", 1, 1),), (Stamped("s1", 1, 2),), 0),
         Rep("e1", "s1"),
@@ -210,10 +208,10 @@ def test_a_migration_handles_returns_then_links_up_then_runs_the_algorithm():
     assert run["(overlay)"].parent("b3") == "b2"
 
 
-def test_under_bounce_later_a_migrant_learns_of_its_returns_after_it_has_migrated():
-    seen: list[Any] = []
-    run = crossing_migrant(assume={"bounce": "later"}, algorithms=spied(seen)).do("migrate b3 b2")
-    assert [what for what, _ in seen] == ["b3 migrates from b1 to b2"]
+def test_bounce_later_returns_messages_after_the_migration():
+    calls: list[Any] = []
+    run = crossing_migrant(assume={"bounce": "later"}, algorithms=spied(calls)).do("migrate b3 b2")
+    assert [call for call, _ in calls] == ["b3 migrates from b1 to b2"]
     assert (run["returned b3→b1"], run["returned b1→b3"]) == ((E1,), (Rep("e3", "s3"),))
     run.do("return b1 b3")
     assert run["b3"].queues == ()  # reading return-to = table: no entry leads through b1 any more
@@ -223,21 +221,21 @@ def test_under_bounce_later_a_migrant_learns_of_its_returns_after_it_has_migrate
     assert run["b3→b2"][-1] == Rep("e1", "s1")
 
 
-def test_a_broker_whose_link_fell_before_migrates_from_its_last_parent():
-    seen: list[Any] = []
+def test_disconnected_broker_migrates_from_its_last_parent():
+    calls: list[Any] = []
     run = Run(
-        FORK, FORKED, ("a: link-down b1 b3", "b: migrate b3 b2 after a"), algorithms=spied(seen)
+        FORK, FORKED, ("a: link-down b1 b3", "b: migrate b3 b2 after a"), algorithms=spied(calls)
     ).do("link-down b1–b3", "migrate b3 b2")
-    assert seen == [("b3 migrates from b1 to b2", ("b2",))]
+    assert calls == [("b3 migrates from b1 to b2", ("b2",))]
     assert run["b3"].next_hops("s1") == ("b2",)
 
 
 def test_modular_migrates_with_its_attached_subscribers():
     run = Run(FORK, FORKED, ("b: migrate b3 b2",), protocol="modular").do("migrate b3 b2")
-    assert run.under_way() == {"b3→b2": (BmigModular(("s3",), "b3"),)}
+    assert run.in_flight() == {"b3→b2": (BmigModular(("s3",), "b3"),)}
 
 
-def test_a_migration_goes_neither_into_the_own_branch_nor_to_the_parent_that_it_has():
+def test_migration_to_own_subtree_or_current_parent_is_disabled():
     run = Run(
         [["b1", "b2"], ["b2", "b3"], ["b3", "b4"]],
         moves=("a: migrate b2 b4", "b: migrate b2 b1", "c: migrate b1 b4", "d: migrate b2 b3"),
@@ -249,7 +247,7 @@ def test_a_migration_goes_neither_into_the_own_branch_nor_to_the_parent_that_it_
     assert run.refused("migrate b1 b4") == "b4 is not in the branch of b1"
 
 
-def test_a_broker_may_come_back_to_the_parent_that_it_lost():
+def test_broker_may_rejoin_its_lost_parent():
     run = Run(moves=("a: link-down b2 b3", "b: migrate b3 b2 after a")).do(
         "link-down b2–b3", "migrate b3 b2"
     )
@@ -288,9 +286,9 @@ def test_a_free_broker_move_goes_anywhere_that_keeps_a_forest_and_costs_one():
 
 
 @pytest.mark.parametrize("reroot", ["every-changed-hop", "joiner-only"])
-def test_after_a_merge_the_next_hops_turn_round_one_broker_at_a_time_up_to_the_old_leader(reroot):
-    seen: list[Any] = []
-    run = merging(reading={"reroot": reroot}, algorithms=spied(seen)).do("merge b6 b2")
+def test_merge_reverses_next_hops_up_to_the_old_leader(reroot):
+    calls: list[Any] = []
+    run = merging(reading={"reroot": reroot}, algorithms=spied(calls)).do("merge b6 b2")
     assert run["(overlay)"].is_up("b6", "b2")
     assert (run["b6"].neighbours, run["b2"].neighbours) == (("b2", "b5"), ("b1", "b6"))
     assert run["b6→b2"] == (Bmig((), (Stamped("s1", 1, 4),), 0),)
@@ -313,15 +311,15 @@ def test_after_a_merge_the_next_hops_turn_round_one_broker_at_a_time_up_to_the_o
         "b4 migrates from b3 to b5",
         "b3 migrates from None to b4",
     ]
-    assert [what for what, _ in seen] == (
+    assert [call for call, _ in calls] == (
         migrants if reroot == "every-changed-hop" else migrants[:1]
     )
 
 
-def test_pending_turns_are_owed():
+def test_pending_rerooting_prevents_quiescence():
     run = merging(reading={"reroot": "joiner-only"}, protocol="modular").do("merge b6 b2")
     for text in ("turn b5", "turn b4", "turn b3"):
-        slots = run.under_way()
+        slots = run.in_flight()
         run.state = tuple(
             () if spec.name in slots else value
             for spec, value in zip(run.model.layout.slots, run.state, strict=True)
@@ -331,7 +329,7 @@ def test_pending_turns_are_owed():
     assert run.quiescent
 
 
-def test_turns_are_cut_short_by_a_link_on_the_path_that_falls():
+def test_link_failure_stops_rerooting():
     run = merging("d: link-down b3 b4").do("merge b6 b2", "link-down b3–b4", "turn b5", "turn b4")
     assert (run.offered("turn"), run.refused("turn b3")) == (
         [],
@@ -343,13 +341,13 @@ def test_turns_are_cut_short_by_a_link_on_the_path_that_falls():
     assert run["(overlay)"].parent("b5") == "b4"
 
 
-def test_a_leader_that_joins_turns_nobody():
-    seen: list[Any] = []
-    run = Run(TWO, FAR, ("m: merge b3 b2",), leaders=("b1", "b3"), algorithms=spied(seen)).do(
+def test_merge_by_a_leader_needs_no_rerooting():
+    calls: list[Any] = []
+    run = Run(TWO, FAR, ("m: merge b3 b2",), leaders=("b1", "b3"), algorithms=spied(calls)).do(
         "merge b3 b2"
     )
     assert run.offered("turn") == []
-    assert [what for what, _ in seen] == ["b3 migrates from None to b2"]
+    assert [call for call, _ in calls] == ["b3 migrates from None to b2"]
 
 
 def below_its_own_child() -> Run:
@@ -363,16 +361,16 @@ def below_its_own_child() -> Run:
     return run.settle()
 
 
-def test_a_broker_that_broke_off_and_is_joined_from_above_still_leads_its_branch():
+def test_detached_broker_stays_leader_when_its_old_parent_migrates_to_it():
     assert below_its_own_child()["(overlay)"].path_to_leader("b3") == ("b3",)
 
 
-def test_a_merge_of_a_broker_that_leads_turns_nobody_even_if_its_former_parent_follows_it_now():
+def test_merge_by_a_detached_leader_needs_no_rerooting():
     run = below_its_own_child().do("merge b3 b1")
     assert run["(overlay)"].next_turns() == {}
 
 
-def test_a_merge_joins_two_components_and_waits_until_an_earlier_one_has_turned():
+def test_merge_needs_two_components_and_no_pending_rerooting():
     run = Run(
         [*TWO, ["b7", "b8"]],
         FAR,
@@ -391,16 +389,16 @@ TO_B2 = {"s1": {"at": "b3", "filters": ["f1"]}, "s2": {"at": "b2", "filters": ["
 
 
 def crashing(state: str, *more: str, **options: Any) -> Run:
-    """b2 has PUB(e1) under way to b3 and to s2, and b1 PUB(e2) to b2, when b2 may crash."""
+    """b2 has PUB(e1) in flight to b3 and to s2, and b1 PUB(e2) to b2, when b2 may crash."""
     moves = ("a: publish e1", "b: publish e2", f"c: crash b2 {state}", *more)
     run = Run(CHAIN, TO_B2, moves, **options).do(
         "publish p1 e1", "deliver p1 b1", "deliver b1 b2", "publish p1 e2", "deliver p1 b1"
     )
-    assert set(run.under_way()) == {"b1→b2", "b2→b3", "b2→s2"}
+    assert set(run.in_flight()) == {"b1→b2", "b2→b3", "b2→s2"}
     return run
 
 
-def test_a_durable_crash_drops_all_links_and_keeps_what_the_broker_knows():
+def test_durable_crash_drops_links_and_keeps_state():
     run = crashing("durable")
     before = run["b2"]
     run.do("crash b2")
@@ -414,7 +412,7 @@ def test_a_durable_crash_drops_all_links_and_keeps_what_the_broker_knows():
     assert (run["b2"].routing, run["b2"].timestamps) == (before.routing, before.timestamps)
     assert dict(run["b2"].queues) == {"s1": ("e1",), "s2": ("e1",)}
     assert dict(run["b1"].queues) == {"s1": ("e2",), "s2": ("e2",)}
-    assert run.under_way() == {}
+    assert run.in_flight() == {}
 
 
 def test_a_volatile_crash_empties_tables_timestamps_queues_and_parent():
@@ -424,8 +422,8 @@ def test_a_volatile_crash_empties_tables_timestamps_queues_and_parent():
     assert dict(run["b1"].queues) == {"s1": ("e2",), "s2": ("e2",)}
 
 
-def test_nothing_that_comes_back_to_a_crashing_broker_is_sent_over_a_link_that_falls_too():
-    """s1 has left b1 for b3 and b2 knows; what b2 had under way to b1 would go to b3 at once."""
+def test_crashing_broker_does_not_reroute_over_its_failing_links():
+    """s1 has left b1 for b3 and b2 knows; what b2 had in flight to b1 would go to b3 at once."""
     moves = (
         "a: publish e1",
         "b: detach s1",
@@ -452,9 +450,9 @@ def test_nothing_that_comes_back_to_a_crashing_broker_is_sent_over_a_link_that_f
     assert (run["b2→b3"], run["b2"].queue("s1")) == ((), ("e1",))
 
 
-def test_under_bounce_later_a_crashed_broker_and_its_neighbours_learn_later():
+def test_bounce_later_defers_the_returns_of_a_crash():
     run = crashing("durable", assume={"bounce": "later"}).do("crash b2")
-    assert run.under_way() == {
+    assert run.in_flight() == {
         "returned b1→b2": (E2,),
         "returned b2→b3": (E1,),
         "returned b2→s2": (E1,),
@@ -474,17 +472,17 @@ def test_a_crash_over_instant_links_detaches_the_clients():
     assert (run["b2"].subscribers, run["b2"].publishers) == ((), ())
 
 
-def test_a_crashed_broker_comes_back_by_migrate_from_its_parent_or_from_nowhere():
+def test_crashed_broker_rejoins_by_migration():
     for state, old in (("durable", "b1"), ("volatile", None)):
-        seen: list[Any] = []
-        run = crashing(state, "d: migrate b2 b1 after c", algorithms=spied(seen)).do(
+        calls: list[Any] = []
+        run = crashing(state, "d: migrate b2 b1 after c", algorithms=spied(calls)).do(
             "crash b2", "migrate b2 b1"
         )
-        assert seen[-1] == (f"b2 migrates from {old} to b1", ("b1",))
+        assert calls[-1] == (f"b2 migrates from {old} to b1", ("b1",))
         assert run["(overlay)"].is_up("b1", "b2")
 
 
-def test_a_crashed_broker_comes_back_by_merge_or_by_attach():
+def test_crashed_broker_rejoins_by_merge_or_attach():
     run = crashing("volatile", "d: merge b2 b3 after c", "e: attach s2 b2 after c").do(
         "crash b2", "merge b2 b3", "attach s2 b2"
     )

@@ -1,6 +1,4 @@
-"""The two worlds: which assumptions they stand for, who overrules whom, and what
-a real network does that an ideal one does not.
-"""
+"""The real and ideal worlds: precedence of assumptions, and behaviour that only one has."""
 
 from __future__ import annotations
 
@@ -22,8 +20,8 @@ from support.runs import Run
 from support.toys import ping_pong
 
 
-def asked(assume: dict[str, Any], **options: Any) -> Any:
-    """A question about a scenario whose file assumes this."""
+def config_with(assume: dict[str, Any], **options: Any) -> Any:
+    """Return the configuration of a scenario whose file has these assumptions."""
     data: dict[str, Any] = {
         "format": "roamcheck-scenario/1",
         "name": "mine",
@@ -36,7 +34,7 @@ def asked(assume: dict[str, Any], **options: Any) -> Any:
 
 
 @pytest.mark.parametrize(
-    ("assume", "options", "told"),
+    ("assume", "options", "expected"),
     [
         ({}, {}, "real"),
         ({"world": "ideal"}, {}, "ideal"),
@@ -52,10 +50,10 @@ def asked(assume: dict[str, Any], **options: Any) -> Any:
         ),
     ],
 )
-def test_a_single_assumption_wins_over_a_world_and_an_option_over_the_file(
-    assume: Any, options: Any, told: str
+def test_assumption_overrides_world_and_option_overrides_file(
+    assume: Any, options: Any, expected: str
 ) -> None:
-    assert asked(assume, **options).assume.world_text() == told
+    assert config_with(assume, **options).assume.world_text() == expected
 
 
 # ---- clients that leave --------------------------------------------------------------------------
@@ -73,7 +71,7 @@ def roaming(client_links: str, **options: Any) -> Run:
 
 
 @pytest.mark.parametrize("client_links", ["queued", "instant"])
-def test_a_broker_sends_to_a_subscriber_that_has_gone_until_it_notices(client_links: str) -> None:
+def test_broker_sends_to_a_departed_subscriber_until_detection(client_links: str) -> None:
     run = roaming(client_links).do("detach s1")
     assert not run["s1"].attached
     assert run["b2"].is_up("s1")
@@ -90,7 +88,7 @@ def test_a_broker_sends_to_a_subscriber_that_has_gone_until_it_notices(client_li
     )
 
 
-def test_a_subscriber_comes_back_to_a_broker_that_has_noticed_that_it_left() -> None:
+def test_reattach_waits_for_the_broker_to_detect_the_detach() -> None:
     run = Run(
         [["b1", "b2"]],
         {"s1": {"at": "b2", "filters": ["f1"]}},
@@ -101,7 +99,7 @@ def test_a_subscriber_comes_back_to_a_broker_that_has_noticed_that_it_left() -> 
     assert run.do("notice b2 s1", "attach s1 b2")["s1"].attached
 
 
-def test_a_broker_that_crashes_has_nothing_left_to_notice_of_its_clients() -> None:
+def test_crash_clears_the_brokers_pending_detections() -> None:
     moves = ("b: detach s1", "c: crash b2 durable", "d: attach s1 b2 after c")
     run = Run([["b1", "b2"]], {"s1": {"at": "b2", "filters": ["f1"]}}, moves, assume=REAL).do(
         "detach s1", "crash b2"
@@ -114,7 +112,7 @@ CRASH = ("a: publish e1 after b", "b: crash b1 durable", "c: detach p1", "d: att
 
 
 @pytest.mark.parametrize("client_links", ["queued", "instant"])
-def test_a_client_speaks_to_a_broker_that_has_crashed_until_it_notices(client_links: str) -> None:
+def test_client_sends_to_a_crashed_broker_until_detection(client_links: str) -> None:
     assume = {**REAL, "client-links": client_links}
     run = Run([["b1", "b2"]], {"s1": {"at": "b2", "filters": ["f1"]}}, CRASH, assume=assume).do(
         "crash b1", "publish p1 e1", "notice b2 b1"
@@ -131,7 +129,7 @@ def test_a_client_speaks_to_a_broker_that_has_crashed_until_it_notices(client_li
 
 
 @pytest.mark.parametrize("client_links", ["queued", "instant"])
-def test_a_client_that_leaves_a_broker_that_has_crashed_has_nothing_to_notice(
+def test_detach_from_a_crashed_broker_clears_the_pending_detection(
     client_links: str,
 ) -> None:
     assume = {**REAL, "client-links": client_links}
@@ -141,7 +139,7 @@ def test_a_client_that_leaves_a_broker_that_has_crashed_has_nothing_to_notice(
     assert (run.offered("notice"), run.offered("deliver")) == (["notice b2 b1"], [])
 
 
-def test_a_subscriber_changes_its_mind_at_a_broker_that_has_crashed() -> None:
+def test_unsubscribe_does_not_reach_a_crashed_broker() -> None:
     for client_links in ("queued", "instant"):
         moves = ("a: crash b2 durable", "b: unsubscribe s1 f1", "c: attach s1 b2 after b")
         run = Run(
@@ -156,7 +154,7 @@ def test_a_subscriber_changes_its_mind_at_a_broker_that_has_crashed() -> None:
         assert run.do("notice s1 b2", "attach s1 b2")["b2"].is_up("s1")
 
 
-def test_a_publisher_that_leaves_is_noticed_too() -> None:
+def test_broker_detects_a_publishers_detach_separately() -> None:
     run = Run(
         [["b1", "b2"]],
         {"s1": {"at": "b2", "filters": ["f1"]}},
@@ -170,17 +168,17 @@ def test_a_publisher_that_leaves_is_noticed_too() -> None:
 # ---- what only a real network shows --------------------------------------------------------------
 
 
-def lengths(found: Exploration) -> dict[str, int]:
-    """How long the counterexamples are."""
+def lengths(exploration: Exploration) -> dict[str, int]:
+    """Return the counterexample length of each violated property."""
     return {
         name: len(verdict.counterexample.steps)
-        for name, verdict in found.verdicts.items()
+        for name, verdict in exploration.verdicts.items()
         if isinstance(verdict, Violated)
     }
 
 
 @pytest.mark.parametrize(
-    ("scenario", "protocol", "readings", "found"),
+    ("scenario", "protocol", "readings", "expected"),
     [
         ("client-migration-publish", "phoenix", "printed", {"delivered": 10}),
         ("client-migration-publish", "phoenix", "amended", {}),
@@ -188,8 +186,8 @@ def lengths(found: Exploration) -> dict[str, int]:
         ("broker-migration-publish", "mft-pubsub", "printed", {"delivered": 6}),
     ],
 )
-def test_events_that_are_lost_while_nobody_has_noticed(
-    scenario: str, protocol: str, readings: str, found: dict[str, int]
+def test_half_open_links_cause_losses_that_the_ideal_world_hides(
+    scenario: str, protocol: str, readings: str, expected: dict[str, int]
 ) -> None:
     options: dict[str, Any] = {
         "protocol": protocol,
@@ -202,7 +200,7 @@ def test_events_that_are_lost_while_nobody_has_noticed(
     assert (
         lengths(reference.explore(apart.model()))
         == lengths(compiled.explore(apart.model()))
-        == found
+        == expected
     )
     assert (
         lengths(
@@ -214,17 +212,15 @@ def test_events_that_are_lost_while_nobody_has_noticed(
     )
 
 
-def test_a_storm_that_only_a_notice_would_end_is_a_breach() -> None:
-    """Two brokers send each other TURN, each of which was overtaken by newer news,
-    until one of them notices that the subscriber has left.
-    """
+def test_livelock_that_only_detection_would_end_is_a_violation() -> None:
+    """Two brokers exchange stale TURNs until one detects that the subscriber has left."""
     storm = "eventual-quiescence"
     mutated = load("client-migration", protocol="mft-pubsub-r", mutant="mftr-1-l3-old-news")
     result = check(mutated, properties=storm)
     assert isinstance(result.verdicts[storm], Violated)
     trace = result.traces[storm]
-    turn = trace.steps[trace.loop_start :]
-    assert {type(step.message).__name__ for step in turn} == {"Turn"}
+    cycle = trace.steps[trace.loop_start :]
+    assert {type(step.message).__name__ for step in cycle} == {"Turn"}
     assert check(load("client-migration", protocol="mft-pubsub-r"), properties=storm).traces == {}
 
 
@@ -233,7 +229,7 @@ def test_a_storm_that_only_a_notice_would_end_is_a_breach() -> None:
 DOUBTFUL = {"in-flight": "doubtful"}
 
 
-def test_what_was_handled_last_comes_back_or_does_not() -> None:
+def test_doubtful_message_is_either_returned_or_acknowledged() -> None:
     run = Run(
         [["b1", "b2"]],
         {"s1": {"at": "b2", "filters": ["f1"]}},
@@ -256,7 +252,7 @@ def test_what_was_handled_last_comes_back_or_does_not() -> None:
     assert run.do("acknowledge b2 b1")["b1"].queue("s1") == ()
 
 
-def test_a_broker_that_forgets_everything_forgets_what_is_in_doubt() -> None:
+def test_volatile_crash_clears_doubtful_messages() -> None:
     run = Run(
         [["b1", "b2"]],
         {"s1": {"at": "b2", "filters": ["f1"]}},
@@ -267,7 +263,7 @@ def test_a_broker_that_forgets_everything_forgets_what_is_in_doubt() -> None:
     assert run.offered("doubt", "acknowledge") == []
 
 
-def test_then_no_protocol_delivers_once_and_the_engines_agree() -> None:
+def test_doubtful_delivery_causes_duplicates_in_both_engines() -> None:
     for protocol in ("phoenix", "mft-pubsub-r"):
         model = make_config(
             load_scenario("client-migration-publish"), protocol=protocol, assumptions=DOUBTFUL
@@ -278,17 +274,17 @@ def test_then_no_protocol_delivers_once_and_the_engines_agree() -> None:
         assert "no-duplicate" in lengths(slow)
 
 
-# ---- a `holds` that was not put to the test ------------------------------------------------------
+# ---- vacuity -------------------------------------------------------------------------------------
 
 
-def test_a_property_that_nothing_tested_says_so() -> None:
-    assert check(scenario_system(asked({}))).verdicts["delivered"] == Holds(
+def test_vacuous_verdict_has_a_note() -> None:
+    assert check(scenario_system(config_with({}))).verdicts["delivered"] == Holds(
         "nothing was owed to anybody attached in the end"
     )
 
 
-def test_what_is_asked_in_no_state_is_not_said_to_hold() -> None:
-    """The ball flies for ever, so that nothing is quiescent."""
+def test_quiescent_property_is_unknown_without_quiescent_states() -> None:
+    """Ping-pong never terminates, so no state is quiescent."""
     quiet = Property("quiet", PropertyKind.QUIESCENT, (Predicate((0,), lambda _: None),))
     assert explore_with_vacuity(reference.explore, ping_pong(quiet)).verdicts["quiet"] == Unknown(
         "not checked: no state is quiescent"

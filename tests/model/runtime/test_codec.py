@@ -1,4 +1,4 @@
-"""What nodes of one's own say goes over a wire and comes back the same."""
+"""Messages of user-defined nodes survive a round trip through JSON."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Ping:
     to: frozenset[str] = frozenset()
 
 
-WORDS = MessageCodec([Colour, Pair, Ping])
+CODEC = MessageCodec([Colour, Pair, Ping])
 
 
 @pytest.mark.parametrize(
@@ -39,23 +39,23 @@ WORDS = MessageCodec([Colour, Pair, Ping])
     ["news", None, True, 0.5, inf, (), ("put", (1, None)), Colour.RED,
      Ping(3, frozenset({"a", "b"})), Pair(Colour.RED, (Ping(1),))],
 )  # fmt: skip
-def test_it_comes_back_the_same(value: Any) -> None:
-    assert WORDS.decode(WORDS.encode(value)) == value
+def test_decode_inverts_encode(value: Any) -> None:
+    assert CODEC.decode(CODEC.encode(value)) == value
 
 
-def test_the_types_of_a_module_are_known() -> None:
+def test_definitions_include_the_types_of_the_nodes_module() -> None:
     assert {Colour, Pair, Ping} <= {*definitions([Ping(1)])}
 
 
 @pytest.mark.parametrize("value", [object(), lambda: 0, MessageCodec])
-def test_what_cannot_be_sent_is_told(value: Any) -> None:
+def test_encode_rejects_values_that_cannot_be_rebuilt(value: Any) -> None:
     with pytest.raises(ModelError, match="cannot be sent"):
-        WORDS.encode(value)
+        CODEC.encode(value)
 
 
 @pytest.mark.parametrize(
     "data", [{}, {"kind": "Pong"}, {"kind": "Ping"}, {"kind": "Colour", "name": "GREY"}]
 )
-def test_what_nobody_says_is_refused(data: Any) -> None:
+def test_decode_rejects_unknown_types_and_fields(data: Any) -> None:
     with pytest.raises(ValueError, match=r"kind|has"):
-        WORDS.decode(data)
+        CODEC.decode(data)

@@ -1,4 +1,4 @@
-"""What may happen to a running network, as whoever runs it sees it."""
+"""The environment of a running network enables the same moves as the model."""
 
 from __future__ import annotations
 
@@ -9,15 +9,20 @@ from roamcheck.model.pubsub.initial import initial_state
 from roamcheck.model.runtime.moves import Environment, RuntimeMove, local_change, runtime_moves
 
 
-def seen(name: str) -> tuple[Environment, dict[str, RuntimeMove]]:
-    """A scenario from outside, and its moves by name."""
-    w = make_config(load_scenario(name)).world()
-    at = {name: w.wrap_node(name, v) for name, v in zip(w.names, initial_state(w), strict=True)}
-    return Environment(w, at, w.nodes), {one.label.split(",")[0]: one for one in runtime_moves(w)}
+def environment_of(name: str) -> tuple[Environment, dict[str, RuntimeMove]]:
+    """Return a scenario's environment, and its moves by the start of their label."""
+    world = make_config(load_scenario(name)).world()
+    slots = {
+        name: world.wrap_node(name, v)
+        for name, v in zip(world.names, initial_state(world), strict=True)
+    }
+    return Environment(world, slots, world.nodes), {
+        move.label.split(",")[0]: move for move in runtime_moves(world)
+    }
 
 
-def test_moves_come_in_their_order_and_once() -> None:
-    view, moves = seen("client-then-broker")
+def test_listed_moves_happen_once_and_in_order() -> None:
+    view, moves = environment_of("client-then-broker")
     detach, attach = moves["detach(s1"], moves["attach(s1"]
     assert view.effect_of(attach) is None
     assert view.effect_of(detach) == Change(falls=(("s1", "b3"),))
@@ -27,21 +32,21 @@ def test_moves_come_in_their_order_and_once() -> None:
     assert view.effect_of(detach) is not None
 
 
-def test_nobody_joins_again_before_the_fall_was_noticed() -> None:
-    view, moves = seen("client-there-and-back")
+def test_link_stays_half_open_until_detected() -> None:
+    view, moves = environment_of("client-there-and-back")
     for name in ("detach(s1", "attach(s1"):
-        one = moves[name]
-        what = view.effect_of(one)
-        if what is None:
+        move = moves[name]
+        change = view.effect_of(move)
+        if change is None:
             break
-        view.record(one)
-        gone, later = view.apply_change(what)
-        assert (len(gone), later) == ((1, [("b1", "s1")]) if "detach" in name else (0, []))
+        view.record(move)
+        broken, later = view.apply_change(change)
+        assert (len(broken), later) == ((1, [("b1", "s1")]) if "detach" in name else (0, []))
     view.record_detection("b1", "s1")
     assert not view.half_open_ends
 
 
-def test_each_node_gets_its_part_of_a_change() -> None:
+def test_local_change_keeps_only_the_nodes_part() -> None:
     change = Change(falls=[("b3", "b1")], opens=[("b3", "b2", "b1")], tells=[("p1", "e1")])
     falls = [("b3", "b1")]
     assert local_change(change, falls, "b1") == Change((), (), ())

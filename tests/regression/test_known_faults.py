@@ -1,8 +1,6 @@
-"""The faults of the published protocols that an independent exploration found first: each is found
-here, by a run no longer than its own.
+"""Known faults of the published protocols, first found by an independent exploration.
 
-Semantics section 8.  A change that makes one of these disappear, or its counterexample longer,
-has broken the model or the search.
+If a fault disappears or its counterexample gets longer, the model or the search is broken.
 """
 
 from __future__ import annotations
@@ -11,7 +9,7 @@ import pytest
 
 WITH_QUEUES = ("phoenix", "modular", "mft-pubsub", "mft-pubsub-2023")
 WITH_NAMES = ("phoenix-2016", "modular-2016", *WITH_QUEUES)
-FAULTS = [  # scenario, protocols, readings, property, no longer than
+FAULTS = [  # scenario, protocols, readings, property, maximum counterexample length
     ("broker-migration-far", ("mft-pubsub",), ("printed",), "no-routing-loop", 8),
     ("child-above-parent", ("mft-pubsub",), ("printed",), "no-routing-loop", 4),
     ("client-then-broker", ("mft-pubsub",), ("printed",), "no-routing-loop", 11),
@@ -36,7 +34,7 @@ CASES = [
 
 
 @pytest.mark.parametrize(("scenario", "protocol", "readings", "prop", "limit"), CASES)
-def test_a_known_fault_is_found_as_shortly_as_elsewhere(
+def test_known_fault_is_found_within_the_known_length(
     roamcheck, scenario, protocol, readings, prop, limit
 ):
     roamcheck(scenario, protocol=protocol, readings=readings, world="ideal").violated(
@@ -45,7 +43,7 @@ def test_a_known_fault_is_found_as_shortly_as_elsewhere(
 
 
 @pytest.mark.roamcheck("child-above-parent", violated="eventual-quiescence")
-def test_the_child_above_its_parent_sends_replays_round_for_ever(roamcheck_answer):
+def test_child_above_parent_has_a_lasso_counterexample(roamcheck_answer):
     assert roamcheck_answer.counterexample("eventual-quiescence").loop is not None
 
 
@@ -59,5 +57,5 @@ def test_the_child_above_its_parent_sends_replays_round_for_ever(roamcheck_answe
         "overlap-queue",
     ],
 )
-def test_the_amended_readings_remove_the_faults_that_they_are_there_for(roamcheck, scenario):
+def test_amended_readings_fix_known_faults(roamcheck, scenario):
     roamcheck(scenario, readings="amended").holds().holds("publisher-order")

@@ -1,6 +1,4 @@
-"""The papers' own figures: TR19 Figures 2a, 2b, 3 and 4, message by
-message, with payloads (semantics section 7).
-"""
+"""Replay TR19 Figures 2a, 2b, 3 and 4 message by message, including the payloads."""
 
 from __future__ import annotations
 
@@ -20,14 +18,14 @@ MESSAGES = {
 
 
 @pytest.mark.parametrize(("figure", "messages"), MESSAGES.items())
-def test_the_run_of_the_figure_is_a_run_and_nothing_else_is_sent(figure, messages):
+def test_figure_is_a_complete_execution(figure, messages):
     model, steps, state = follow(figure)
     assert sum(model.steps[number].action == "deliver" for number in steps) == messages
     assert model.quiescent(state)  # every message sent was one of the figure's
 
 
 @pytest.mark.parametrize("figure", FIGURES)
-def test_the_settled_start_has_one_entry_and_the_distance_for_each_subscriber(figure):
+def test_settled_initial_state_has_correct_routes_and_hop_counts(figure):
     model, _, _ = follow(figure)
     b7 = model.initial_states[0][model.layout.index("b7")]
     assert [entry.next_hop for entry in b7.routing] == ["b3", "b3", "b3", "b3", "b3", "b3", "s7"]
@@ -36,10 +34,8 @@ def test_the_settled_start_has_one_entry_and_the_distance_for_each_subscriber(fi
         assert dict(b7.timestamps)["s4"] == (1, 1 if figure.endswith("-repaired") else 5)
 
 
-def test_in_figure_4_the_bmig_that_b6_answers_has_travelled_2_hops_not_the_printed_1():
-    """Step 7's h = 1 must be 2: T_6(s6).h = 1, and b6 answers only
-    what is farther (Alg. 6 l.28).
-    """
+def test_figure_4_bmig_reaches_b6_with_hop_count_2():
+    """The paper prints h = 1, but T_6(s6).h = 1 and b6 replies only to a larger h (Alg. 6 l.28)."""
     model, steps, _ = follow("figure-4")
     state = model.initial_states[0]
     for number in steps[: steps.index(step_of(model, ("b5", "b6", None)))]:

@@ -1,6 +1,4 @@
-"""Filters match what their constraints say, are equal when they say the same, and
-are known to be satisfiable exactly when they are.
-"""
+"""Filter parsing, matching, equality and satisfiability."""
 
 from itertools import product
 
@@ -81,30 +79,30 @@ EVENT: Attributes = parse_attributes({"topic": "t6", "value": 31, "ratio": 0.5, 
         ),
     ],
 )
-def test_each_operator_is_seen_to_match_and_to_fail(
+def test_each_operator_accepts_and_rejects_events(
     table: str, met: tuple[object, ...], missed: tuple[object, ...]
 ) -> None:
     assert [matches(parse_filter(f), EVENT) for f in met] == [True] * len(met), table
     assert [matches(parse_filter(f), EVENT) for f in missed] == [False] * len(missed), table
 
 
-def test_equal_filters_are_equal_however_they_are_written() -> None:
-    one, other = (
+def test_filter_equality_ignores_order_and_repetition() -> None:
+    first, second = (
         parse_filter({"a": {"ge": 1, "in": [2.0, "x", 2]}, "b": 1}),
         parse_filter({"b": 1.0, "a": {"in": ["x", 2], "ge": 1}}),
     )
-    assert one == other
-    assert hash(one) == hash(other)
-    assert Filter((*one.constraints, *one.constraints)) == one
+    assert first == second
+    assert hash(first) == hash(second)
+    assert Filter((*first.constraints, *first.constraints)) == first
 
 
-def test_true_is_not_one() -> None:
+def test_filters_distinguish_true_from_1() -> None:
     assert parse_filter({"a": True}) != parse_filter({"a": 1})
     assert parse_filter({"a": {"in": [True]}}) != parse_filter({"a": {"in": [1]}})
     assert len(Constraint("a", "in", (True, 1, 1.0)).value) == 2  # type: ignore[arg-type]
 
 
-def test_filters_are_readable() -> None:
+def test_describe_formats_filters() -> None:
     assert (
         describe(parse_filter({"value": {"ge": 30}, "topic": "t6"})) == "topic = t6 and value >= 30"
     )
@@ -191,7 +189,7 @@ def test_filters_are_readable() -> None:
         ),
     ],
 )
-def test_what_is_wrong_is_said(table: object, message: str) -> None:
+def test_invalid_filter_error_gives_location_and_hint(table: object, message: str) -> None:
     with pytest.raises(FilterError) as caught:
         parse_filter(table)
     assert str(caught.value) == message
@@ -203,7 +201,7 @@ def test_attributes_are_sorted_and_checked() -> None:
         parse_attributes({"a": [1]})
 
 
-def test_foreign_values_are_shown_on_one_short_line() -> None:
+def test_show_truncates_and_escapes_values() -> None:
     assert (
         show('a"\n\x1b\x7f\u2028' + "x" * 100) == '"a\\"\\n\\u001b\\x7f\\u2028' + "x" * 54 + '..."'
     )
@@ -244,14 +242,14 @@ def test_foreign_values_are_shown_on_one_short_line() -> None:
         ({"exists": True, "eq": 1}, True),
     ],
 )
-def test_satisfiable(constraints: dict[str, object], expected: bool) -> None:
+def test_satisfiable_decides_boundary_cases(constraints: dict[str, object], expected: bool) -> None:
     f = parse_filter({"a": constraints})
     assert satisfiable(f) is expected
     assert satisfiable(parse_filter({"a": constraints, "b": 1})) is expected
     assert not satisfiable(Filter((*f.constraints, *parse_filter({"b": {"in": []}}).constraints)))
 
 
-def test_attributes_do_not_get_in_each_others_way() -> None:
+def test_attributes_are_satisfied_independently() -> None:
     assert satisfiable(parse_filter({"a": {"lt": 1}, "b": {"gt": 1}}))
     assert not satisfiable(
         Filter(
@@ -261,8 +259,7 @@ def test_attributes_do_not_get_in_each_others_way() -> None:
     )
 
 
-# -- against a search of a small world, which has a value between any two of the constants and below
-# each ------------------------------
+# Brute force over a finite domain that has a value below, between and above the constants.
 
 NUMBERS = st.integers(0, 3)
 STRINGS = st.text("bc", max_size=2)
@@ -284,7 +281,7 @@ CONSTRAINTS = (
 FILTERS = st.lists(ORDERED | CONSTRAINTS, max_size=4).map(
     lambda constraints: Filter(tuple(constraints))
 )
-WORLD: list[Attributes] = [
+ALL_EVENTS: list[Attributes] = [
     (),
     *((("a", value),) for value in (True, False)),
     *((("a", half / 2),) for half in range(-2, 9)),
@@ -297,12 +294,12 @@ WORLD: list[Attributes] = [
 
 
 @given(FILTERS)
-def test_satisfiable_is_exact(f: Filter) -> None:
-    assert satisfiable(f) is any(matches(f, attributes) for attributes in WORLD)
+def test_satisfiable_agrees_with_brute_force(f: Filter) -> None:
+    assert satisfiable(f) is any(matches(f, attributes) for attributes in ALL_EVENTS)
 
 
 def operator_table(f: Filter) -> dict[str, object]:
-    """The last constraint of each operator, as a table would have it."""
+    """Return a table with the last constraint of each operator."""
     keys = {sign: key for key, sign in OPERATORS.items()}
     return {
         keys[c.operator]: list(c.value) if isinstance(c.value, tuple) else c.value
@@ -311,11 +308,11 @@ def operator_table(f: Filter) -> dict[str, object]:
 
 
 @given(st.dictionaries(st.sampled_from("abc"), FILTERS.map(operator_table), max_size=3))
-def test_a_filter_survives_its_table(tables: dict[str, dict[str, object]]) -> None:
+def test_filter_round_trips_through_table(tables: dict[str, dict[str, object]]) -> None:
     f = parse_filter({name: table for name, table in tables.items() if table})
     assert parse_filter(filter_table(f)) == f
 
 
-def test_a_table_has_room_for_each_operator_once() -> None:
+def test_filter_table_rejects_repeated_operator() -> None:
     with pytest.raises(ValueError, match="a has two constraints !=: a table has room for one"):
         filter_table(Filter((Constraint("a", "!=", 1), Constraint("a", "!=", 2))))

@@ -1,6 +1,4 @@
-"""The ledger: every printed line is claimed by exactly one tag, or
-listed as not modelled with the reason.
-"""
+"""Every line of a published algorithm has exactly one tag, or a reason in NOT_MODELLED."""
 
 import itertools
 import re
@@ -42,54 +40,54 @@ MODULES = {
     for module in ALGORITHMS
     for claim in transcribed_ranges(module)
 }
-EXCUSE = re.compile(r"(?:(WN23) )?(\d+)(?:–(\d+))?")
+NOT_MODELLED_KEY = re.compile(r"(?:(WN23) )?(\d+)(?:–(\d+))?")
 
 
-def tagged(module: str, claim: LineRange) -> list[int]:
-    """The lines of the claim that tags stand for, once for each tag."""
+def tagged(module: str, span: LineRange) -> list[int]:
+    """Return the algorithm's tagged line numbers, once per tag."""
     return [
         line
         for printed in tags(module).values()
-        for one in printed
-        if one.paper == claim.paper
-        for line in range(one.first, one.last + 1)
+        for tag in printed
+        if tag.paper == span.paper
+        for line in range(tag.first, tag.last + 1)
     ]
 
 
-def excused(module: str, claim: LineRange) -> list[int]:
-    """The lines of the claim that are listed as not modelled."""
+def not_modelled(module: str, span: LineRange) -> list[int]:
+    """Return the algorithm's line numbers that NOT_MODELLED lists."""
     lines: list[int] = []
     for key in ALGORITHMS[module].NOT_MODELLED:
-        match = EXCUSE.fullmatch(key)
+        match = NOT_MODELLED_KEY.fullmatch(key)
         assert match, key
-        if (match[1] or transcribed_ranges(module)[0].paper) == claim.paper:
+        if (match[1] or transcribed_ranges(module)[0].paper) == span.paper:
             lines += range(int(match[2]), int(match[3] or match[2]) + 1)
     return lines
 
 
 def test_every_printed_algorithm_has_its_module() -> None:
-    assert {name: (claim.first, claim.last) for name, (_, claim) in MODULES.items()} == PRINTED
+    assert {name: (span.first, span.last) for name, (_, span) in MODULES.items()} == PRINTED
 
 
 @pytest.mark.parametrize("algorithm", PRINTED)
-def test_every_printed_line_is_claimed_once_or_excused(algorithm: str) -> None:
-    module, claim = MODULES[algorithm]
-    accounted = Counter(tagged(module, claim) + excused(module, claim))
+def test_every_paper_line_is_tagged_once_or_listed_as_not_modelled(algorithm: str) -> None:
+    module, span = MODULES[algorithm]
+    accounted = Counter(tagged(module, span) + not_modelled(module, span))
     first, last = PRINTED[algorithm]
     assert accounted == Counter(range(first, last + 1))
 
 
-def test_every_excuse_has_a_reason() -> None:
-    excuses = {
-        (name, key): why
+def test_every_unmodelled_line_has_a_reason() -> None:
+    reasons = {
+        (name, key): reason
         for name, module in ALGORITHMS.items()
-        for key, why in getattr(module, "NOT_MODELLED", {}).items()
+        for key, reason in getattr(module, "NOT_MODELLED", {}).items()
     }
-    assert excuses
-    assert all(excuses.values())
+    assert reasons
+    assert all(reasons.values())
 
 
-def test_what_the_papers_only_describe_bears_no_tag() -> None:
+def test_modules_without_pseudocode_have_no_tags() -> None:
     assert [module for module in ALGORITHMS if not transcribed_ranges(module)] == [
         "single_matching",
         "clients",
@@ -98,27 +96,25 @@ def test_what_the_papers_only_describe_bears_no_tag() -> None:
     assert "# l." not in source("clients") + source("returns") + source("single_matching")
 
 
-def test_everything_that_looks_like_a_tag_is_one() -> None:
+def test_all_line_tags_are_well_formed() -> None:
     for module in ALGORITHMS:
-        looks = [
+        candidates = [
             line
             for line, text in enumerate(source(module).splitlines(), 1)
             if re.search(r"#.*\bl\.\s*\d", text)
         ]
-        assert looks == list(tags(module))
+        assert candidates == list(tags(module))
 
 
-def test_tags_stand_in_the_printed_order_within_each_handler() -> None:
-    """But for a `y` that is looked up before it is asked for, and line 18's
-    entries before line 17 asks where they lead.
-    """
+def test_tags_follow_the_order_of_the_paper() -> None:
+    """The exceptions are lookups that Python must do before the guard that uses them."""
     swapped = {
         "TR19 Alg. 1": [(18, 17), (30, 29)],
         "TR19 Alg. 4": [(22, 21)],
         "RP16 Alg. 2": [(26, 25)],
     }
-    for algorithm, (module, claim) in MODULES.items():
-        if claim.paper != "WN23":
+    for algorithm, (module, span) in MODULES.items():
+        if span.paper != "WN23":
             firsts = [printed[0].first for printed in tags(module).values()]
             assert [
                 pair for pair in itertools.pairwise(firsts) if pair[0] > pair[1]

@@ -1,6 +1,4 @@
-"""The optional layers of the repaired protocol: acknowledged links for a radio that
-loses messages unseen, custody for brokers that forget.
-"""
+"""The optional layers of mft-pubsub-r: acknowledged links (silent loss) and custody (crashes)."""
 
 from __future__ import annotations
 
@@ -20,12 +18,12 @@ from roamcheck.spec.repaired.frames import FRESH, Line, Receipt, apply_ack, rece
 from roamcheck.spec.repaired.state import ArrowBroker, Kept
 from roamcheck.spec.state import Send
 from support.ideal_world import ideal_config
-from support.messages import turned
+from support.messages import turn_message
 
-ONE, TWO, THREE = turned("s1"), turned("s2"), turned("s3")  # type: ignore[arg-type]
+ONE, TWO, THREE = turn_message("s1"), turn_message("s2"), turn_message("s3")  # type: ignore[arg-type]
 
 
-def asked(
+def check_layer(
     scenario: str,
     layer: str | None,
     engine: str = "tabled",
@@ -46,10 +44,10 @@ def asked(
     return check(system, engine=engine, reduce=False)
 
 
-def violated(given: Result) -> set[str]:
-    assert given.model is not None
-    assert given.stats.complete
-    return {name for name, verdict in given.verdicts.items() if isinstance(verdict, Violated)} - {
+def violated(result: Result) -> set[str]:
+    assert result.model is not None
+    assert result.stats.complete
+    return {name for name, verdict in result.verdicts.items() if isinstance(verdict, Violated)} - {
         "publisher-order"
     }
 
@@ -57,31 +55,31 @@ def violated(given: Result) -> set[str]:
 # ---- one end of a link ---------------------------------------------------------------------------
 
 
-def test_frames_are_numbered_and_kept_until_an_acknowledgement_goes_beyond_them() -> None:
+def test_frames_are_numbered_and_kept_until_acknowledged() -> None:
     line, first = send(FRESH, ONE)
     line, second = send(line, TWO)
     assert (first, second) == (Frame(1, ONE), Frame(2, TWO))
     assert line.frames() == (first, second)
     line = apply_ack(replace(line, due=True), Ack(2))
     assert (line.frames(), line.due) == ((second,), True)
-    assert apply_ack(line, Ack(1)) == line  # an old one says nothing new
+    assert apply_ack(line, Ack(1)) == line  # a stale ACK has no effect
     line = apply_ack(line, Ack(3))
     assert (line.frames(), line.due) == ((), False)
     assert send(line, THREE)[1] == Frame(3, THREE)
 
 
-def test_a_frame_out_of_turn_is_thrown_away_and_what_has_been_taken_is_acknowledged() -> None:
-    taken = receive(FRESH, Frame(2, TWO))
-    assert taken == (FRESH, Ack(1), None)
-    taken = receive(FRESH, Frame(1, ONE))
-    assert taken == (replace(FRESH, expected=2), Ack(2), ONE)
-    assert receive(taken.line, Frame(1, ONE)) == (taken.line, Ack(2), None)  # again
+def test_out_of_order_frame_is_discarded_and_acknowledged_cumulatively() -> None:
+    receipt = receive(FRESH, Frame(2, TWO))
+    assert receipt == (FRESH, Ack(1), None)
+    receipt = receive(FRESH, Frame(1, ONE))
+    assert receipt == (replace(FRESH, expected=2), Ack(2), ONE)
+    assert receive(receipt.line, Frame(1, ONE)) == (receipt.line, Ack(2), None)  # a duplicate
 
 
 # ---- custody -------------------------------------------------------------------------------------
 
 
-def test_what_is_in_custody_moves_on_comes_back_and_is_settled_towards_where_it_came_from() -> None:
+def test_custody_record_is_redirected_returned_and_released() -> None:
     i = custody.hold(ArrowBroker("b1", ("b2", "b3"), (), ()), "e1", "s1", "b2", LOST).enqueued(
         "e1", "s1"
     )  # type: ignore[arg-type]
@@ -95,20 +93,23 @@ def test_what_is_in_custody_moves_on_comes_back_and_is_settled_towards_where_it_
     assert custody.release(i.unlinked("b2"), "e1", "s1").sends == ()  # type: ignore[arg-type]
 
 
-# ---- what they are for ---------------------------------------------------------------------------
+# ---- fault tolerance -----------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("scenario", ["hunt-lost-control", "loss-silent-event"])
-def test_a_silent_loss_does_no_harm_with_acknowledged_links_and_does_without(scenario: str) -> None:
-    assert violated(asked(scenario, None))
-    assert violated(asked(scenario, "custody"))
-    assert not violated(asked(scenario, "acknowledged-links"))
+def test_only_acknowledged_links_tolerate_silent_loss(scenario: str) -> None:
+    assert violated(check_layer(scenario, None))
+    assert violated(check_layer(scenario, "custody"))
+    assert not violated(check_layer(scenario, "acknowledged-links"))
 
 
 @pytest.mark.slow
-def test_nor_does_the_silent_loss_of_any_message_of_a_client_or_its_broker() -> None:
-    assert violated(asked("loss-silent-control", None)) == {"routing-converged", "no-routing-loop"}
-    assert not violated(asked("loss-silent-control", "acknowledged-links"))
+def test_acknowledged_links_tolerate_lost_control_messages() -> None:
+    assert violated(check_layer("loss-silent-control", None)) == {
+        "routing-converged",
+        "no-routing-loop",
+    }
+    assert not violated(check_layer("loss-silent-control", "acknowledged-links"))
 
 
 @pytest.mark.parametrize(
@@ -116,7 +117,7 @@ def test_nor_does_the_silent_loss_of_any_message_of_a_client_or_its_broker() -> 
 )
 def test_any_frame_or_acknowledgement_may_be_lost(scenario: str) -> None:
     assert not violated(
-        asked(scenario, "acknowledged-links", losses=1, radio="silent", bounce="later")
+        check_layer(scenario, "acknowledged-links", losses=1, radio="silent", bounce="later")
     )
 
 
@@ -126,25 +127,29 @@ def test_any_frame_or_acknowledgement_may_be_lost(scenario: str) -> None:
 )
 @pytest.mark.parametrize("repeats", [1, 2])
 @pytest.mark.integration
-def test_a_timer_may_run_out_too_early(scenario: str, repeats: int) -> None:
-    once, given = (
-        asked(scenario, "acknowledged-links"),
-        asked(scenario, "acknowledged-links", repeats=repeats),
+def test_acknowledged_links_tolerate_premature_timeouts(scenario: str, repeats: int) -> None:
+    baseline, result = (
+        check_layer(scenario, "acknowledged-links"),
+        check_layer(scenario, "acknowledged-links", repeats=repeats),
     )
-    assert not violated(given)
-    assert given.stats.states > once.stats.states
+    assert not violated(result)
+    assert result.stats.states > baseline.stats.states
 
 
 @pytest.mark.integration
-def test_what_is_repeated_is_told_by_its_number_alone(monkeypatch: pytest.MonkeyPatch) -> None:
-    def credulous(line: Line, frame: Frame) -> Receipt:
+def test_ignoring_frame_numbers_violates_arrow_under_retransmission(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def accept_any_frame(line: Line, frame: Frame) -> Receipt:
         return Receipt(
             replace(line, expected=frame.number + 1), Ack(frame.number + 1), frame.message
         )
 
-    monkeypatch.setattr(frames, "receive", credulous)
-    assert not violated(asked("client-there-and-back", "acknowledged-links"))
-    assert violated(asked("client-there-and-back", "acknowledged-links", repeats=1)) == {"arrow"}
+    monkeypatch.setattr(frames, "receive", accept_any_frame)
+    assert not violated(check_layer("client-there-and-back", "acknowledged-links"))
+    assert violated(check_layer("client-there-and-back", "acknowledged-links", repeats=1)) == {
+        "arrow"
+    }
 
 
 def test_repeats_need_acknowledged_links() -> None:
@@ -158,14 +163,14 @@ def test_repeats_need_acknowledged_links() -> None:
 @pytest.mark.parametrize(
     "assumptions", [{}, {"bounce": "later"}, {"client-links": "instant"}, {"in-flight": "lost"}]
 )
-def test_an_event_survives_a_volatile_crash_with_custody_alone(assumptions: dict[str, str]) -> None:
-    # what a broker learns after its crash, this one still remembers
+def test_only_custody_tolerates_a_volatile_crash(assumptions: dict[str, str]) -> None:
+    # With bounce = later, the broker is notified after its crash and so keeps the event.
     if assumptions.get("bounce") != "later":
-        assert violated(asked("crash-volatile", "acknowledged-links", **assumptions)) == {
+        assert violated(check_layer("crash-volatile", "acknowledged-links", **assumptions)) == {
             "delivered",
             "eventual-delivery",
         }
-    assert not violated(asked("crash-volatile", "custody", **assumptions))
+    assert not violated(check_layer("crash-volatile", "custody", **assumptions))
 
 
 @pytest.mark.parametrize(
@@ -177,22 +182,23 @@ def test_an_event_survives_a_volatile_crash_with_custody_alone(assumptions: dict
 )
 def test_all_engines_agree_on_layers(scenario: str, layer: str) -> None:
     repeats = 1 if layer == "acknowledged-links" else None
-    tabled, reference = (
-        asked(scenario, layer, engine, repeats=repeats).stats for engine in ("tabled", "reference")
+    compiled, reference = (
+        check_layer(scenario, layer, engine, repeats=repeats).stats
+        for engine in ("tabled", "reference")
     )
     counts = [
         (stats.states, stats.transitions, stats.depth, stats.quiescent)
-        for stats in (tabled, reference)
+        for stats in (compiled, reference)
     ]
     assert counts[0] == counts[1]
-    assert counts[0][0] > asked(scenario, None).stats.states
+    assert counts[0][0] > check_layer(scenario, None).stats.states
 
 
 @pytest.mark.parametrize("layer", ["acknowledged-links", "custody"])
 def test_traces_with_a_layer_are_replayed(layer: str, tmp_path: Path) -> None:
     scenario = "crash-volatile" if layer == "acknowledged-links" else "loss-silent-event"
-    given = asked(scenario, layer)
-    given.traces["delivered"].save(tmp_path / "trace.jsonl")
+    result = check_layer(scenario, layer)
+    result.traces["delivered"].save(tmp_path / "trace.jsonl")
     trace = replay(tmp_path / "trace.jsonl")
     assert trace.system.settings()["readings"][layer] == "on"
     messages = [step.message for step in trace.steps if step.message is not None]
@@ -202,7 +208,7 @@ def test_traces_with_a_layer_are_replayed(layer: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("layer", ["acknowledged-links", "custody"])
-def test_a_layer_asked_of_a_protocol_that_has_none_is_refused_in_one_line(layer: str) -> None:
+def test_layer_is_rejected_for_other_protocols(layer: str) -> None:
     with pytest.raises(
         UsageError,
         match=f"reading {layer} is one of mft-pubsub-r alone, not of modular; leave it off",
@@ -210,6 +216,6 @@ def test_a_layer_asked_of_a_protocol_that_has_none_is_refused_in_one_line(layer:
         ideal_config(load_scenario("free-star"), protocol="modular", reading={layer: "on"})
     assert all(
         isinstance(v, Holds)
-        for v in asked("broker-migration", layer).verdicts.values()
+        for v in check_layer("broker-migration", layer).verdicts.values()
         if not hasattr(v, "why")
     )

@@ -1,7 +1,6 @@
-"""Each property of semantics section 6, conjunct by conjunct: a state that reaches the premise and
-keeps it, one that breaches it, and what is said.
+"""Each conjunct of each property has a state that satisfies it non-vacuously and one that fails.
 
-The properties are asked as an engine asks them: bound to the slots of a model, of a whole state.
+Properties are evaluated as in an engine: on whole states, through the model's slots.
 """
 
 from __future__ import annotations
@@ -45,7 +44,7 @@ from roamcheck.spec.messages import (
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import OVERLAY, PROTOCOLS
 from support.ideal_world import ideal_config
-from support.messages import turned
+from support.messages import turn_message
 
 SCENARIO = """\
 format = "roamcheck-scenario/1"
@@ -71,7 +70,7 @@ def model(protocol: str) -> Model:
 
 
 def edited(protocol: str, edits: Edits) -> State:
-    """The settled start with some slots changed."""
+    """Return the settled initial state with the named slots edited."""
     state = list(model(protocol).initial_states[0])
     for name, edit in edits.items():
         slot = model(protocol).layout.index(name)
@@ -79,22 +78,22 @@ def edited(protocol: str, edits: Edits) -> State:
     return tuple(state)
 
 
-def breaches(name: str, protocol: str, edits: Edits) -> list[str]:
+def violations(name: str, protocol: str, edits: Edits) -> list[str]:
     state = edited(protocol, edits)
-    (bound,) = [one for one in model(protocol).properties if one.name == name]
-    asked = [
+    (bound,) = [prop for prop in model(protocol).properties if prop.name == name]
+    results = [
         predicate.check(tuple(state[slot] for slot in predicate.reads))
         for predicate in bound.predicates
     ]
-    return [str(breach) for breach in asked if breach is not None]
+    return [str(violation) for violation in results if violation is not None]
 
 
-def put(**changes: Any) -> Edit:
+def set_fields(**changes: Any) -> Edit:
     return lambda value: replace(value, **changes)
 
 
 def entry(*added: str) -> Edit:
-    """More entries, as "f1 b2 s1"."""
+    """Return an edit that adds routing entries, written as "f1 b2 s1"."""
     return lambda i: replace(
         i, routing=tuple(sorted((*i.routing, *(Entry(*text.split(" ")) for text in added))))
     )
@@ -104,11 +103,11 @@ def route(hop: str, s: str = "s1") -> Edit:
     return lambda i: i.rerouted(s, hop)
 
 
-def hear(s: str, t: int, h: int) -> Edit:
-    return lambda i: i.heard(s, t, h)
+def set_stamp(s: str, t: int, h: int) -> Edit:
+    return lambda i: i.with_stamp(s, t, h)
 
 
-def unheard(s: str) -> Edit:
+def drop_stamp(s: str) -> Edit:
     return lambda i: replace(i, timestamps=tuple(item for item in i.timestamps if item[0] != s))
 
 
@@ -116,34 +115,34 @@ def forget(s: str = "s1") -> Edit:
     return lambda i: i.without_entries(s)
 
 
-def keep(s: str, *events: str) -> Edit:
+def set_queue(s: str, *events: str) -> Edit:
     return lambda i: i.with_queue(s, events)
 
 
-def both(*edits: Edit) -> Edit:
+def compose(*edits: Edit) -> Edit:
     def edit(value: Any) -> Any:
-        for one in edits:
-            value = one(value)
+        for part in edits:
+            value = part(value)
         return value
 
     return edit
 
 
-def way(*messages: Any) -> Edit:
+def in_flight(*messages: Any) -> Edit:
     return lambda old: messages
 
 
-PUBLISHED = put(published=("e1", "e2"))
-AWAY = put(attached=False)
+PUBLISHED = set_fields(published=("e1", "e2"))
+DETACHED = set_fields(attached=False)
 CUT = {"(overlay)": lambda overlay: overlay.without_link("b1", "b2")}
-ARROW_SAYS = "one end of each link points over it, or one reversal is on its way; "
+ARROW_TEXT = "one end of each link points over it, or one reversal is on its way; "
 MFT, STATIC, REPAIRED = "mft-pubsub", "simple-routing", "mft-pubsub-r"
 
-# property, protocol, what is kept, what breaches, what the breach says
-# those of publish/subscribe; of those that belong to a reading, test_phoenix_framework.py
-ASKED = {
+# Properties that depend on a reading are tested in test_phoenix_framework.py.
+PUBSUB_PROPERTIES = {
     name: info for name, info in PROPERTIES.items() if info.only != OVERLAY and info.reading is None
 }
+# property, protocol, valid edits, invalid edits, violation text
 CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
     # -- well-formed
     (
@@ -194,37 +193,37 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
     (
         "well-formed",
         MFT,
-        {"b4": hear("s1", 1, 1)},
-        {"b4": hear("s9", 1, 1)},
+        {"b4": set_stamp("s1", 1, 1)},
+        {"b4": set_stamp("s9", 1, 1)},
         "a timestamp names a subscriber that exists; broker = b4; T_i = s9: Timestamp(t=1, h=1)",
     ),
     (
         "well-formed",
         MFT,
-        {"b4": keep("s1", "e1")},
-        {"b4": keep("s9", "e1")},
+        {"b4": set_queue("s1", "e1")},
+        {"b4": set_queue("s9", "e1")},
         "a queue names things that exist; broker = b4; Q_i = s9: e1",
     ),
     (
         "well-formed",
         MFT,
-        {"b4": keep("s1", "e1", "e2")},
-        {"b4": keep("s1", "e1", "e9")},
+        {"b4": set_queue("s1", "e1", "e2")},
+        {"b4": set_queue("s1", "e1", "e9")},
         "a queue names things that exist; broker = b4; Q_i = s1: e1, e9",
     ),
     (
         "well-formed",
         MFT,
-        {"returned b1→b2": way(Pub("e1", ("s1",)))},
-        {"returned b1→b2": way(Pub("e1", ("s9",)))},
+        {"returned b1→b2": in_flight(Pub("e1", ("s1",)))},
+        {"returned b1→b2": in_flight(Pub("e1", ("s9",)))},
         "a message names things that exist; message = PUB(e1)",
     ),
-    # -- the other properties of every state
+    # -- other invariants
     (
         "one-next-hop",
         MFT,
         {"b1": route("b2", "s2")},
-        {"b1": both(forget("s2"), entry("f1 b2 s2", "f2 s2 s2"))},
+        {"b1": compose(forget("s2"), entry("f1 b2 s2", "f2 s2 s2"))},
         (
             "all entries of a subscriber have the same interface; broker = b1; subscriber = s2;"
             " next hops = b2, s2"
@@ -233,15 +232,15 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
     (
         "no-phantom",
         MFT,
-        {"s1": put(received=("e1",)), "p1": PUBLISHED},
-        {"s1": put(received=("e1",))},
+        {"s1": set_fields(received=("e1",)), "p1": PUBLISHED},
+        {"s1": set_fields(received=("e1",))},
         "what arrives was published; subscriber = s1; event = e1",
     ),
     (
         "no-phantom",
         MFT,
-        {"s1": put(received=("e2",), asked=("f1", "f2")), "p1": PUBLISHED},
-        {"s1": put(received=("e2",)), "p1": PUBLISHED},
+        {"s1": set_fields(received=("e2",), asked=("f1", "f2")), "p1": PUBLISHED},
+        {"s1": set_fields(received=("e2",)), "p1": PUBLISHED},
         (
             "what arrives matches a filter that was asked for; subscriber = s1; event = e2; asked"
             " for = f1"
@@ -250,15 +249,15 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
     (
         "no-duplicate",
         MFT,
-        {"s2": put(received=("e1", "e2"))},
-        {"s2": put(received=("e1", "e2", "e1"))},
+        {"s2": set_fields(received=("e1", "e2"))},
+        {"s2": set_fields(received=("e1", "e2", "e1"))},
         "each event arrives at most once; subscriber = s2; event = e1; received = e1, e2, e1",
     ),
     (
         "timestamp-bound",
         MFT,
-        {"b4": hear("s2", 2, 7)},
-        {"b4": hear("s2", 3, 7)},
+        {"b4": set_stamp("s2", 2, 7)},
+        {"b4": set_stamp("s2", 3, 7)},
         (
             "T_i(s).t is at most what s has sent; broker = b4; subscriber = s2; T_i(s) = (3, 7);"
             " sent = 2"
@@ -267,22 +266,22 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
     (
         "timestamp-bound",
         MFT,
-        {"b4": hear("s2", 1, 1)},
-        {"b4": hear("s2", 1, 0)},
+        {"b4": set_stamp("s2", 1, 1)},
+        {"b4": set_stamp("s2", 1, 0)},
         "T_i(s).h is at least 1; broker = b4; subscriber = s2; T_i(s) = (1, 0)",
     ),
     (
         "publisher-order",
         MFT,
-        {"s2": put(received=("e1", "e2")), "p1": PUBLISHED},
-        {"s2": put(received=("e2", "e1")), "p1": PUBLISHED},
+        {"s2": set_fields(received=("e1", "e2")), "p1": PUBLISHED},
+        {"s2": set_fields(received=("e2", "e1")), "p1": PUBLISHED},
         (
             "events of one publisher arrive in the order published; subscriber = s2; publisher ="
             " p1; published = e1, e2; received = e2, e1"
         ),
     ),
-    # -- routing-converged: a filter too few, one too many, the wrong next hop; what is outside the
-    # component, or detached, is not asked
+    # -- routing-converged: missing filter, extra filter, wrong next hop. Other components and
+    # detached subscribers are exempt.
     (
         "routing-converged",
         MFT,
@@ -297,7 +296,7 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
         "routing-converged",
         MFT,
         {
-            "s1": put(wants=("f1", "f2")),
+            "s1": set_fields(wants=("f1", "f2")),
             "b1": entry("f2 s1 s1"),
             "b2": entry("f2 b1 s1"),
             "b3": entry("f2 b2 s1"),
@@ -312,7 +311,7 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
         "routing-converged",
         MFT,
         {"b4": entry("f2 b1 s1")},
-        {"s1": put(wants=()), "b1": forget(), "b3": forget()},
+        {"s1": set_fields(wants=()), "b1": forget(), "b3": forget()},
         (
             "every broker of the component has exactly the subscriber's filters; broker = b2;"
             " subscriber = s1; has = f1; wanted = none"
@@ -321,7 +320,7 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
     (
         "routing-converged",
         MFT,
-        {"s1": AWAY, "b2": route("b3")},
+        {"s1": DETACHED, "b2": route("b3")},
         {"b2": route("b3")},
         "the next hop is the overlay's; broker = b2; subscriber = s1; next hop = b3; overlay = b1",
     ),
@@ -335,8 +334,8 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
     (
         "routing-converged",
         MFT,
-        {**CUT, "s2": AWAY, "b3": forget("s1")},
-        {**CUT, "s2": AWAY, "b1": forget("s1")},
+        {**CUT, "s2": DETACHED, "b3": forget("s1")},
+        {**CUT, "s2": DETACHED, "b1": forget("s1")},
         (
             "every broker of the component has exactly the subscriber's filters; broker = b1;"
             " subscriber = s1; has = none; wanted = f1"
@@ -346,7 +345,7 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
         "routing-converged",
         STATIC,
         {"b3": entry("f1 b1 ")},
-        {"b3": put(routing=())},
+        {"b3": set_fields(routing=())},
         (
             "every broker knows each filter wanted in its component and nothing else; broker = b3;"
             " knows = none; wanted = f1, f2"
@@ -366,7 +365,7 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
         "routing-converged",
         STATIC,
         {},
-        {"s2": AWAY},
+        {"s2": DETACHED},
         (
             "every broker knows each filter wanted in its component and nothing else; broker = b1;"
             " knows = f1, f2; wanted = f1"
@@ -387,7 +386,7 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
     (
         "no-routing-loop",
         MFT,
-        {"s1": AWAY, "b2": route("b4")},
+        {"s1": DETACHED, "b2": route("b4")},
         {"b2": route("b4")},
         (
             "following next hops ends at the subscriber; subscriber = s1; attached to = b1; path ="
@@ -414,19 +413,19 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
             " b3 → s1 (down)"
         ),
     ),
-    # -- the debts
+    # -- delivery obligations
     (
         "no-stranded-event",
         MFT,
-        {"b4": keep("s1", "e1"), "b2": keep("s2")},
-        {"b2": keep("s1", "e1")},
+        {"b4": set_queue("s1", "e1"), "b2": set_queue("s2")},
+        {"b2": set_queue("s1", "e1")},
         "no broker of the component queues an event; broker = b2; subscriber = s1; queue = e1",
     ),
     (
         "no-stranded-event",
         MFT,
-        {"s1": AWAY, "b1": keep("s1", "e1")},
-        {"b1": keep("s1", "e1")},
+        {"s1": DETACHED, "b1": set_queue("s1", "e1")},
+        {"b1": set_queue("s1", "e1")},
         "no broker of the component queues an event; broker = b1; subscriber = s1; queue = e1",
     ),
     *[
@@ -436,29 +435,29 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
             (
                 name,
                 MFT,
-                {"s2": put(owed=("e1", "e2"), received=("e2", "e1"))},
-                {"s2": put(owed=("e1", "e2"), received=("e1",))},
+                {"s2": set_fields(owed=("e1", "e2"), received=("e2", "e1"))},
+                {"s2": set_fields(owed=("e1", "e2"), received=("e1",))},
                 "every event owed has arrived; subscriber = s2; event = e2; received = e1",
             ),
             (
                 name,
                 MFT,
-                {"s1": put(owed=("e1",)), "b4": keep("s1", "e1")},
-                {"s1": put(owed=("e1",)), "b3": keep("s1", "e1")},
+                {"s1": set_fields(owed=("e1",)), "b4": set_queue("s1", "e1")},
+                {"s1": set_fields(owed=("e1",)), "b3": set_queue("s1", "e1")},
                 "every event owed has arrived; subscriber = s1; event = e1; received = none",
             ),
             (
                 name,
                 MFT,
-                {"s1": put(owed=("e1",)), "b4": keep("s1", "e1")},
-                {"s1": put(owed=("e1",)), "b4": keep("s2", "e1")},
+                {"s1": set_fields(owed=("e1",)), "b4": set_queue("s1", "e1")},
+                {"s1": set_fields(owed=("e1",)), "b4": set_queue("s2", "e1")},
                 "every event owed has arrived; subscriber = s1; event = e1; received = none",
             ),
             (
                 name,
                 MFT,
-                {"s1": put(owed=("e1",), attached=False)},
-                {"s1": put(owed=("e1",))},
+                {"s1": set_fields(owed=("e1",), attached=False)},
+                {"s1": set_fields(owed=("e1",))},
                 "every event owed has arrived; subscriber = s1; event = e1; received = none",
             ),
         )
@@ -467,87 +466,87 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
     (
         "arrow",
         REPAIRED,
-        {"b2": both(route(LOST), unheard("s1"))},
+        {"b2": compose(route(LOST), drop_stamp("s1"))},
         {"b2": route(LOST)},
-        ARROW_SAYS + "link = b1–b2; subscriber = s1; found = nothing",
+        ARROW_TEXT + "link = b1–b2; subscriber = s1; found = nothing",
     ),
     (
         "arrow",
         REPAIRED,
-        {"b2": route("b3"), "b1→b2": way(turned("s1")), "b3": route(LOST)},
+        {"b2": route("b3"), "b1→b2": in_flight(turn_message("s1")), "b3": route(LOST)},
         {"b2": route("b3")},
-        ARROW_SAYS + "link = b1–b2; subscriber = s1; found = nothing",
+        ARROW_TEXT + "link = b1–b2; subscriber = s1; found = nothing",
     ),
     (
         "arrow",
         REPAIRED,
         {"b1": route("b2"), "b2": route(LOST)},
         {"b1": route("b2")},
-        ARROW_SAYS + "link = b1–b2; subscriber = s1; found = b1 → b2, b2 → b1",
+        ARROW_TEXT + "link = b1–b2; subscriber = s1; found = b1 → b2, b2 → b1",
     ),
     (
         "arrow",
         REPAIRED,
-        {"b2": route(LOST), "b2→b1": way(BmigOnce((Numbered("s1", 1),), ()))},
-        {"b2→b1": way(BmigOnce((Numbered("s1", 1),), ()))},
-        ARROW_SAYS + "link = b1–b2; subscriber = s1; found = b2 → b1, a BMIG",
+        {"b2": route(LOST), "b2→b1": in_flight(BmigOnce((Numbered("s1", 1),), ()))},
+        {"b2→b1": in_flight(BmigOnce((Numbered("s1", 1),), ()))},
+        ARROW_TEXT + "link = b1–b2; subscriber = s1; found = b2 → b1, a BMIG",
     ),
     (
         "arrow",
         REPAIRED,
-        {"b2": route(LOST), "b2→b1": way(SubSince("f1", "s1", 1, 0))},
-        {"b2": route(LOST), "b1→b2": way(SubSince("f1", "s1", 1, 0))},
-        ARROW_SAYS + "link = b1–b2; subscriber = s1; found = nothing",
+        {"b2": route(LOST), "b2→b1": in_flight(SubSince("f1", "s1", 1, 0))},
+        {"b2": route(LOST), "b1→b2": in_flight(SubSince("f1", "s1", 1, 0))},
+        ARROW_TEXT + "link = b1–b2; subscriber = s1; found = nothing",
     ),
     (
         "arrow",
         REPAIRED,
-        {"b1→b2": way(BsubClaim("s1", ("f1",), 1, True))},
-        {"b2→b1": way(BsubClaim("s1", ("f1",), 1, True))},
-        ARROW_SAYS + "link = b1–b2; subscriber = s1; found = b2 → b1, a claim",
+        {"b1→b2": in_flight(BsubClaim("s1", ("f1",), 1, True))},
+        {"b2→b1": in_flight(BsubClaim("s1", ("f1",), 1, True))},
+        ARROW_TEXT + "link = b1–b2; subscriber = s1; found = b2 → b1, a claim",
     ),
     # -- hop-count-exact
     (
         "hop-count-exact",
         MFT,
-        {"b4": hear("s1", 1, 9)},
-        {"b3": hear("s1", 1, 2)},
+        {"b4": set_stamp("s1", 1, 9)},
+        {"b3": set_stamp("s1", 1, 2)},
         "T_i(s).h = distance + 1; broker = b3; subscriber = s1; T_i(s).h = 2; distance = 2",
     ),
     (
         "hop-count-exact",
         MFT,
-        {"s1": AWAY, "b1": unheard("s1")},
-        {"b1": unheard("s1")},
+        {"s1": DETACHED, "b1": drop_stamp("s1")},
+        {"b1": drop_stamp("s1")},
         "T_i(s).h = distance + 1; broker = b1; subscriber = s1; T_i(s).h = ∞; distance = 0",
     ),
     (
         "hop-count-exact",
         MFT,
-        {"s1": put(wants=()), "b2": hear("s1", 1, 9)},
-        {"b2": hear("s1", 1, 9)},
+        {"s1": set_fields(wants=()), "b2": set_stamp("s1", 1, 9)},
+        {"b2": set_stamp("s1", 1, 9)},
         "T_i(s).h = distance + 1; broker = b2; subscriber = s1; T_i(s).h = 9; distance = 1",
     ),
 ]
 
 
-@pytest.mark.parametrize(("name", "protocol", "kept", "broken", "said"), CONJUNCTS)
-def test_a_conjunct_is_kept_where_its_premise_is_reached_and_its_breach_says_what_failed(
-    name, protocol, kept, broken, said
+@pytest.mark.parametrize(("name", "protocol", "valid", "invalid", "message"), CONJUNCTS)
+def test_conjunct_accepts_valid_state_and_reports_invalid_state(
+    name, protocol, valid, invalid, message
 ):
-    assert breaches(name, protocol, kept) == []
-    assert said in breaches(name, protocol, broken)
+    assert violations(name, protocol, valid) == []
+    assert message in violations(name, protocol, invalid)
 
 
-def test_every_property_but_the_one_about_runs_alone_has_a_breach_above():
-    assert {name for name, *_ in CONJUNCTS} == set(ASKED) - {"eventual-quiescence"}
+def test_every_state_property_has_a_violating_example():
+    assert {name for name, *_ in CONJUNCTS} == set(PUBSUB_PROPERTIES) - {"eventual-quiescence"}
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_the_settled_start_breaches_nothing(protocol):
-    assert [breaches(one.name, protocol, {}) for one in model(protocol).properties] == [[]] * len(
-        model(protocol).properties
-    )
+def test_settled_initial_state_satisfies_all_properties(protocol):
+    assert [violations(prop.name, protocol, {}) for prop in model(protocol).properties] == [
+        []
+    ] * len(model(protocol).properties)
 
 
 @pytest.mark.parametrize(
@@ -575,7 +574,7 @@ def test_the_settled_start_breaches_nothing(protocol):
         (Bquery("s1", 1, 1), Bquery("s9", 1, 1)),
         (SubSince("f1", "s1", 2, 1), SubSince("f9", "s1", 2, 1)),
         (UnsSince("f1", "s1", 2, 1), UnsSince("f1", "s9", 2, 1)),
-        (turned("s1"), turned("s1", "s9")),
+        (turn_message("s1"), turn_message("s1", "s9")),
         (BmigOnce((Numbered("s1", 1),), ()), BmigOnce((Numbered("s9", 1),), ())),
         (BmigOnce((), (Numbered("s1", 1),)), BmigOnce((), (Numbered("s9", 1),))),
         (BqueryNumber("s1", 1), BqueryNumber("s9", 1)),
@@ -587,27 +586,29 @@ def test_the_settled_start_breaches_nothing(protocol):
         (Bsub("s1", ("f1",), Timestamp(1, 1), 0), Bsub("s1", ("f9",), Timestamp(1, 1), 0)),
     ],
 )
-def test_well_formed_asks_of_every_message_in_a_channel_that_it_names_what_exists(good, bad):
-    assert breaches("well-formed", MFT, {"b1→b2": way(Fmig(), good)}) == []
-    (said,) = breaches("well-formed", MFT, {"b1→b2": way(Fmig(), good, bad)})
-    assert said.startswith("a message names things that exist; message = ")
+def test_well_formed_rejects_undeclared_identifiers_in_messages(good, bad):
+    assert violations("well-formed", MFT, {"b1→b2": in_flight(Fmig(), good)}) == []
+    (message,) = violations("well-formed", MFT, {"b1→b2": in_flight(Fmig(), good, bad)})
+    assert message.startswith("a message names things that exist; message = ")
 
 
-def test_well_formed_wants_no_subscriber_in_the_messages_of_simple_routing():
-    assert breaches("well-formed", STATIC, {"b1→b2": way(Sub("f1", ""), Uns("f1", ""))}) == []
-    assert breaches("well-formed", STATIC, {"b1→b2": way(Sub("f1", "s1"))}) == [
+def test_well_formed_requires_anonymous_messages_in_simple_routing():
+    assert (
+        violations("well-formed", STATIC, {"b1→b2": in_flight(Sub("f1", ""), Uns("f1", ""))}) == []
+    )
+    assert violations("well-formed", STATIC, {"b1→b2": in_flight(Sub("f1", "s1"))}) == [
         "a message names things that exist; message = SUB(f1, s1)"
     ]
 
 
-# ---- runs ----------------------------------------------------------------------------------------
+# ---- liveness ------------------------------------------------------------------------------------
 
 
 def verdict(scenario: str, name: str, **options: Any) -> Any:
     return check(load(scenario, world="ideal", **options)).verdicts[name]
 
 
-def test_eventual_quiescence_is_violated_where_events_circulate_for_ever():
+def test_eventual_quiescence_detects_circulating_events():
     assert isinstance(
         verdict("child-above-parent", "eventual-quiescence", readings="printed"), Violated
     )
@@ -616,7 +617,7 @@ def test_eventual_quiescence_is_violated_where_events_circulate_for_ever():
     )
 
 
-def test_eventual_delivery_needs_events_to_arrive_and_runs_to_end():
+def test_eventual_delivery_requires_delivery_and_termination():
     assert isinstance(verdict("loss-silent-event", "eventual-delivery"), Violated)
     assert isinstance(verdict("loss-silent-event", "eventual-quiescence"), Holds)
     assert isinstance(
@@ -643,7 +644,7 @@ MISSING = {
     "mft-pubsub-2023": ARROW,
     "mft-pubsub-r": {"hop-count-exact"},
 }
-APPLY = {
+APPLICABLE_COUNT = {
     "simple-routing": 8,
     "phoenix-2016": 10,
     "modular-2016": 10,
@@ -656,24 +657,26 @@ APPLY = {
 
 
 @pytest.mark.parametrize("protocol", MISSING)
-def test_the_properties_that_do_not_apply_are_those_of_section_6_and_say_why(protocol):
-    why = {name: not_applicable(info, PROTOCOLS[protocol]) for name, info in ASKED.items()}
-    missing = {name for name, reason in why.items() if reason is not None}
+def test_inapplicable_properties_are_omitted_with_a_reason(protocol):
+    reasons = {
+        name: not_applicable(info, PROTOCOLS[protocol]) for name, info in PUBSUB_PROPERTIES.items()
+    }
+    missing = {name for name, reason in reasons.items() if reason is not None}
     assert missing == MISSING[protocol]
-    assert len(ASKED) - len(missing) == APPLY[protocol]
-    assert [one.name for one in model(protocol).properties] == [
-        name for name in ASKED if name not in missing
+    assert len(PUBSUB_PROPERTIES) - len(missing) == APPLICABLE_COUNT[protocol]
+    assert [prop.name for prop in model(protocol).properties] == [
+        name for name in PUBSUB_PROPERTIES if name not in missing
     ]
     for name in missing:
-        assert protocol in why[name]
+        assert protocol in reasons[name]
 
 
-def test_every_protocol_is_in_the_list():
-    assert set(MISSING) == set(APPLY) == set(PROTOCOLS)
+def test_applicability_table_covers_every_protocol():
+    assert set(MISSING) == set(APPLICABLE_COUNT) == set(PROTOCOLS)
 
 
-def test_each_property_is_asked_where_section_6_says_and_two_do_not_decide():
-    every = [
+def test_properties_have_the_documented_kind_and_required_flag():
+    invariants = [
         "well-formed",
         "one-next-hop",
         "no-phantom",
@@ -688,28 +691,28 @@ def test_each_property_is_asked_where_section_6_says_and_two_do_not_decide():
         "delivered",
         "hop-count-exact",
     ]
-    asked = {one.name: one for one in model(MFT).properties}
-    assert {name for name, one in asked.items() if one.kind is PropertyKind.EVERY_STATE} == set(
-        every
+    by_name = {prop.name: prop for prop in model(MFT).properties}
+    assert {name for name, prop in by_name.items() if prop.kind is PropertyKind.EVERY_STATE} == set(
+        invariants
     )
-    assert {name for name, one in asked.items() if one.kind is PropertyKind.QUIESCENT} == set(
+    assert {name for name, prop in by_name.items() if prop.kind is PropertyKind.QUIESCENT} == set(
         quiescent
     )
-    assert {name for name, one in asked.items() if one.kind is PropertyKind.RUN} == {
+    assert {name for name, prop in by_name.items() if prop.kind is PropertyKind.RUN} == {
         "eventual-quiescence",
         "eventual-delivery",
     }
-    assert {name for name, one in asked.items() if not one.required} == {
+    assert {name for name, prop in by_name.items() if not prop.required} == {
         "publisher-order",
         "hop-count-exact",
     }
 
 
-def test_a_breach_that_no_later_state_can_mend_is_marked_so():
-    """What has arrived stays in the record; tables and timestamps may be put right."""
-    mendable = {
-        one.name
-        for one in model(MFT).properties
-        if one.kind is PropertyKind.EVERY_STATE and not one.violation_persists
+def test_only_invariants_over_history_have_persistent_violations():
+    """Received events stay on record, while tables and timestamps can be corrected later."""
+    recoverable = {
+        prop.name
+        for prop in model(MFT).properties
+        if prop.kind is PropertyKind.EVERY_STATE and not prop.violation_persists
     }
-    assert mendable == {"well-formed", "one-next-hop", "timestamp-bound"}
+    assert recoverable == {"well-formed", "one-next-hop", "timestamp-bound"}

@@ -1,6 +1,4 @@
-"""The registry of readings is the table of semantics section 5,
-and the named sets are its columns.
-"""
+"""The registry of readings and its named sets match the documented table."""
 
 from __future__ import annotations
 
@@ -31,7 +29,7 @@ reroot: every-changed-hop, joiner-only
 mig-argument: b
 merges: wait, at-once
 losses-left: spent, not-spent
-"""  # semantics section 5, with its marks; the last two are of where sections 3 and 6 are silent
+"""  # • marks the amended value
 
 
 def rows() -> dict[str, list[str]]:
@@ -41,19 +39,19 @@ def rows() -> dict[str, list[str]]:
     }
 
 
-def test_the_registry_is_the_table_of_section_5() -> None:
-    asked_of_any = {reading.name: list(reading.values) for reading in READINGS if not reading.only}
-    assert asked_of_any == {name: [v.strip("•") for v in values] for name, values in rows().items()}
+def test_registry_matches_the_documented_readings() -> None:
+    general = {reading.name: list(reading.values) for reading in READINGS if not reading.only}
+    assert general == {name: [v.strip("•") for v in values] for name, values in rows().items()}
 
 
-def test_the_printed_set_is_the_first_value_everywhere() -> None:
+def test_printed_set_uses_each_first_value() -> None:
     assert NAMED_SETS["printed"] == PRINTED
     assert PRINTED.as_dict("modular") == {
         name: values[0].strip("•") for name, values in rows().items()
     }
 
 
-def test_the_amended_set_is_the_printed_one_but_for_the_marked_values() -> None:
+def test_amended_set_differs_only_in_the_marked_values() -> None:
     marked = {
         name: value.strip("•")
         for name, values in rows().items()
@@ -65,7 +63,7 @@ def test_the_amended_set_is_the_printed_one_but_for_the_marked_values() -> None:
     assert AMENDED.as_dict() == {**PRINTED.as_dict(), **marked}
 
 
-def test_only_the_journals_text_prints_a_flush_that_spins() -> None:
+def test_only_the_journal_protocol_defaults_to_flush_spin() -> None:
     assert {
         name: protocol.printed() for name, protocol in PROTOCOLS.items() if protocol.printed()
     } == {"mft-pubsub-2023": {"flush": "spin"}}
@@ -89,7 +87,7 @@ def test_an_unknown_reading_or_value_is_refused_with_the_choices() -> None:
         PRINTED.with_values({"hop-test": "house"})
 
 
-def test_a_replaced_value_leaves_the_others_and_the_set_itself_as_they_were() -> None:
+def test_with_values_changes_only_the_named_reading() -> None:
     changed = PRINTED.with_values({"hop-test": "home"})
     assert {
         name for name, value in changed.as_dict().items() if value != PRINTED.as_dict()[name]

@@ -1,5 +1,5 @@
-"""The repaired protocol holds where something comes of each of its planted faults
-(tests/checker/pubsub/coverage/test_mutants.py), and has the states that an independent exploration counted.
+"""The repaired protocol is correct on the scenarios that kill its mutants, and its state counts
+match those of an independent exploration.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.readings import REPAIRED
 from support.ideal_world import ideal_config
 
-SCENARIOS = (  # one for each ingredient, without which it fails there
+SCENARIOS = (  # each fails if one mechanism of the protocol is removed
     "broker-moves-under-shared-filter",
     "client-migration",
     "client-there-and-back-instant",
@@ -37,7 +37,7 @@ SCENARIOS = (  # one for each ingredient, without which it fails there
     "subscribe-here-then-there",
     "three-trees-two-merges",
 )
-GIVEN = {  # what an independent exploration counted: states, transitions
+EXPECTED_COUNTS = {  # (states, transitions) from an independent exploration
     "broker-migration": (4, 3),
     "broker-migration-far": (14, 13),
     "broker-migration-publish": (66, 125),
@@ -63,38 +63,41 @@ GIVEN = {  # what an independent exploration counted: states, transitions
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS)
-def test_what_it_promises_holds(scenario: str) -> None:
-    given = check(load(scenario, protocol=REPAIRED, world="ideal"))
-    assert given.stats.complete
-    assert {name for name, verdict in given.verdicts.items() if not isinstance(verdict, Holds)} <= {
+def test_repaired_protocol_satisfies_required_properties(scenario: str) -> None:
+    result = check(load(scenario, protocol=REPAIRED, world="ideal"))
+    assert result.stats.complete
+    assert {
+        name for name, verdict in result.verdicts.items() if not isinstance(verdict, Holds)
+    } <= {
         "hop-count-exact",
         "publisher-order",
     }
 
 
-def waiting_apart(scenario: Scenario) -> Scenario:
-    """The scenario in which waiting for silence is a move by itself, as it was
-    there: a publisher that nobody needs goes then.
+def with_explicit_waits(scenario: Scenario) -> Scenario:
+    """Make each wait for quiescence a separate move, as in the independent exploration.
+
+    The extra move detaches a dummy publisher.
     """
-    moves, more = [], []
+    moves, dummies = [], []
     for move in scenario.moves:
         if move.when == "quiescent":
-            wait = f"wait-{len(more)}"
-            more.append(Publisher(wait, scenario.leaders[0]))
+            wait = f"wait-{len(dummies)}"
+            dummies.append(Publisher(wait, scenario.leaders[0]))
             moves.append(Move(wait, "detach", publisher=wait, after=move.after, when="quiescent"))
             move = replace(move, after=(wait,), when="any")
         moves.append(move)
-    return replace(scenario, moves=tuple(moves), publishers=(*scenario.publishers, *more))
+    return replace(scenario, moves=tuple(moves), publishers=(*scenario.publishers, *dummies))
 
 
-@pytest.mark.parametrize("scenario", GIVEN)
-def test_states_and_transitions_are_those_of_an_independent_exploration(scenario: str) -> None:
-    system = load(waiting_apart(load_scenario(scenario)), protocol=REPAIRED, world="ideal")
+@pytest.mark.parametrize("scenario", EXPECTED_COUNTS)
+def test_counts_match_an_independent_exploration(scenario: str) -> None:
+    system = load(with_explicit_waits(load_scenario(scenario)), protocol=REPAIRED, world="ideal")
     stats = check(system, reduce=False).stats
-    assert (stats.states, stats.transitions) == GIVEN[scenario]
+    assert (stats.states, stats.transitions) == EXPECTED_COUNTS[scenario]
 
 
-def test_its_layers_and_its_invariant_asked_of_another_protocol_are_refused_in_one_line() -> None:
+def test_custody_and_arrow_are_rejected_for_other_protocols() -> None:
     scenario = load_scenario("free-star")
     with pytest.raises(
         UsageError,
@@ -110,7 +113,7 @@ def test_its_layers_and_its_invariant_asked_of_another_protocol_are_refused_in_o
     assert PROPERTIES["arrow"].name in ideal_config(scenario, protocol=REPAIRED).properties
 
 
-def test_no_event_is_ever_sent_back_where_it_came_from() -> None:
+def test_event_is_never_forwarded_to_its_sender() -> None:
     """Dropping such an event would therefore change nothing."""
     from roamcheck.model.interface import Disabled, fire
     from roamcheck.spec.messages import PubFor

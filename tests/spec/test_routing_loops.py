@@ -1,6 +1,4 @@
-"""`no-routing-loop` passes over brokers that it knows to lead to the subscriber; it must
-say what it says when each walk is followed to its end.
-"""
+"""`no-routing-loop` skips verified brokers, and must agree with following every path."""
 
 from __future__ import annotations
 
@@ -40,10 +38,10 @@ def view_of(links: frozenset[tuple[str, str]], hops: dict[str, list[str]]) -> Ov
     )
 
 
-def walks(view: OverlayView, home: str, path: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
-    """All walks that go on with this one and do not end at the subscriber."""
-    here = view.brokers[BrokerId(path[-1])]
-    hops = here.next_hops(S)
+def broken_paths(view: OverlayView, home: str, path: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
+    """Yield every extension of `path` that does not end at the subscriber."""
+    broker = view.brokers[BrokerId(path[-1])]
+    hops = broker.next_hops(S)
     if not hops and len(path) > 1:
         yield (*path, "nowhere")
     for y in hops:
@@ -51,10 +49,10 @@ def walks(view: OverlayView, home: str, path: tuple[str, ...]) -> Iterator[tuple
             continue
         if y in path:
             yield (*path, y)
-        elif y not in here.neighbours:
+        elif y not in broker.neighbours:
             yield (*path, f"{y} (down)")
         else:
-            yield from walks(view, home, (*path, y))
+            yield from broken_paths(view, home, (*path, y))
 
 
 @given(
@@ -62,18 +60,18 @@ def walks(view: OverlayView, home: str, path: tuple[str, ...]) -> Iterator[tuple
     st.dictionaries(st.sampled_from(BROKERS), ENTRIES),
     st.sampled_from(BROKERS),
 )
-# over a link that is down to one that ends
+# a down link to a broker with a valid route
 @example(frozenset({("b1", "b2"), ("b2", "b3")}), {"b1": ["s1"], "b2": ["b1"], "b3": ["b1"]}, "b1")
-# to one that has no entry, which was looked at before
+# a hop to an already visited broker without an entry
 @example(frozenset({("b1", "b2"), ("b2", "b3")}), {"b1": ["s1"], "b3": ["b2"]}, "b1")
-def test_every_walk_is_followed(
+def test_no_routing_loop_agrees_with_path_enumeration(
     links: frozenset[tuple[str, str]], hops: dict[str, list[str]], home: BrokerId
 ) -> None:
     view, s = view_of(links, hops), Subscriber(S, home, True, (), 0, (), (), ())
-    lost = [walk for b in view.component(home) for walk in walks(view, home, (b,))]
-    breach = no_routing_loop(view, s)
-    assert (breach is None) == (not lost)
-    if breach is not None:
-        path = dict(breach.values)["path"].split(" → ")
-        assert path[0] == lost[0][0]
-        assert tuple(path) in lost
+    broken = [walk for b in view.component(home) for walk in broken_paths(view, home, (b,))]
+    violation = no_routing_loop(view, s)
+    assert (violation is None) == (not broken)
+    if violation is not None:
+        path = dict(violation.values)["path"].split(" → ")
+        assert path[0] == broken[0][0]
+        assert tuple(path) in broken

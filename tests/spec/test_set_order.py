@@ -33,14 +33,14 @@ class Node:
 
 
 def outcomes(handle, peers="bcd", message=None, **keywords):
-    place = NodeState(Node(frozenset(peers), handle), frozenset(MANY))
-    return place.react("a", "receive", None, message, **keywords)
+    state = NodeState(Node(frozenset(peers), handle), frozenset(MANY))
+    return state.react("a", "receive", None, message, **keywords)
 
 
 def results(compute, peers="bcd"):
     after = outcomes(lambda node, _: replace(node, result=compute(node.peers)), peers)
-    assert {type(place.node.peers) for place, _ in after} == {frozenset}
-    return [place.node.result for place, _ in after]
+    assert {type(state.node.peers) for state, _ in after} == {frozenset}
+    return [state.node.result for state, _ in after]
 
 
 @pytest.mark.parametrize(
@@ -76,7 +76,7 @@ def test_set_inside_a_message_is_explored():
         options: frozenset
 
     after = outcomes(lambda n, m: replace(n, result=[*m.options][-1]), "", Offer(frozenset("xy")))
-    assert {place.node.result for place, _ in after} == {"x", "y"}
+    assert {state.node.result for state, _ in after} == {"x", "y"}
 
 
 def broadcast(node, message):

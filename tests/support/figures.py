@@ -1,10 +1,9 @@
-"""The message sequences that TR19 prints in Figures 2a, 2b, 3 and 4, as runs of figure-1a and
-figure-1b.
+"""The message sequences of TR19 Figures 2a, 2b, 3 and 4, as executions of bundled scenarios.
 
-An item is either the id of a move of the scenario or a message as printed: from, to, message.
-Tables R_j are not printed in full; None stands for "whatever the sender's whole table is".  Figure
-4 as printed has two slips (semantics section 7): step 7's h = 1 must be 2, and steps 10–12 go to
-b1, b4 and b3.  The last two are the same moves under the repaired protocol.
+An item is a move ID or a (sender, receiver, message) triple. The paper abbreviates routing tables,
+so None stands for a BTAB with the sender's whole table. Two misprints in Figure 4 are corrected:
+step 7 has h = 2, and steps 10–12 go to b1, b4 and b3. The "-repaired" entries run the same moves
+under mft-pubsub-r.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ from roamcheck.spec.messages import (
     Timestamp,
 )
 from support.ideal_world import ideal_config
-from support.messages import turned
+from support.messages import turn_message
 
 Item = str | tuple[str, str, Any]
 BTAB = None
@@ -45,7 +44,7 @@ def bsub(h: int) -> Bsub:
     return Bsub("s6", ("f6",), Timestamp(1, 1), h)  # type: ignore[arg-type]
 
 
-def once(children: str, others: str) -> BmigOnce:
+def repaired_bmig(children: str, others: str) -> BmigOnce:
     """BMIG of the repaired protocol: C and O, each subscriber with the number 1."""
     C, O = (tuple(Numbered(s, 1) for s in names.split()) for names in (children, others))  # type: ignore[arg-type]
     return BmigOnce(C, O)
@@ -56,7 +55,7 @@ O3 = stamped(("s1", 1, 2), ("s2", 1, 3), ("s4", 1, 4), ("s5", 1, 4))
 C6 = stamped(("s6", 1, 1))
 O6 = stamped(("s1", 1, 3), ("s2", 1, 4), ("s3", 1, 2), ("s4", 1, 5), ("s5", 1, 5), ("s7", 1, 3))
 
-# of an overlay by messages: by scenario, the protocol and what is violated
+# heartbeat overlay scenario → (protocol, violated property)
 OVERLAYS = {
     "restless-ring": ("mft-pubsub", "no-routing-loop"),
     "broken-ring": ("mft-pubsub", "no-routing-loop"),
@@ -144,8 +143,8 @@ FIGURES: dict[str, tuple[str, str, list[Item]]] = {
         [
             "b3-loses",
             "b3-joins",
-            ("b3", "b2", once("s3 s6 s7", "s1 s2 s4 s5")),
-            ("b2", "b1", turned("s3", "s6", "s7")),
+            ("b3", "b2", repaired_bmig("s3 s6 s7", "s1 s2 s4 s5")),
+            ("b2", "b1", turn_message("s3", "s6", "s7")),
         ],
     ),
     "figure-4-repaired": (
@@ -155,19 +154,19 @@ FIGURES: dict[str, tuple[str, str, list[Item]]] = {
             "b3-loses",
             "b6-loses",
             "b6-joins",
-            ("b6", "b5", once("s6", "s1 s2 s3 s4 s5 s7")),
-            ("b5", "b2", turned("s6")),
-            ("b2", "b1", turned("s6")),
+            ("b6", "b5", repaired_bmig("s6", "s1 s2 s3 s4 s5 s7")),
+            ("b5", "b2", turn_message("s6")),
+            ("b2", "b1", turn_message("s6")),
             "b3-joins",
-            ("b3", "b2", once("s3 s7", "s1 s2 s4 s5 s6")),
-            ("b2", "b1", turned("s3", "s7")),
+            ("b3", "b2", repaired_bmig("s3 s7", "s1 s2 s4 s5 s6")),
+            ("b2", "b1", turn_message("s3", "s7")),
         ],
     ),
 }
 
 
 def step_of(model: Model, item: Item) -> int:
-    """The number of the step that the item names."""
+    """Return the index of the step that performs the move or delivery."""
     for number, step in enumerate(model.steps):
         arguments = dict(step.arguments)
         if isinstance(item, str) and arguments.get("move") == item:
@@ -182,14 +181,11 @@ def step_of(model: Model, item: Item) -> int:
 
 
 def follow(figure: str) -> tuple[Model, tuple[int, ...], State]:
-    """Run the figure in its order.
-
-    Raises AssertionError where a message delivered is not the one printed.
-    """
+    """Execute a figure, asserting each message. Return the model, step indices and final state."""
     scenario, protocol, items = FIGURES[figure]
     model = ideal_config(load_scenario(scenario), protocol=protocol).model()
     state, steps = model.initial_states[0], []
-    # what a BTAB carries: the sender's whole table when it handled the BMIG of the receiver itself
+    # The expected BTAB payloads: the sender's table after it handled the receiver's own BMIG.
     tables = {}
     for item in items:
         number = step_of(model, item)

@@ -1,8 +1,8 @@
-"""Messages in few words."""
+"""Shorthand constructors for protocol messages."""
 
 from roamcheck.spec.messages import Numbered, SubscriberId, Turn
 
 
-def turned(*subscribers: str, t: int = 1) -> Turn:
-    """TURN for these, each of which came with its message t."""
+def turn_message(*subscribers: str, t: int = 1) -> Turn:
+    """Build a TURN for subscribers that all attached with sequence number t."""
     return Turn(tuple(Numbered(SubscriberId(s), t) for s in subscribers))

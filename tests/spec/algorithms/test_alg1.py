@@ -1,6 +1,4 @@
-"""TR19 Algorithm 1, handler by handler: (b1's state, sender,
-message) → (what changes, what is sent).
-"""
+"""The state changes and sends of each handler of TR19 Algorithm 1."""
 
 from __future__ import annotations
 
@@ -29,7 +27,7 @@ def waiting(**queues: str) -> Any:
     return tuple(sorted((s, tuple(events.split())) for s, events in queues.items()))
 
 
-def held(
+def assert_reaction(
     handler: Any, i: Broker, z: str, m: Any, after: dict[str, Any], sends: list[tuple[str, Any]]
 ) -> None:
     assert handler(i, z, m, RULES) == Reaction(
@@ -46,7 +44,7 @@ def held(
             Sub("f1", "s2"),
             "f1 b2 s2",
             ["b3"],
-            id="new: stored with its sender and passed on to the others",
+            id="new entry",
         ),
         pytest.param(
             "",
@@ -54,7 +52,7 @@ def held(
             Sub("f1", "s1"),
             "f1 s1 s1",
             ["b2", "b3"],
-            id="from a client: stored and sent to every neighbour",
+            id="from a client",
         ),
         pytest.param(
             "f1 b3 s2",
@@ -62,7 +60,7 @@ def held(
             Sub("f1", "s2"),
             "f1 b3 s2",
             ["b3"],
-            id="known by another way: the entry stays; passed on all the same",
+            id="existing entry keeps its next hop",
         ),
         pytest.param(
             "f2 b3 s2",
@@ -70,7 +68,7 @@ def held(
             Sub("f1", "s2"),
             "f1 b2 s2, f2 b3 s2",
             ["b3"],
-            id="another filter is no reason not to store",
+            id="second filter",
         ),
         pytest.param(
             "f1 b3 s3",
@@ -78,12 +76,14 @@ def held(
             Sub("f1", "s2"),
             "f1 b2 s2, f1 b3 s3",
             ["b3"],
-            id="another's filter is no reason not to store",
+            id="second subscriber",
         ),
     ],
 )
-def test_sub_lines_1_to_5(table: str, z: str, m: Sub, after: str, to: list[str]) -> None:
-    held(
+def test_sub_is_stored_and_flooded_lines_1_to_5(
+    table: str, z: str, m: Sub, after: str, to: list[str]
+) -> None:
+    assert_reaction(
         alg1.on_sub,
         replace(B, routing=entries(table)),
         z,
@@ -96,9 +96,9 @@ def test_sub_lines_1_to_5(table: str, z: str, m: Sub, after: str, to: list[str])
 @pytest.mark.parametrize(
     ("table", "z", "m", "after", "to"),
     [
-        pytest.param("f1 b2 s2", "b2", Uns("f1", "s2"), "", ["b3"], id="removed and passed on"),
+        pytest.param("f1 b2 s2", "b2", Uns("f1", "s2"), "", ["b3"], id="removed and forwarded"),
         pytest.param(
-            "f1 b3 s2", "b2", Uns("f1", "s2"), "", ["b3"], id="removed whatever its interface"
+            "f1 b3 s2", "b2", Uns("f1", "s2"), "", ["b3"], id="entry with another next hop"
         ),
         pytest.param(
             "f1 s1 s1",
@@ -106,7 +106,7 @@ def test_sub_lines_1_to_5(table: str, z: str, m: Sub, after: str, to: list[str])
             Uns("f1", "s1"),
             "",
             ["b2", "b3"],
-            id="from a client: sent to every neighbour",
+            id="from a client",
         ),
         pytest.param(
             "f2 b2 s2, f1 b2 s3",
@@ -114,7 +114,7 @@ def test_sub_lines_1_to_5(table: str, z: str, m: Sub, after: str, to: list[str])
             Uns("f1", "s2"),
             "f2 b2 s2, f1 b2 s3",
             ["b3"],
-            id="unknown: passed on all the same",
+            id="unknown entry is still forwarded",
         ),
         pytest.param(
             "f1 b2 s2, f2 b2 s2, f1 b2 s3",
@@ -122,12 +122,14 @@ def test_sub_lines_1_to_5(table: str, z: str, m: Sub, after: str, to: list[str])
             Uns("f1", "s2"),
             "f2 b2 s2, f1 b2 s3",
             ["b3"],
-            id="only (f, s) goes",
+            id="other entries are kept",
         ),
     ],
 )
-def test_uns_lines_6_to_10(table: str, z: str, m: Uns, after: str, to: list[str]) -> None:
-    held(
+def test_uns_removes_entry_and_is_flooded_lines_6_to_10(
+    table: str, z: str, m: Uns, after: str, to: list[str]
+) -> None:
+    assert_reaction(
         alg1.on_uns,
         replace(B, routing=entries(table)),
         z,
@@ -137,10 +139,10 @@ def test_uns_lines_6_to_10(table: str, z: str, m: Uns, after: str, to: list[str]
     )
 
 
-def test_a_leaf_passes_nothing_back_to_the_one_neighbour_that_it_heard_from() -> None:
+def test_leaf_does_not_forward_to_the_sender() -> None:
     leaf = replace(B, neighbours=("b2",), routing=entries("f1 b2 s2"))
-    held(alg1.on_sub, leaf, "b2", Sub("f1", "s2"), {}, [])
-    held(alg1.on_uns, leaf, "b2", Uns("f1", "s2"), {"routing": ()}, [])
+    assert_reaction(alg1.on_sub, leaf, "b2", Sub("f1", "s2"), {}, [])
+    assert_reaction(alg1.on_uns, leaf, "b2", Uns("f1", "s2"), {"routing": ()}, [])
 
 
 @pytest.mark.parametrize(
@@ -153,7 +155,7 @@ def test_a_leaf_passes_nothing_back_to_the_one_neighbour_that_it_heard_from() ->
             "e1",
             {},
             ["b2", "s1"],
-            id="to every interface with a matching entry, neighbour or client",
+            id="neighbours and clients",
         ),
         pytest.param(
             "f1 b2 s2, f2 b2 s2, f1 b2 s3",
@@ -162,15 +164,11 @@ def test_a_leaf_passes_nothing_back_to_the_one_neighbour_that_it_heard_from() ->
             "e2",
             {},
             ["b2"],
-            id="once to an interface, however many entries match",
+            id="once per interface",
         ),
-        pytest.param(
-            "f1 b2 s2, f1 b3 s3", {}, "b2", "e1", {}, ["b3"], id="not back to where it came from"
-        ),
-        pytest.param(
-            "f2 b2 s2, f1 b3 s3", {}, "p1", "e1", {}, ["b3"], id="not where no filter matches"
-        ),
-        pytest.param("", {}, "p1", "e1", {}, [], id="nowhere without entries"),
+        pytest.param("f1 b2 s2, f1 b3 s3", {}, "b2", "e1", {}, ["b3"], id="not to the sender"),
+        pytest.param("f2 b2 s2, f1 b3 s3", {}, "p1", "e1", {}, ["b3"], id="only matching filters"),
+        pytest.param("", {}, "p1", "e1", {}, [], id="empty table"),
         pytest.param(
             "f1 b4 s2", {}, "p1", "e1", {"s2": "e1"}, [], id="queued for an interface that is down"
         ),
@@ -184,7 +182,7 @@ def test_a_leaf_passes_nothing_back_to_the_one_neighbour_that_it_heard_from() ->
             "e1",
             {"s2": "e1", "s3": "e1"},
             [],
-            id="queued for each that matches behind it",
+            id="queued per matching subscriber",
         ),
         pytest.param(
             "f1 b4 s2, f2 b4 s2",
@@ -211,7 +209,7 @@ def test_a_leaf_passes_nothing_back_to_the_one_neighbour_that_it_heard_from() ->
             "e1",
             {"s2": "e1"},
             ["b2"],
-            id="two next hops of s: each has its way",
+            id="two next hops for one subscriber",
         ),
         pytest.param(
             "f1 b4 s2",
@@ -220,15 +218,17 @@ def test_a_leaf_passes_nothing_back_to_the_one_neighbour_that_it_heard_from() ->
             "e1",
             {"s2": "e2 e1"},
             [],
-            id="queued behind what waits already",
+            id="appended to the queue",
         ),
     ],
 )
-def test_pub_lines_11_to_21(
+def test_pub_is_forwarded_or_queued_lines_11_to_21(
     table: str, queues: dict[str, str], z: str, e: str, after: dict[str, str], to: list[str]
 ) -> None:
     i = replace(B, routing=entries(table), queues=waiting(**queues))
-    held(alg1.on_pub, i, z, Pub(e), {"queues": waiting(**after)}, [(y, Pub(e)) for y in to])
+    assert_reaction(
+        alg1.on_pub, i, z, Pub(e), {"queues": waiting(**after)}, [(y, Pub(e)) for y in to]
+    )
 
 
 FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
@@ -244,7 +244,7 @@ FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
             FROM_B2,
             "f1 s1 s1, f2 s1 s1",
             [("s1", Filters(("f1", "f2"))), ("b2", FROM_B2)],
-            id="from s itself: FILTERS back, MIG on to the old next hop, every entry turned",
+            id="from the subscriber",
         ),
         pytest.param(
             "f1 s1 s1",
@@ -253,7 +253,7 @@ FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
             HOME,
             "f1 s1 s1",
             [("s1", Filters(("f1",)))],
-            id="back where it was: FILTERS alone",
+            id="reattached at the same broker",
         ),
         pytest.param(
             "",
@@ -262,7 +262,7 @@ FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
             FROM_B2,
             "",
             [("s1", Filters(()))],
-            id="never heard of: FILTERS is empty and nothing is passed on",
+            id="unknown subscriber",
         ),
         pytest.param(
             "f1 b3 s2",
@@ -271,7 +271,7 @@ FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
             FROM_B2,
             "f1 b3 s2",
             [("s1", Filters(()))],
-            id="entries of others are neither told nor turned",
+            id="other subscribers are unaffected",
         ),
         pytest.param(
             "f1 b3 s1",
@@ -280,7 +280,7 @@ FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
             FROM_B2,
             "f1 b2 s1",
             [("b3", FROM_B2)],
-            id="from a neighbour: no FILTERS, passed on and turned",
+            id="from a neighbour",
         ),
         pytest.param(
             "f1 s1 s1",
@@ -289,7 +289,7 @@ FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
             HOME,
             "f1 b2 s1",
             [],
-            id="it stops at the broker that s names, which turns",
+            id="stops at the named broker",
         ),
         pytest.param(
             "f1 b3 s1",
@@ -298,7 +298,7 @@ FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
             HOME,
             "f1 b2 s1",
             [],
-            id="it stops there even if the table leads on",
+            id="stops despite a further next hop",
         ),
         pytest.param(
             "f1 s1 s1",
@@ -307,7 +307,7 @@ FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
             FROM_B2,
             "f1 b2 s1",
             [],
-            id="the old next hop is no neighbour: it goes no further",
+            id="old next hop is a client",
         ),
         pytest.param(
             "f1 b4 s1",
@@ -316,7 +316,7 @@ FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
             FROM_B2,
             "f1 b2 s1",
             [],
-            id="the old next hop is a neighbour no more: it goes no further",
+            id="old next hop is down",
         ),
         pytest.param(
             "f1 b2 s1",
@@ -325,7 +325,7 @@ FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
             FROM_B2,
             "f1 b2 s1",
             [("b2", FROM_B2)],
-            id="the old next hop is the sender: back to it, as printed",
+            id="old next hop is the sender",
         ),
         pytest.param(
             "f1 s1 s1",
@@ -334,7 +334,7 @@ FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
             HOME,
             "f1 b2 s1",
             [("b2", Rep("e2", "s1")), ("b2", Rep("e1", "s1"))],
-            id="what was queued follows",
+            id="queue is replayed",
         ),
         pytest.param(
             "f1 b3 s1",
@@ -343,11 +343,11 @@ FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
             FROM_B2,
             "f1 s1 s1",
             [("s1", Filters(("f1",))), ("b3", FROM_B2), ("s1", Rep("e1", "s1"))],
-            id="FILTERS, then MIG, then what was queued",
+            id="order is FILTERS, MIG, REP",
         ),
     ],
 )
-def test_mig_lines_22_to_34(
+def test_mig_reroutes_and_replays_lines_22_to_34(
     table: str, queued: str, z: str, m: Mig, after: str, sends: list[tuple[str, Any]]
 ) -> None:
     i = replace(
@@ -355,4 +355,6 @@ def test_mig_lines_22_to_34(
         routing=entries(table),
         queues=waiting(s1=queued, s2="e1") if queued else waiting(s2="e1"),
     )
-    held(alg1.on_mig, i, z, m, {"routing": entries(after), "queues": waiting(s2="e1")}, sends)
+    assert_reaction(
+        alg1.on_mig, i, z, m, {"routing": entries(after), "queues": waiting(s2="e1")}, sends
+    )

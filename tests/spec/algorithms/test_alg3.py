@@ -1,6 +1,4 @@
-"""TR19 Algorithm 3, handler by handler: (b1's state, sender,
-message) → (what changes, what is sent).
-"""
+"""The state changes and sends of each handler of TR19 Algorithm 3."""
 
 from __future__ import annotations
 
@@ -45,17 +43,14 @@ BOTH = BmigModular(("s2", "s3"), "b9")
             OF_B2,
             "f1 b2 s2, f2 b2 s2",
             [("b3", OF_B2), ("b2", btab("f1 b2 s2, f2 b2 s2"))],
-            id=(
-                "from the migrant itself: turned, on to the old next hop, and BTAB with the table"
-                " as it is now"
-            ),
+            id="migrating broker gets the updated table",
         ),
         pytest.param(
             "f1 b3 s2",
             OF_B9,
             "f1 b2 s2",
             [("b3", OF_B9)],
-            id="on its way: turned and passed on, no BTAB",
+            id="relayed BMIG gets no BTAB",
         ),
         pytest.param("f1 b2 s2", OF_B9, "f1 b2 s2", [], id="not back to the sender"),
         pytest.param(
@@ -63,14 +58,14 @@ BOTH = BmigModular(("s2", "s3"), "b9")
             OF_B9,
             "f1 b2 s2",
             [],
-            id="not to an old next hop that is a neighbour no more, and turned",
+            id="old next hop is down",
         ),
         pytest.param(
             "f1 s2 s2",
             OF_B9,
             "f1 b2 s2",
             [],
-            id="not to an old next hop that is a client, and turned",
+            id="old next hop is a client",
         ),
         pytest.param(
             "f1 b3 s2, f1 b3 s3",
@@ -93,7 +88,7 @@ BOTH = BmigModular(("s2", "s3"), "b9")
             [("b3", OF_B9), ("b4", OF_B9)],
             id="to both next hops of one subscriber",
         ),
-        pytest.param("f1 b3 s4", OF_B9, "f1 b3 s4", [], id="who is not in C_j stays"),
+        pytest.param("f1 b3 s4", OF_B9, "f1 b3 s4", [], id="unlisted subscriber is unaffected"),
         pytest.param(
             "f1 b3 s4",
             BmigModular((), "b2"),
@@ -106,11 +101,11 @@ BOTH = BmigModular(("s2", "s3"), "b9")
             BmigModular(("s1",), "b9"),
             "f1 b2 s1",
             [],
-            id="even a client attached here is turned, as printed",
+            id="attached client is rerouted, as printed",
         ),
     ],
 )
-def test_bmig_lines_1_to_10_from_b2(
+def test_bmig_reroutes_and_is_forwarded_lines_1_to_10(
     table: str, m: BmigModular, after: str, sends: list[Any]
 ) -> None:
     i = replace(B, routing=entries(table))
@@ -119,7 +114,7 @@ def test_bmig_lines_1_to_10_from_b2(
     )
 
 
-def test_bmig_lines_11_and_12_replay_what_waits_for_c_j_after_all_else_and_leave_the_rest() -> None:
+def test_bmig_replays_queues_of_migrated_subscribers_lines_11_and_12() -> None:
     i = replace(B, routing=entries("f1 b3 s2"), queues=waiting(s2="e2 e1", s3="e3", s4="e4"))
     m = BmigModular(("s2", "s3"), "b2")
     sends = [
@@ -137,42 +132,38 @@ FORCED = [("b3", Fmig()), ("b4", Fmig())]
 
 
 @pytest.mark.parametrize(
-    ("table", "received", "after", "said"),
+    ("table", "received", "after", "replies"),
     [
-        pytest.param(
-            "", "", "", [], id="nothing known on either side: FMIG to all neighbours but the sender"
-        ),
-        pytest.param(
-            "f1 b3 s2, f1 b2 s3", "", "", [], id="entries of those who are not attached go"
-        ),
-        pytest.param("f1 s9 s9", "", "", [], id="so do those of a client that is detached"),
+        pytest.param("", "", "", [], id="empty tables"),
+        pytest.param("f1 b3 s2, f1 b2 s3", "", "", [], id="remote entries are removed"),
+        pytest.param("f1 s9 s9", "", "", [], id="detached client is removed"),
         pytest.param(
             "f1 b3 s2",
             "f2 b7 s2, f1 s3 s3",
             "f1 b2 s3, f2 b2 s2",
             [],
-            id="what the sender knows comes in their place, by way of it",
+            id="entries of the sender are adopted",
         ),
         pytest.param(
             "f1 s1 s1",
             "f1 b1 s1",
             "f1 s1 s1",
             [],
-            id="(f, s) known on both sides needs no word, whatever its interface",
+            id="shared entry needs no message",
         ),
         pytest.param(
             "f1 s1 s1, f2 s1 s1",
             "f2 b7 s1",
             "f1 s1 s1, f2 s1 s1",
             [Sub("f1", "s1")],
-            id="SUB for what is known here alone",
+            id="SUB for a local-only entry",
         ),
         pytest.param(
             "f1 s1 s1",
             "f1 b7 s1, f2 b7 s1",
             "f1 s1 s1",
             [Uns("f2", "s1")],
-            id="UNS for what is known there alone",
+            id="UNS for a remote-only entry",
         ),
         pytest.param("", "f1 b7 s1", "", [Uns("f1", "s1")], id="UNS for its last filter"),
         pytest.param(
@@ -184,17 +175,17 @@ FORCED = [("b3", Fmig()), ("b4", Fmig())]
         ),
     ],
 )
-def test_btab_lines_13_to_23_from_b2(
-    table: str, received: str, after: str, said: list[Any]
+def test_btab_reconciles_the_tables_lines_13_to_23(
+    table: str, received: str, after: str, replies: list[Any]
 ) -> None:
     i = replace(B, routing=entries(table))
-    sends = [*(("b2", m) for m in said), *FORCED]
+    sends = [*(("b2", m) for m in replies), *FORCED]
     assert alg3.on_btab(i, "b2", btab(received), RULES) == Reaction(
         replace(i, routing=entries(after)), tuple(Send(*send) for send in sends)
     )
 
 
-def test_btab_replays_to_the_sender_what_waits_for_those_it_knows_lines_24_and_25() -> None:
+def test_btab_replays_queues_of_remote_subscribers_lines_24_and_25() -> None:
     i = replace(B, routing=entries("f1 s1 s1"), queues=waiting(s1="e1", s2="e2 e3", s4="e4"))
     received = btab("f1 b7 s1, f1 b7 s2, f2 b7 s2")
     sends = [*FORCED, ("b2", Rep("e2", "s2")), ("b2", Rep("e3", "s2"))]
@@ -207,7 +198,7 @@ def test_btab_replays_to_the_sender_what_waits_for_those_it_knows_lines_24_and_2
 
 
 @pytest.mark.parametrize("attached", [(), ("s1",), ("s1", "s5")])
-def test_fmig_lines_26_and_27_is_answered_by_bmig_with_those_attached_now(attached: Any) -> None:
+def test_fmig_triggers_bmig_with_attached_subscribers_lines_26_and_27(attached: Any) -> None:
     i = replace(B, subscribers=attached, routing=entries("f1 s1 s1, f1 s7 s7, f1 b3 s2"))
     assert alg3.on_fmig(i, "b2", Fmig(), RULES) == Reaction(
         i, (Send("b2", BmigModular(attached, "b1")),)
@@ -215,7 +206,7 @@ def test_fmig_lines_26_and_27_is_answered_by_bmig_with_those_attached_now(attach
 
 
 @pytest.mark.parametrize("b_o", ["b3", "b7", None])
-def test_a_migrating_broker_sends_bmig_with_those_attached_now_and_changes_nothing(
+def test_migrate_only_sends_bmig_with_attached_subscribers(
     b_o: Any,
 ) -> None:
     i = replace(B, routing=entries("f1 s1 s1, f1 s7 s7, f1 b3 s2"), queues=waiting(s2="e1"))

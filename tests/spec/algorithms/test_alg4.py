@@ -1,6 +1,4 @@
-"""TR19 Algorithm 4, handler by handler: (b1's state, sender, message) → (what changes,
-what is sent).  T_1(s2) = (3, 2) unless said otherwise.
-"""
+"""The state changes and sends of each handler of TR19 Algorithm 4, with T_1(s2) = (3, 2)."""
 
 from __future__ import annotations
 
@@ -29,7 +27,7 @@ def stamps(**known: tuple[int, int]) -> Any:
     return tuple(sorted((s, Timestamp(*stamp)) for s, stamp in known.items()))
 
 
-NEWS = [
+FRESH = [
     (4, 0, "newer"),
     (4, 9, "newer, from far away"),
     (3, 1, "as new and closer"),
@@ -44,7 +42,7 @@ STALE = [
 ]
 
 
-@pytest.mark.parametrize(("t", "h"), [pytest.param(t, h, id=name) for t, h, name in NEWS])
+@pytest.mark.parametrize(("t", "h"), [pytest.param(t, h, id=name) for t, h, name in FRESH])
 @pytest.mark.parametrize(
     ("kind", "before", "after"),
     [
@@ -54,7 +52,7 @@ STALE = [
             "f1 b2 s2, f2 b3 s2, f1 b3 s3",
             id="SUB: stored with its sender",
         ),
-        pytest.param(Sub, "f1 b3 s2", "f1 b3 s2", id="SUB: an entry that is there stays as it is"),
+        pytest.param(Sub, "f1 b3 s2", "f1 b3 s2", id="SUB: existing entry is kept"),
         pytest.param(
             Uns,
             "f1 b3 s2, f2 b3 s2, f1 b3 s3",
@@ -64,7 +62,7 @@ STALE = [
         pytest.param(Uns, "f2 b3 s2", "f2 b3 s2", id="UNS: nothing to remove"),
     ],
 )
-def test_sub_and_uns_that_are_news_are_timed_and_passed_on_with_a_hop_more_lines_1_to_12(
+def test_fresh_sub_or_uns_is_applied_and_forwarded_lines_1_to_12(
     kind: Any, before: str, after: str, t: int, h: int
 ) -> None:
     i, handler = replace(B, routing=entries(before)), alg4.on_sub if kind is Sub else alg4.on_uns
@@ -77,15 +75,13 @@ def test_sub_and_uns_that_are_news_are_timed_and_passed_on_with_a_hop_more_lines
 @pytest.mark.parametrize(("t", "h"), [pytest.param(t, h, id=name) for t, h, name in STALE])
 @pytest.mark.parametrize("kind", [Sub, Uns])
 @pytest.mark.parametrize("table", ["", "f1 b3 s2"])
-def test_sub_and_uns_that_are_no_news_change_nothing_and_go_no_further_lines_1_and_7(
-    kind: Any, table: str, t: int, h: int
-) -> None:
+def test_stale_sub_or_uns_is_dropped_lines_1_and_7(kind: Any, table: str, t: int, h: int) -> None:
     i, handler = replace(B, routing=entries(table)), alg4.on_sub if kind is Sub else alg4.on_uns
     assert handler(i, "b2", kind("f1", "s2", t, h), RULES) == Reaction(i)
 
 
 @pytest.mark.parametrize("kind", [Sub, Uns])
-def test_a_clients_own_message_is_at_hop_1_and_goes_to_every_neighbour(kind: Any) -> None:
+def test_client_message_is_flooded_with_hop_count_1(kind: Any) -> None:
     table = entries("f1 s1 s1")
     i, handler = (
         replace(B, routing=() if kind is Sub else table),
@@ -94,13 +90,13 @@ def test_a_clients_own_message_is_at_hop_1_and_goes_to_every_neighbour(kind: Any
     expected = replace(
         i, routing=table if kind is Sub else (), timestamps=stamps(s1=(1, 1), s2=(3, 2))
     )
-    passed = kind("f1", "s1", 1, 1)
+    forwarded = kind("f1", "s1", 1, 1)
     assert handler(i, "s1", kind("f1", "s1", 1, 0), RULES) == Reaction(
-        expected, (Send("b2", passed), Send("b3", passed))
+        expected, (Send("b2", forwarded), Send("b3", forwarded))
     )
 
 
-def test_the_first_message_of_a_subscriber_is_news_however_far_it_has_come() -> None:
+def test_first_message_of_a_subscriber_is_always_fresh() -> None:
     i = replace(B, timestamps=())
     expected = replace(i, routing=entries("f1 b2 s2"), timestamps=stamps(s2=(1, 8)))
     assert alg4.on_sub(i, "b2", Sub("f1", "s2", 1, 7), RULES) == Reaction(
@@ -109,7 +105,7 @@ def test_the_first_message_of_a_subscriber_is_news_however_far_it_has_come() -> 
 
 
 M, AT_HOME = Mig("s2", "b9", 4, 1), Mig("s2", "b1", 4, 1)
-ON = Mig("s2", "b9", 4, 2)
+FORWARDED = Mig("s2", "b9", 4, 2)
 
 
 @pytest.mark.parametrize(
@@ -119,47 +115,43 @@ ON = Mig("s2", "b9", 4, 2)
             "f1 b3 s2, f2 b3 s2",
             M,
             "f1 b2 s2, f2 b2 s2",
-            [("b3", ON)],
-            id="passed on with a hop more, and every entry turned",
+            [("b3", FORWARDED)],
+            id="rerouted and forwarded",
         ),
         pytest.param(
             "f1 b3 s2, f1 b3 s3",
             M,
             "f1 b2 s2, f1 b3 s3",
-            [("b3", ON)],
-            id="the entries of others stay",
+            [("b3", FORWARDED)],
+            id="other subscribers are unaffected",
         ),
-        pytest.param("", M, "", [], id="no entry: it goes no further"),
+        pytest.param("", M, "", [], id="no entry"),
         pytest.param(
             "f1 s2 s2",
             AT_HOME,
             "f1 b2 s2",
             [],
-            id="it stops at the broker that s names, which turns",
+            id="stops at the named broker",
         ),
-        pytest.param(
-            "f1 b3 s2", AT_HOME, "f1 b2 s2", [], id="it stops there even if the table leads on"
-        ),
-        pytest.param(
-            "f1 s2 s2", M, "f1 b2 s2", [], id="the old next hop is a client: it goes no further"
-        ),
+        pytest.param("f1 b3 s2", AT_HOME, "f1 b2 s2", [], id="stops despite a further next hop"),
+        pytest.param("f1 s2 s2", M, "f1 b2 s2", [], id="old next hop is a client"),
         pytest.param(
             "f1 b7 s2",
             M,
             "f1 b2 s2",
             [],
-            id="the old next hop is a neighbour no more: it goes no further",
+            id="old next hop is down",
         ),
         pytest.param(
             "f1 b2 s2",
             M,
             "f1 b2 s2",
-            [("b2", ON)],
-            id="the old next hop is the sender: back to it, as printed",
+            [("b2", FORWARDED)],
+            id="old next hop is the sender",
         ),
     ],
 )
-def test_mig_from_a_neighbour_lines_13_to_25(
+def test_mig_from_neighbour_reroutes_lines_13_to_25(
     table: str, m: Mig, after: str, sends: list[Any]
 ) -> None:
     i = replace(B, routing=entries(table))
@@ -177,25 +169,25 @@ def test_mig_from_a_neighbour_lines_13_to_25(
             "b9",
             "f1 s1 s1, f2 s1 s1",
             [("s1", Filters(("f1", "f2"))), ("b2", Mig("s1", "b9", 4, 1))],
-            id="FILTERS back, MIG on to the old next hop",
+            id="forwarded to the old next hop",
         ),
         pytest.param(
             "f1 s1 s1",
             "b1",
             "f1 s1 s1",
             [("s1", Filters(("f1",)))],
-            id="back where it was: FILTERS alone",
+            id="reattached at the same broker",
         ),
         pytest.param(
             "f1 b3 s3",
             "b9",
             "f1 b3 s3",
             [("s1", Filters(()))],
-            id="never heard of: FILTERS is empty",
+            id="unknown subscriber",
         ),
     ],
 )
-def test_mig_from_the_subscriber_itself_lines_15_to_19(
+def test_mig_from_subscriber_triggers_filters_lines_15_to_19(
     table: str, previous: str, after: str, sends: list[Any]
 ) -> None:
     i = replace(B, routing=entries(table))
@@ -205,17 +197,17 @@ def test_mig_from_the_subscriber_itself_lines_15_to_19(
     )
 
 
-def test_mig_line_26_replays_what_waits_for_s_after_all_else_and_leaves_the_rest() -> None:
+def test_mig_replays_only_its_subscribers_queue_line_26() -> None:
     i = replace(B, routing=entries("f1 b3 s2"), queues=(("s2", ("e2", "e1")), ("s3", ("e3",))))
-    sends = (Send("b3", ON), Send("b2", Rep("e2", "s2")), Send("b2", Rep("e1", "s2")))
+    sends = (Send("b3", FORWARDED), Send("b2", Rep("e2", "s2")), Send("b2", Rep("e1", "s2")))
     expected = replace(
         i, routing=entries("f1 b2 s2"), timestamps=stamps(s2=(4, 2)), queues=(("s3", ("e3",)),)
     )
     assert alg4.on_mig(i, "b2", M, RULES) == Reaction(expected, sends)
 
 
-@pytest.mark.parametrize(("t", "h"), [pytest.param(t, h, id=name) for t, h, name in NEWS])
-def test_a_mig_that_is_news_is_timed_and_turns_line_13(t: int, h: int) -> None:
+@pytest.mark.parametrize(("t", "h"), [pytest.param(t, h, id=name) for t, h, name in FRESH])
+def test_fresh_mig_updates_timestamp_and_route_line_13(t: int, h: int) -> None:
     i = replace(B, routing=entries("f1 b3 s2"))
     expected = replace(i, routing=entries("f1 b2 s2"), timestamps=stamps(s2=(t, h + 1)))
     assert alg4.on_mig(i, "b2", Mig("s2", "b9", t, h), RULES) == Reaction(
@@ -224,8 +216,6 @@ def test_a_mig_that_is_news_is_timed_and_turns_line_13(t: int, h: int) -> None:
 
 
 @pytest.mark.parametrize(("t", "h"), [pytest.param(t, h, id=name) for t, h, name in STALE])
-def test_a_mig_that_is_no_news_changes_nothing_and_is_dropped_in_silence_line_13(
-    t: int, h: int
-) -> None:
+def test_stale_mig_is_dropped_line_13(t: int, h: int) -> None:
     i = replace(B, routing=entries("f1 b3 s2"), queues=(("s2", ("e1",)),))
     assert alg4.on_mig(i, "b2", Mig("s2", "b9", t, h), RULES) == Reaction(i)

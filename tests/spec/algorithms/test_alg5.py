@@ -1,4 +1,4 @@
-"""TR19 Algorithm 5: b1 migrates from b2 to b5; what it announces, turns, and replays."""
+"""TR19 Algorithm 5: the BMIG, route changes and replays when b1 migrates from b2 to b5."""
 
 from __future__ import annotations
 
@@ -33,15 +33,13 @@ def entries(text: str = "") -> tuple[Entry, ...]:
 @pytest.mark.parametrize(
     ("table", "children", "others", "after"),
     [
-        pytest.param(
-            "f1 b2 s2", (), (S2,), "f1 b5 s2", id="reached through b_o: in O, and turned to b_n"
-        ),
+        pytest.param("f1 b2 s2", (), (S2,), "f1 b5 s2", id="through b_o: in O and rerouted"),
         pytest.param(
             "f1 b3 s3",
             (S3,),
             (),
             "f1 b3 s3",
-            id="reached through another neighbour: in C, and left",
+            id="through another neighbour: in C",
         ),
         pytest.param("f1 s1 s1", (S1,), (), "f1 s1 s1", id="attached here: in C"),
         pytest.param("f1 b5 s5", (S5,), (), "f1 b5 s5", id="reached through b_n: in C, as printed"),
@@ -50,28 +48,28 @@ def entries(text: str = "") -> tuple[Entry, ...]:
             (S4,),
             (),
             "f1 b7 s4",
-            id="reached through a broker that is gone: in C, as printed",
+            id="next hop is down: in C, as printed",
         ),
         pytest.param(
             "f1 b2 s2, f2 b2 s2, f1 s1 s1, f2 s1 s1",
             (S1,),
             (S2,),
             "f1 b5 s2, f2 b5 s2, f1 s1 s1, f2 s1 s1",
-            id="each once",
+            id="listed once",
         ),
         pytest.param(
             "f1 b2 s4, f1 b2 s2, f1 b3 s5, f1 b3 s3",
             (S3, S5),
             (S2, S4),
             "f1 b5 s4, f1 b5 s2, f1 b3 s5, f1 b3 s3",
-            id="both in order",
+            id="lists are sorted",
         ),
         pytest.param(
             "f1 b2 s2, f2 b3 s2",
             (S2,),
             (S2,),
             "f1 b5 s2, f2 b5 s2",
-            id="two next hops: in both, and every entry turned",
+            id="two next hops: in both lists",
         ),
         pytest.param(
             "f1 b2 s9",
@@ -85,15 +83,12 @@ def entries(text: str = "") -> tuple[Entry, ...]:
             (),
             (),
             "",
-            id=(
-                "an empty table is announced too; one heard of and without an entry is not, as"
-                " printed"
-            ),
+            id="subscribers without entries are omitted",
         ),
     ],
 )
 @pytest.mark.parametrize("old_link", ["down", "up"])
-def test_migrate_lines_1_to_10(
+def test_migrate_partitions_subscribers_into_c_and_o_lines_1_to_10(
     table: str, children: Any, others: Any, after: str, old_link: str
 ) -> None:
     i = replace(
@@ -107,14 +102,14 @@ def test_migrate_lines_1_to_10(
     assert alg5.migrate(i, "b2", "b5", RULES) == expected
 
 
-def test_a_leader_that_joins_has_no_old_parent_and_everyone_is_a_child() -> None:
+def test_joining_leader_lists_all_subscribers_as_children() -> None:
     i = replace(B, routing=entries("f1 s1 s1, f1 b2 s2, f1 b3 s3"))
     assert alg5.migrate(i, None, "b5", RULES) == Reaction(
         i, (Send("b5", Bmig((S1, S2, S3), (), 0)),)
     )
 
 
-def test_migrate_replays_what_waits_for_o_and_leaves_what_waits_for_c_lines_11_and_12() -> None:
+def test_migrate_replays_only_queues_of_o_lines_11_and_12() -> None:
     i = replace(
         B,
         routing=entries("f1 b2 s2, f1 b2 s4, f1 b3 s3"),

@@ -1,4 +1,4 @@
-"""TR19 Algorithm 6: BMIG from b2 reaches b1, which has T_1(s2) = (3, 2) by way of b3."""
+"""TR19 Algorithm 6: b1, with T_1(s2) = (3, 2) and next hop b3, receives BMIG from b2."""
 
 from __future__ import annotations
 
@@ -29,7 +29,8 @@ def stamps(**known: tuple[int, int]) -> Any:
 def stamped(text: str = "") -> tuple[Stamped, ...]:
     """C_j or O_j from "s2 3 1, …": s, t, h_j."""
     return tuple(
-        Stamped(s, int(t), int(h)) for s, t, h in (one.split() for one in text.split(", ") if one)
+        Stamped(s, int(t), int(h))
+        for s, t, h in (item.split() for item in text.split(", ") if item)
     )
 
 
@@ -42,7 +43,7 @@ BSUB_S2 = Bsub("s2", ("f1",), Timestamp(3, 2), 0)
 
 
 @pytest.mark.parametrize("h", [0, 1, 5])
-def test_newer_child_is_asked_about_lines_16_to_19(
+def test_newer_child_triggers_bquery_lines_16_to_19(
     h: int,
 ) -> None:
     expected = replace(B, routing=entries("f1 b2 s2"))
@@ -51,7 +52,7 @@ def test_newer_child_is_asked_about_lines_16_to_19(
 
 
 @pytest.mark.parametrize("h", [0, 5])
-def test_a_child_never_heard_of_is_asked_about_and_has_no_entry_to_turn(h: int) -> None:
+def test_unknown_child_only_triggers_bquery(h: int) -> None:
     i = replace(B, routing=(), timestamps=())
     assert alg6.on_bmig(i, "b2", bmig("s5 1 1", "", h), RULES) == Reaction(
         i, (Send("b2", Bquery("s5", 0, INFINITE)),)
@@ -60,16 +61,14 @@ def test_a_child_never_heard_of_is_asked_about_and_has_no_entry_to_turn(h: int) 
 
 @pytest.mark.parametrize("h", [0, 1, 5])
 @pytest.mark.parametrize("t", [2, 1])
-def test_a_child_that_i_knows_better_is_answered_with_bsub_and_stays_lines_20_to_22(
-    t: int, h: int
-) -> None:
+def test_older_child_triggers_bsub_lines_20_to_22(t: int, h: int) -> None:
     assert alg6.on_bmig(B, "b2", bmig(f"s2 {t} 1", "", h), RULES) == Reaction(
         B, (Send("b2", BSUB_S2),)
     )
 
 
 @pytest.mark.parametrize(("h", "h_j"), [(0, 1), (1, 1), (2, 1), (2, 9)])
-def test_closer_child_is_turned_and_forwarded_lines_23_to_27(h: int, h_j: int) -> None:
+def test_closer_child_is_rerouted_and_forwarded_lines_23_to_27(h: int, h_j: int) -> None:
     expected = replace(B, routing=entries("f1 b2 s2"), timestamps=stamps(s2=(3, h + h_j + 1)))
     assert alg6.on_bmig(B, "b2", bmig(f"s2 3 {h_j}", "", h), RULES) == Reaction(
         expected, (Send("b3", bmig(f"s2 3 {h_j}", "", h + 1)),)
@@ -77,7 +76,7 @@ def test_closer_child_is_turned_and_forwarded_lines_23_to_27(h: int, h_j: int) -
 
 
 @pytest.mark.parametrize(("h", "h_j"), [(3, 1), (3, 9), (7, 1)])
-def test_farther_child_stays_and_is_answered_with_bsub_lines_28_to_30(h: int, h_j: int) -> None:
+def test_farther_child_triggers_bsub_lines_28_to_30(h: int, h_j: int) -> None:
     assert alg6.on_bmig(B, "b2", bmig(f"s2 3 {h_j}", "", h), RULES) == Reaction(
         B, (Send("b2", BSUB_S2),)
     )
@@ -87,14 +86,14 @@ def test_farther_child_stays_and_is_answered_with_bsub_lines_28_to_30(h: int, h_
 @pytest.mark.parametrize(
     ("others", "sends"),
     [
-        pytest.param("s2 4 1", [Bquery("s2", 3, 2)], id="j is newer: asked"),
-        pytest.param("s5 1 1", [Bquery("s5", 0, INFINITE)], id="never heard of: asked"),
-        pytest.param("s2 2 1", [BSUB_S2], id="i is newer: told"),
-        pytest.param("s2 3 1", [], id="equal: nothing, though j is closer"),
-        pytest.param("s2 3 9", [], id="equal: nothing, though i is closer"),
+        pytest.param("s2 4 1", [Bquery("s2", 3, 2)], id="sender is newer"),
+        pytest.param("s5 1 1", [Bquery("s5", 0, INFINITE)], id="unknown subscriber"),
+        pytest.param("s2 2 1", [BSUB_S2], id="receiver is newer"),
+        pytest.param("s2 3 1", [], id="equal, sender closer"),
+        pytest.param("s2 3 9", [], id="equal, receiver closer"),
     ],
 )
-def test_the_rest_are_compared_by_number_alone_and_stay_where_they_are_lines_31_to_35(
+def test_others_are_compared_by_sequence_number_lines_31_to_35(
     others: str, sends: list[Any], h: int
 ) -> None:
     i = B if "s2" in others else replace(B, routing=(), timestamps=())
@@ -104,25 +103,25 @@ def test_the_rest_are_compared_by_number_alone_and_stay_where_they_are_lines_31_
 
 
 @pytest.mark.parametrize(
-    ("children", "others", "h", "told"),
+    ("children", "others", "h", "reported"),
     [
         pytest.param(
             "",
             "",
             0,
             ["s2", "s3"],
-            id="the first to hear of it tells of all that neither list names",
+            id="first broker",
         ),
-        pytest.param("", "", 1, [], id="no other does"),
-        pytest.param("s2 3 1", "", 0, ["s3"], id="but for those in C_j"),
-        pytest.param("", "s2 3 1", 0, ["s3"], id="and those in O_j"),
-        pytest.param("s2 3 1", "s3 5 1", 0, [], id="nobody when all are named"),
+        pytest.param("", "", 1, [], id="later broker"),
+        pytest.param("s2 3 1", "", 0, ["s3"], id="listed in C_j"),
+        pytest.param("", "s2 3 1", 0, ["s3"], id="listed in O_j"),
+        pytest.param("s2 3 1", "s3 5 1", 0, [], id="all listed"),
     ],
 )
-def test_the_first_broker_tells_of_those_it_knows_and_neither_list_names_lines_36_to_38(
-    children: str, others: str, h: int, told: list[str]
+def test_first_broker_sends_bsub_for_unlisted_subscribers_lines_36_to_38(
+    children: str, others: str, h: int, reported: list[str]
 ) -> None:
-    """s3 by two filters, s4 without any: it tells of those in R_i, each once."""
+    """s3 has two filters and is reported once. s4 has no entry and is not reported."""
     i = replace(
         B,
         routing=entries("f1 b4 s2, f1 b3 s3, f2 b3 s3"),
@@ -130,7 +129,7 @@ def test_the_first_broker_tells_of_those_it_knows_and_neither_list_names_lines_3
     )
     bsubs = {"s2": BSUB_S2, "s3": Bsub("s3", ("f1", "f2"), Timestamp(5, 4), 0)}
     sends = alg6.on_bmig(i, "b2", bmig(children, others, h), RULES).sends
-    assert [send for send in sends if send.to == "b2"] == [Send("b2", bsubs[s]) for s in told]
+    assert [send for send in sends if send.to == "b2"] == [Send("b2", bsubs[s]) for s in reported]
 
 
 @pytest.mark.parametrize(
@@ -140,22 +139,18 @@ def test_the_first_broker_tells_of_those_it_knows_and_neither_list_names_lines_3
         pytest.param("f1 b4 s2, f1 b3 s3", ["b3", "b4"], id="to each old next hop"),
         pytest.param("f1 b3 s2, f2 b4 s2", ["b3", "b4"], id="to both next hops of one subscriber"),
         pytest.param("f1 b2 s2, f1 b2 s3", [], id="not back to the sender"),
-        pytest.param(
-            "f1 b7 s2, f1 s3 s3", [], id="neither to a broker that is gone nor to a client"
-        ),
-        pytest.param("", [], id="to nobody without entries"),
-        pytest.param("f1 b3 s4", [], id="not to the next hop of who is no child"),
+        pytest.param("f1 b7 s2, f1 s3 s3", [], id="not to a down link or a client"),
+        pytest.param("", [], id="no entries"),
+        pytest.param("f1 b3 s4", [], id="not for an unlisted subscriber"),
     ],
 )
-def test_the_corrected_list_goes_to_the_old_next_hops_with_no_others_and_a_hop_more_lines_39_to_45(
-    table: str, to: list[str]
-) -> None:
+def test_bmig_is_forwarded_to_old_next_hops_lines_39_to_45(table: str, to: list[str]) -> None:
     i = replace(B, routing=entries(table), timestamps=stamps(s2=(3, 2), s3=(1, 6), s4=(1, 1)))
     after, sends = alg6.on_bmig(i, "b2", bmig("s2 3 1, s3 1 4", "s4 1 1", 1), RULES)
     assert sends == tuple(Send(y, bmig("s2 3 1, s3 1 4", "", 2)) for y in to)
-    turned = {Entry(f, z if s == "s4" else "b2", s) for f, z, s in i.routing}
+    rerouted = {Entry(f, z if s == "s4" else "b2", s) for f, z, s in i.routing}
     assert after == replace(
-        i, routing=tuple(sorted(turned)), timestamps=stamps(s2=(3, 3), s3=(1, 6), s4=(1, 1))
+        i, routing=tuple(sorted(rerouted)), timestamps=stamps(s2=(3, 3), s3=(1, 6), s4=(1, 1))
     )
 
 
@@ -181,7 +176,7 @@ def test_only_accepted_children_are_forwarded() -> None:
     )
 
 
-def test_what_waits_for_accepted_children_is_replayed_to_j_last_lines_46_and_47() -> None:
+def test_queues_of_accepted_children_are_replayed_last_lines_46_and_47() -> None:
     i = replace(
         B,
         routing=entries("f1 b3 s2, f1 b3 s3, f1 b3 s4"),
@@ -197,9 +192,7 @@ def test_what_waits_for_accepted_children_is_replayed_to_j_last_lines_46_and_47(
     assert after.queues == (("s2", ("e2", "e1")), ("s4", ("e4",)))
 
 
-def test_answers_come_in_the_order_of_the_lines_children_others_unnamed_forwarded_replayed() -> (
-    None
-):
+def test_bmig_sends_follow_the_order_of_the_paper() -> None:
     i = replace(
         B,
         routing=entries("f1 b3 s2, f1 b3 s3, f1 b4 s4, f1 b4 s6"),
@@ -218,8 +211,8 @@ def test_answers_come_in_the_order_of_the_lines_children_others_unnamed_forwarde
     ]
 
 
-def test_even_a_client_attached_here_is_given_away_when_j_is_as_new_and_h_is_small() -> None:
-    """As printed; "a child above its parent" (semantics section 8) rests on it."""
+def test_bmig_with_small_hop_count_reroutes_an_attached_client() -> None:
+    """This behaviour, as printed, causes the fault in the scenario child-above-parent."""
     i = replace(B, routing=entries("f1 s1 s1"), timestamps=stamps(s1=(1, 1)))
     after, sends = alg6.on_bmig(i, "b2", bmig("s1 1 2", "", 0), RULES)
     assert (after.next_hops("s1"), after.stamp("s1"), sends) == (("b2",), (1, 3), ())

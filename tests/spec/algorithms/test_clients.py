@@ -1,6 +1,4 @@
-"""What clients do on attaching, on FILTERS, on subscribing and
-unsubscribing (semantics section 2, Clients).
-"""
+"""Client behaviour: attaching, handling FILTERS, subscribing and unsubscribing."""
 
 from __future__ import annotations
 
@@ -43,35 +41,35 @@ def unnumbered(m: Any) -> Any:
             lambda s, r: clients.attach(s, "b2", r),
             {"broker": "b2", "attached": True, "sent": 3},
             [Mig("s1", "b1", 3)],
-            id="a later attach: MIG with the broker before",
+            id="reattach: MIG names the previous broker",
         ),
         pytest.param(
             KNOWN,
             lambda s, r: clients.attach(s, "b1", r),
             {"attached": True, "sent": 3},
             [Mig("s1", "b1", 3)],
-            id="attach where it was",
+            id="reattach at the same broker",
         ),
         pytest.param(
             replace(NEW, wants=()),
             lambda s, r: clients.attach(s, "b2", r),
             {"broker": "b2", "attached": True},
             [],
-            id="the first attach of one that wants nothing",
+            id="first attach without filters",
         ),
         pytest.param(
             replace(KNOWN, wants=()),
             lambda s, r: clients.attach(s, "b2", r),
             {"broker": "b2", "attached": True, "sent": 3},
             [Mig("s1", "b1", 3)],
-            id="a later attach of one that wants nothing: MIG all the same",
+            id="reattach without filters",
         ),
         pytest.param(
             HOME,
             lambda s, r: clients.on_filters(s, Filters(("f2", "f3")), r),
             {"sent": 4},
             [Sub("f1", "s1", 3), Uns("f3", "s1", 4)],
-            id="FILTERS: SUB for what is missing, UNS for what is not wanted",
+            id="FILTERS: one missing and one obsolete",
         ),
         pytest.param(
             HOME,
@@ -92,7 +90,7 @@ def unnumbered(m: Any) -> Any:
             lambda s, r: clients.on_filters(s, Filters(("f1", "f2")), r),
             {},
             [],
-            id="FILTERS that are right: nothing",
+            id="FILTERS: up to date",
         ),
         pytest.param(
             HOME,
@@ -106,14 +104,14 @@ def unnumbered(m: Any) -> Any:
             lambda s, r: clients.subscribe(s, "f3", r),
             {"wants": ("f1", "f2", "f3"), "asked": ("f1", "f2", "f3")},
             [],
-            id="subscribe while detached: only what it wants",
+            id="subscribe while detached",
         ),
         pytest.param(
             HOME,
             lambda s, r: clients.unsubscribe(s, "f1", r),
             {"wants": ("f2",), "sent": 3},
             [Uns("f1", "s1", 3)],
-            id="unsubscribe: what it had asked for stays asked for",
+            id="unsubscribe keeps the filter history",
         ),
         pytest.param(
             KNOWN,
@@ -127,27 +125,25 @@ def unnumbered(m: Any) -> Any:
             lambda s, r: clients.unsubscribe(s, "f1", r),
             {"wants": ("f2",), "owed": ("e2",), "sent": 3},
             [Uns("f1", "s1", 3)],
-            id="unsubscribe: debts that only f1 made are void",
+            id="unsubscribe cancels obligations",
         ),
         pytest.param(
             replace(KNOWN, owed=("e1", "e2")),
             lambda s, r: clients.unsubscribe(s, "f1", r),
             {"wants": ("f2",), "owed": ("e2",)},
             [],
-            id="unsubscribe while detached: they are void too",
+            id="detached unsubscribe cancels obligations",
         ),
         pytest.param(
             replace(HOME, owed=("e1", "e2")),
             lambda s, r: clients.unsubscribe(s, "f2", r),
             {"wants": ("f1",), "sent": 3},
             [Uns("f2", "s1", 3)],
-            id="unsubscribe: what f1 still matches stays owed",
+            id="unsubscribe keeps obligations of other filters",
         ),
     ],
 )
-def test_each_message_takes_the_next_number_where_there_are_timestamps_and_none_where_there_are_not(
-    before, act, after, sends
-):
+def test_client_messages_are_numbered_only_with_timestamps(before, act, after, sends):
     assert act(before, TIMED) == (replace(before, **after), tuple(sends))
     assert act(replace(before, sent=0), PLAIN) == (
         replace(before, **{**after, "sent": 0}),
@@ -155,26 +151,26 @@ def test_each_message_takes_the_next_number_where_there_are_timestamps_and_none_
     )
 
 
-def test_where_tables_name_no_subscriber_its_messages_name_none():
+def test_messages_are_anonymous_if_tables_are():
     assert clients.subscriptions(NEW, ("f1",), ("f3",), NAMELESS) == (
         NEW,
         (Sub("f1", ""), Uns("f3", "")),
     )
 
 
-def test_a_detached_client_keeps_the_broker_that_it_was_attached_to():
+def test_detached_client_remembers_its_broker():
     p: Any = Publisher("p1", "b1", True, ("e1",))
     assert clients.detach(HOME) == KNOWN
     assert clients.detach_publisher(p) == replace(p, attached=False)
     assert clients.attach_publisher(replace(p, attached=False), "b2") == replace(p, broker="b2")
 
 
-def test_a_later_attach_names_the_last_broker_and_not_the_first():
-    there = clients.attach(KNOWN, "b2", TIMED).subscriber
-    assert clients.attach(clients.detach(there), "b3", TIMED).sends == (Mig("s1", "b2", 4),)
+def test_mig_names_the_most_recent_broker():
+    moved = clients.attach(KNOWN, "b2", TIMED).subscriber
+    assert clients.attach(clients.detach(moved), "b3", TIMED).sends == (Mig("s1", "b2", 4),)
 
 
-def test_subscribing_again_does_not_bring_a_void_debt_back():
-    gone = clients.unsubscribe(replace(HOME, owed=("e1",)), "f1", TIMED).subscriber
-    assert gone.owed == ()
-    assert clients.subscribe(gone, "f1", TIMED).subscriber.owed == ()
+def test_resubscribing_does_not_restore_cancelled_obligations():
+    unsubscribed = clients.unsubscribe(replace(HOME, owed=("e1",)), "f1", TIMED).subscriber
+    assert unsubscribed.owed == ()
+    assert clients.subscribe(unsubscribed, "f1", TIMED).subscriber.owed == ()

@@ -1,6 +1,4 @@
-"""What a broker does with what comes back: for whom it was, and what
-becomes of it (semantics section 4).
-"""
+"""Handling of undelivered messages under the printed and amended readings."""
 
 from __future__ import annotations
 
@@ -68,19 +66,19 @@ def returned(
             Pub("e1", ("s2",)),
             {"s1": ("e1",)},
             [("b3", Rep("e1", "s2"))],
-            id="PUB: table now, or for whom it was sent",
+            id="PUB whose target differs from the table",
         ),
         pytest.param(
             Pub("e1", ("s1",)),
             {"s1": ("e1",)},
             {"s1": ("e1",)},
-            id="PUB whose next hop is still the one that is down",
+            id="PUB whose next hop is down",
         ),
         pytest.param(
             Pub("e2", ("s1", "s2")),
             {"s3": ("e2",)},
             [{"s1": ("e2",)}, ("b3", Rep("e2", "s2"))],
-            id="PUB for two",
+            id="PUB for two subscribers",
         ),
         pytest.param(
             Rep("e1", "s1"), {"s1": ("e1",)}, {"s1": ("e1",)}, id="REP whose next hop is down"
@@ -92,13 +90,11 @@ def returned(
             id="REP whose next hop is up",
         ),
         pytest.param(
-            Rep("e1", "s9"), {"s9": ("e1",)}, {"s9": ("e1",)}, id="REP for one never heard of"
+            Rep("e1", "s9"), {"s9": ("e1",)}, {"s9": ("e1",)}, id="REP for an unknown subscriber"
         ),
     ],
 )
-def test_a_pub_or_rep_is_queued_as_printed_and_sent_again_at_once_where_it_can_as_amended(
-    m, printed, amended
-):
+def test_returned_event_is_queued_as_printed_and_rerouted_as_amended(m, printed, amended):
     assert returned(m, PRINTED) == (printed, ())
     parts = amended if isinstance(amended, list) else [amended]
     queues = {s: events for part in parts if isinstance(part, dict) for s, events in part.items()}
@@ -110,27 +106,27 @@ def test_a_pub_or_rep_is_queued_as_printed_and_sent_again_at_once_where_it_can_a
 
 @pytest.mark.parametrize("m", CONTROL, ids=lambda m: type(m).__name__)
 @pytest.mark.parametrize("readings", [PRINTED, AMENDED])
-def test_a_control_message_that_comes_back_changes_nothing(m, readings):
+def test_returned_control_message_is_ignored(m, readings):
     assert returned(m, readings) == ({}, ())
 
 
-def test_what_comes_back_goes_behind_what_is_queued_already():
+def test_returned_event_is_appended_to_the_queue():
     i = B.with_queue("s1", ("e2",))
     assert returned(Rep("e1", "s1"), PRINTED, i) == ({"s1": ("e2", "e1")}, ())
 
 
 @pytest.mark.parametrize("m", [Pub("e1", ("s2",)), Rep("e1", "s2")])
 @pytest.mark.parametrize("readings", [PRINTED, AMENDED])
-def test_without_queues_what_comes_back_is_lost_even_where_a_next_hop_is_up(m, readings):
+def test_returned_event_is_lost_without_queues(m, readings):
     assert on_return(B, "b2", m, Rules(readings, MATCHING, queues=False)) == (B, ())
     assert on_return(B, "b2", m, Rules(readings, MATCHING)) != (B, ())
 
 
-def test_as_printed_a_pub_comes_back_for_nobody_once_the_table_has_turned():
+def test_printed_reading_loses_returned_pub_after_route_change():
     assert returned(Pub("e1"), PRINTED, B.rerouted("s1", "b3")) == ({}, ())
 
 
-def test_as_amended_each_subscriber_of_a_pub_goes_its_own_way_and_the_client_may_be_here_by_now():
+def test_amended_reading_reroutes_each_subscriber_separately():
     i = replace(
         B,
         neighbours=("b3", "b4"),
@@ -143,7 +139,7 @@ def test_as_amended_each_subscriber_of_a_pub_goes_its_own_way_and_the_client_may
     )
 
 
-def test_as_amended_it_is_sent_again_over_the_link_it_came_back_from_if_that_is_up_again():
+def test_amended_reading_resends_over_a_restored_link():
     assert returned(Rep("e1", "s1"), AMENDED, B.linked("b2")) == (
         {},
         (Send("b2", Rep("e1", "s1")),),

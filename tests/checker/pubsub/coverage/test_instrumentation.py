@@ -18,7 +18,7 @@ def unchanged(module: str, text: str) -> str:
     return text
 
 
-def test_the_copies_are_others_and_the_real_ones_stay() -> None:
+def test_recompile_leaves_the_original_modules_unchanged() -> None:
     before = {name: dict(vars(module)) for name, module in ALGORITHMS.items()}
     copies = recompile(unchanged)
     assert list(copies) == list(ALGORITHMS)
@@ -30,7 +30,7 @@ def test_the_copies_are_others_and_the_real_ones_stay() -> None:
     assert {name: dict(vars(module)) for name, module in ALGORITHMS.items()} == before
 
 
-def test_siblings_are_copies_and_all_else_is_real() -> None:
+def test_copies_import_copies_of_algorithm_modules_only() -> None:
     copies = recompile(unchanged)
     on_mig = copies["alg4_timestamped_clients"]
     assert (
@@ -43,7 +43,7 @@ def test_siblings_are_copies_and_all_else_is_real() -> None:
     assert on_mig.Broker is ALGORITHMS["alg4_timestamped_clients"].Broker
 
 
-def test_a_change_reaches_those_that_import_it() -> None:
+def test_transform_is_visible_to_importing_modules() -> None:
     copies = recompile(
         lambda module, text: (
             text.replace("def on_rep(", "changed = True\ndef on_rep(")
@@ -55,7 +55,7 @@ def test_a_change_reaches_those_that_import_it() -> None:
     assert not hasattr(ALGORITHMS["alg2_replay"], "changed")
 
 
-def test_files_and_lines_stay() -> None:
+def test_copies_keep_file_names_and_line_numbers() -> None:
     copies = recompile(unchanged)
     for name, module in ALGORITHMS.items():
         assert copies[name].__file__ == module.__file__
@@ -68,26 +68,26 @@ def test_files_and_lines_stay() -> None:
                 assert vars(copies[name])[key].__code__.co_filename == function.__code__.co_filename
 
 
-def test_a_module_sees_what_it_is_given() -> None:
+def test_copies_see_extra_builtins() -> None:
     copies = recompile(lambda module, text: text + "\nseen = given\n", {"given": 7})
     assert {module.seen for module in copies.values()} == {7}
 
 
 @pytest.mark.parametrize(
-    ("line", "says"),
+    ("line", "message"),
     [
         ("from .returns import on_return", "returns is imported by a module that comes before it"),
         ("from . import returns", "imports its siblings as"),
         ("import roamcheck.spec.algorithms.returns", "imports its siblings as"),
     ],
 )
-def test_an_import_that_would_reach_a_real_sibling_is_refused(line: str, says: str) -> None:
-    with pytest.raises(ImportError, match=says):
+def test_import_of_an_original_algorithm_module_is_rejected(line: str, message: str) -> None:
+    with pytest.raises(ImportError, match=message):
         recompile(lambda module, text: f"{text}\n{line}\n")
 
 
-def test_tags_are_read_with_their_paper() -> None:
-    assert [str(claim) for claim in transcribed_ranges("alg6_bmig")] == [
+def test_tags_cite_both_papers() -> None:
+    assert [str(span) for span in transcribed_ranges("alg6_bmig")] == [
         "TR19 Alg. 6 l.13–47",
         "WN23 Alg. 4 l.73–115",
     ]
@@ -102,22 +102,24 @@ def test_tags_are_read_with_their_paper() -> None:
     assert 25 not in tag[0]
 
 
-def test_the_functions_of_a_protocol_are_those_that_it_may_call() -> None:
-    def of(protocol: str, *modules: str) -> set[str]:
+def test_reachable_functions_follow_the_call_graph() -> None:
+    def reachable(protocol: str, *modules: str) -> set[str]:
         return {
             name for module, name in reachable_functions(PROTOCOLS[protocol]) if module in modules
         }
 
-    assert of("mft-pubsub", "alg1_mobile_clients", "alg2_replay") == {
+    assert reachable("mft-pubsub", "alg1_mobile_clients", "alg2_replay") == {
         "on_pub",
         "on_rep",
         "send_queued_messages",
     }
-    assert {"is_closer", "send_subscriptions", "announced", "has_live_hop"} <= of(
+    assert {"is_closer", "send_subscriptions", "announced", "has_live_hop"} <= reachable(
         "mft-pubsub", "alg5_migrate", "alg6_bmig", "alg7_consistency"
     )
     assert (
-        of("modular", "alg4_timestamped_clients", "alg5_migrate", "alg6_bmig", "alg7_consistency")
+        reachable(
+            "modular", "alg4_timestamped_clients", "alg5_migrate", "alg6_bmig", "alg7_consistency"
+        )
         == set()
     )
-    assert of("modular-2016", "alg1_mobile_clients", "alg2_replay") == set()
+    assert reachable("modular-2016", "alg1_mobile_clients", "alg2_replay") == set()

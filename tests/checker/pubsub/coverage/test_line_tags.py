@@ -1,6 +1,4 @@
-"""Which printed lines a step runs: by the tags of the source, in the margin of the
-protocol's own document, and without leaving a trace.
-"""
+"""Tracing a step yields the lines that it executes, numbered as in the protocol's paper."""
 
 import sys
 from functools import cache
@@ -37,7 +35,7 @@ from support.ideal_world import ideal_config
 
 @cache
 def run(scenario: str, protocol: str, name: str) -> tuple[Model, tuple[tuple[Step, State], ...]]:
-    """The counterexample of a property: its steps, each with the state in which it is taken."""
+    """Return the model and the (step, source state) pairs of the property's counterexample."""
     model = ideal_config(load_scenario(scenario), protocol=protocol).model()
     verdict = explore(model).verdicts[name]
     assert isinstance(verdict, Violated)
@@ -56,9 +54,10 @@ def lines(scenario: str, protocol: str, name: str) -> list[tuple[Lines, ...]]:
     return [printed_lines(step, state, margin) for step, state in run(scenario, protocol, name)[1]]
 
 
-def test_the_lines_of_each_step() -> None:
-    """BMIG names s1, as new as b4 knows it and closer: lines 18–19, 22, 30, 32–35
-    and 38 do not run; 17, 21, 25 and 29 are comments.
+def test_counterexample_steps_cite_their_executed_lines() -> None:
+    """BMIG lists s1 with an equal sequence number and fewer hops.
+
+    So lines 18–19, 22, 30, 32–35 and 38 do not run. Lines 17, 21, 25 and 29 are comments.
     """
     migrate, bmig = (
         "TR19 Alg. 5 l.1–5, 8–11",
@@ -80,19 +79,19 @@ def test_the_lines_of_each_step() -> None:
     ]
 
 
-def test_the_journal_has_its_own_numbers_where_it_prints_the_algorithm() -> None:
-    said = list(
+def test_journal_protocol_uses_journal_line_numbers() -> None:
+    citations = list(
         map(describe, lines("child-above-parent", "mft-pubsub-2023", "eventual-quiescence"))
     )
-    assert said[0] == "WN23 Alg. 3 l.57–61, 64–65, 68–69"
+    assert citations[0] == "WN23 Alg. 3 l.57–61, 64–65, 68–69"
     assert (
-        said[2]
+        citations[2]
         == "WN23 Alg. 4 l.73–76, 79, 81–84, 90, 97–98, 102–106, 109–110, 112–113; Alg. 2 l.39–40"
     )
-    assert said[4] == "TR19 Alg. 1 l.11–19", "the journal does not print PUB"
+    assert citations[4] == "TR19 Alg. 1 l.11–19", "the journal does not print PUB"
 
 
-def test_the_reports_of_2016_are_named_by_their_own_source() -> None:
+def test_2016_protocol_cites_rp16() -> None:
     sources = {
         part.source
         for step in lines("child-above-parent", "modular-2016", "delivered")
@@ -101,7 +100,7 @@ def test_the_reports_of_2016_are_named_by_their_own_source() -> None:
     assert sources == {"RP16"}
 
 
-def test_an_else_counts_when_what_is_behind_it_runs() -> None:
+def test_else_line_counts_when_its_body_runs() -> None:
     """Line 28 of Algorithm 6 is an `else`, which Python never runs as a line of its own."""
     far = [
         part.numbers
@@ -120,30 +119,29 @@ def test_an_else_counts_when_what_is_behind_it_runs() -> None:
     assert all((28 in numbers) == (30 in numbers) for numbers in (*far, *near))
 
 
-def test_a_line_is_cited_by_the_margin_asked_for_or_else_by_its_own() -> None:
+def test_select_numbering_falls_back_to_the_original_paper() -> None:
     (line,) = [
         line
         for line, printed in executable_tags("alg6_bmig").items()
-        if any(24 in claim for claim in printed)
+        if any(24 in span for span in printed)
     ]
-    assert [str(claim) for claim in select_numbering(executable_tags("alg6_bmig")[line], "")] == [
+    assert [str(span) for span in select_numbering(executable_tags("alg6_bmig")[line], "")] == [
         "TR19 Alg. 6 l.23–24"
     ]
-    assert [
-        str(claim) for claim in select_numbering(executable_tags("alg6_bmig")[line], "WN23")
-    ] == ["WN23 Alg. 4 l.81–82"]
+    assert [str(span) for span in select_numbering(executable_tags("alg6_bmig")[line], "WN23")] == [
+        "WN23 Alg. 4 l.81–82"
+    ]
     (line,) = [
         line
         for line, printed in executable_tags("alg1_mobile_clients").items()
-        if any(17 in claim for claim in printed)
+        if any(17 in span for span in printed)
     ]
     assert [
-        str(claim)
-        for claim in select_numbering(executable_tags("alg1_mobile_clients")[line], "WN23")
+        str(span) for span in select_numbering(executable_tags("alg1_mobile_clients")[line], "WN23")
     ] == ["TR19 Alg. 1 l.17"]
 
 
-def test_lines_in_words() -> None:
+def test_citations_are_formatted_as_ranges() -> None:
     assert format_ranges((13, 14, 15, 16, 18, 36, 37)) == "13–16, 18, 36–37"
     several = (
         Lines("TR19", "Alg. 6", (1,)),
@@ -154,14 +152,14 @@ def test_lines_in_words() -> None:
     assert describe(()) == ""
 
 
-def test_a_step_that_cannot_fire_runs_nothing() -> None:
+def test_disabled_step_executes_no_lines() -> None:
     model, taken = run("child-above-parent", "mft-pubsub", "eventual-quiescence")
     idle = next(step for step in model.steps if step.action == "deliver")
     assert executed(idle, taken[0][1]) == ()
 
 
-def test_a_step_that_raises_is_watched_to_where_it_does() -> None:
-    def act(at: StepContext) -> Any:
+def test_failing_step_is_traced_up_to_the_exception() -> None:
+    def act(context: StepContext) -> Any:
         ALGORITHMS["alg7_consistency"].on_bquery(None, None, None, None)  # fails on its first line
 
     step = Step("fail", (), StepKind.PROTOCOL, act, Footprint())
@@ -169,24 +167,24 @@ def test_a_step_that_raises_is_watched_to_where_it_does() -> None:
 
 
 @pytest.mark.parametrize("fails", [False, True])
-def test_whoever_watched_before_watches_afterwards(fails: bool) -> None:
-    """A debugger, say, or a coverage tool."""
+def test_previous_trace_function_is_restored(fails: bool) -> None:
+    """Debuggers and coverage tools rely on this."""
 
-    def watcher(frame: FrameType, event: str, argument: Any) -> None:
+    def tracer(frame: FrameType, event: str, argument: Any) -> None:
         return None
 
-    def act(at: StepContext) -> Any:
+    def act(context: StepContext) -> Any:
         raise RuntimeError
 
     step, state = run("child-above-parent", "mft-pubsub", "eventual-quiescence")[1][2]
     before = sys.gettrace()
-    sys.settrace(watcher)
+    sys.settrace(tracer)
     try:
-        found = executed(
+        visited = executed(
             Step("fail", (), StepKind.PROTOCOL, act, Footprint()) if fails else step, state
         )
-        left = sys.gettrace()
+        restored = sys.gettrace()
     finally:
         sys.settrace(before)
-    assert left is watcher
-    assert bool(found) != fails
+    assert restored is tracer
+    assert bool(visited) != fails

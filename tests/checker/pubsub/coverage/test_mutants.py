@@ -1,6 +1,4 @@
-"""The mutants: each fits the source, each is killed where the registry
-says so, and no printed guard is without one.
-"""
+"""Every mutant applies to the source and is killed as recorded, and every guard has a mutant."""
 
 from __future__ import annotations
 
@@ -37,7 +35,7 @@ from roamcheck.spec.protocols import ALGORITHMS, OVERLAY
 pytestmark = pytest.mark.integration
 
 TABLE = json.loads((Path(__file__).parents[3] / "agreement" / "ideal.json").read_text())
-# states; the larger graphs are marked slow, and explored by the engine that takes no hours to it
+# Cases with more states are marked slow and use the compiled engine.
 QUICK = 600
 KILLED = [mutant.name for mutant in MUTANTS.values() if mutant.killed_by]
 
@@ -45,7 +43,7 @@ KILLED = [mutant.name for mutant in MUTANTS.values() if mutant.killed_by]
 # ---- the registry --------------------------------------------------------------------------------
 
 
-def test_there_are_enough_and_none_survives() -> None:
+def test_every_mutant_is_killed_or_equivalent() -> None:
     assert len(MUTANTS) >= 200
     assert {name for name, mutant in MUTANTS.items() if mutant.status == "survives"} == set()
     assert len(EQUIVALENT) <= 1
@@ -54,28 +52,28 @@ def test_there_are_enough_and_none_survives() -> None:
     assert not set(KILLS) & set(EQUIVALENT)
 
 
-def test_every_algorithm_module_has_some() -> None:
+def test_every_algorithm_module_has_mutants() -> None:
     assert {mutant.module for mutant in MUTANTS.values()} == set(ALGORITHMS)
 
 
 @pytest.mark.parametrize("name", MUTANTS)
-def test_it_fits_the_source_and_changes_one_line_of_it(name: str) -> None:
+def test_mutant_changes_exactly_one_line(name: str) -> None:
     mutant = MUTANTS[name]
     before, after = source(mutant.module).splitlines(), mutated_source(mutant).splitlines()
     assert len(before) == len(after)
-    assert sum(one != other for one, other in zip(before, after, strict=True)) == 1
+    assert sum(old != new for old, new in zip(before, after, strict=True)) == 1
     assert ast.dump(ast.parse(mutated_source(mutant))) != ast.dump(ast.parse(source(mutant.module)))
     assert mutant.description
     assert set(apply(name)) == set(ALGORITHMS)
 
 
-def test_no_two_are_the_same_fault() -> None:
+def test_mutants_are_distinct() -> None:
     assert len({(mutant.module, mutated_source(mutant)) for mutant in MUTANTS.values()}) == len(
         MUTANTS
     )
 
 
-def test_the_rows_say_it_all() -> None:
+def test_rows_list_every_mutant_with_its_kill() -> None:
     rows = as_rows()
     assert [row["name"] for row in rows] == list(MUTANTS)
     assert {row["status"] for row in rows} <= {"killed", "equivalent"}
@@ -91,10 +89,10 @@ def test_the_rows_say_it_all() -> None:
         }
 
 
-def test_what_does_not_fit_is_refused_in_one_line() -> None:
+def test_unknown_or_mismatched_mutant_is_rejected() -> None:
     with pytest.raises(MutantError, match="no mutant is called 'nobody'"):
         apply("nobody")
-    some = next(iter(MUTANTS.values()))
+    mutant = next(iter(MUTANTS.values()))
     for changed in (
         {"original": "nowhere"},
         {"original": "i"},
@@ -102,7 +100,7 @@ def test_what_does_not_fit_is_refused_in_one_line() -> None:
         {"line": "no_function"},
     ):
         with pytest.raises(MutantError, match=r"occurs \d+ times.*must occur once"):
-            mutated_source(dataclasses.replace(some, **changed))
+            mutated_source(dataclasses.replace(mutant, **changed))
 
 
 # ---- every printed guard -------------------------------------------------------------------------
@@ -112,7 +110,7 @@ def printed_conditions() -> list[tuple[str, LineRange]]:
     """Each tagged line with an `if`, `elif` or `while`, a where-clause in a
     comprehension, or a broadcast ("foreach b ∈ N_i where b ≠ z").
     """
-    found = []
+    conditions = []
     for module in ALGORITHMS:
         lines = set()
         for node in ast.walk(ast.parse(source(module))):
@@ -123,13 +121,13 @@ def printed_conditions() -> list[tuple[str, LineRange]]:
                     lines.update(test.lineno for test in ifs)
                 case ast.Call(func=ast.Name(id="broadcast")):
                     lines.add(node.lineno)
-        found += [
+        conditions += [
             (module, printed[0]) for line, printed in sorted(tags(module).items()) if line in lines
         ]
-    return found
+    return conditions
 
 
-def test_the_guards_are_found() -> None:
+def test_condition_scan_finds_all_guards() -> None:
     assert len(printed_conditions()) >= 60
     assert {(guard.module, guard.printed[0]) for guard in guards()} <= set(printed_conditions())
 
@@ -143,11 +141,11 @@ def test_every_printed_guard_has_a_mutant_that_is_killed(module: str, printed: L
     ]
 
 
-# ---- killed, or the same -------------------------------------------------------------------------
+# ---- killed and equivalent mutants ---------------------------------------------------------------
 
 
 @pytest.mark.parametrize("name", KILLED)
-def test_the_property_catches_it(name: str) -> None:
+def test_recorded_kill_reproduces(name: str) -> None:
     kill = MUTANTS[name].killed_by
     assert kill is not None
     assert kill.protocol in protocols_of(MUTANTS[name])
@@ -165,16 +163,14 @@ MORE_KILLS = {  # for properties that are not the first to be violated
 @pytest.mark.parametrize("name", [p for p, info in PROPERTIES.items() if info.only != OVERLAY])
 def test_every_property_kills_a_mutant(name: str) -> None:
     if name in MORE_KILLS:
-        mutant, *where = MORE_KILLS[name]
-        assert is_killed(MUTANTS[mutant], Kill(*where, name))
+        mutant, *config = MORE_KILLS[name]
+        assert is_killed(MUTANTS[mutant], Kill(*config, name))
     else:
         assert name in {kill.property for mutant in MUTANTS.values() if (kill := mutant.killed_by)}
 
 
-def test_nothing_kills_what_changes_nothing() -> None:
-    """The test above would otherwise pass for a kill that is violated
-    anyway, and for one that never is.
-    """
+def test_harmless_mutant_is_not_killed() -> None:
+    """Guards against `is_killed` accepting a violation that the mutant did not cause."""
     harmless = Mutant(
         "harmless",
         "TR19 Alg. 1",
@@ -194,16 +190,16 @@ def test_nothing_kills_what_changes_nothing() -> None:
             )
 
 
-def test_the_hunt_finds_a_kill_that_is_one() -> None:
+def test_find_kill_returns_a_valid_kill() -> None:
     mutant = MUTANTS["rp16-2-l28-not-rerouted"]
-    found = find_kill(mutant)
-    assert found is not None
-    assert is_killed(mutant, found)
+    kill = find_kill(mutant)
+    assert kill is not None
+    assert is_killed(mutant, kill)
 
 
-def test_the_hunt_passes_over_what_applies_to_no_scenario_and_what_holds() -> None:
+def test_inapplicable_scenario_kills_no_mutant() -> None:
     mutant = MUTANTS["rp16-1-l12-no-match"]
-    # it knows no moves of clients
+    # simple-routing does not support client mobility.
     assert not is_killed(mutant, Kill("client-migration", "simple-routing", "printed", "delivered"))
 
 
@@ -221,7 +217,7 @@ def graphs():
 
 
 @pytest.mark.parametrize(("name", "key"), list(graphs()))
-def test_an_equivalent_one_has_the_same_graph(name: str, key: str) -> None:
+def test_equivalent_mutant_preserves_state_counts(name: str, key: str) -> None:
     row = TABLE[key]
     explore = reference.explore if row["states"] <= QUICK else compiled.explore
     counts = explore(bundled_config(*key.split(), "ideal").model(apply(name))).counts
@@ -232,6 +228,6 @@ def test_an_equivalent_one_has_the_same_graph(name: str, key: str) -> None:
     )
 
 
-def test_the_graphs_of_all_scenarios_are_compared() -> None:
+def test_agreement_table_covers_the_bundled_scenarios() -> None:
     too_large = {"peers-f"}
     assert {key.split()[0] for key in TABLE} | too_large == set(bundled_scenarios())

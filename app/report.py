@@ -175,19 +175,20 @@ def print_enumeration_summary(
     extent = "all" if complete else "the first"
     prose(
         f"{extent} {totals.scenarios:,} scenarios, {totals.violating:,} violate a required"
-        f" property ({totals.violating / totals.scenarios:.1%}), {totals.states:,} states, {seconds:.1f} s"
+        f" property ({totals.violating / totals.scenarios:.1%}), {totals.states:,} states,"
+        f" {seconds:.1f} s"
     )
     if totals.unfired:
         prose(f"{totals.unfired:,} of them have a move that never fires")
-    promised = {name: PROPERTIES[name].required for name in totals.violated}
-    rows = sorted(totals.violated.items(), key=lambda item: (not promised[item[0]], -item[1]))
+    required = {name: PROPERTIES[name].required for name in totals.violated}
+    rows = sorted(totals.violated.items(), key=lambda item: (not required[item[0]], -item[1]))
     if not rows:
         return
     table(
         ("property", "scenarios", "shortest"),
         [
             (
-                name if promised[name] else f"{name} (not promised)",
+                name if required[name] else f"{name} (not promised)",
                 f"{count:,}",
                 str(totals.shortest[name]),
             )
@@ -223,9 +224,8 @@ def width() -> int:
 def paragraphs(lines: Iterable[str]) -> None:
     """Print lines of prose; on a terminal, wrap them between words with a hanging indent."""
     for line in map(escape_controls, lines):
-        content = (
-            line.lstrip(" 0123456789") if line.startswith(" ") else line
-        )  # after a step number
+        # The indent of a trace line includes its step number.
+        content = line.lstrip(" 0123456789") if line.startswith(" ") else line
         indent = " " * (len(line) - len(content) + 2)
         say("\n".join(wrap_words(line, width(), indent)) if sys.stdout.isatty() else line)
 

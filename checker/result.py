@@ -17,7 +17,7 @@ from .html import html_details, html_table
 from .stats import Stats
 from .system import System
 from .text import format_table
-from .traces.display import display_text
+from .traces.display import display_violation
 from .traces.trace import Trace
 from .verdict import (
     Holds,
@@ -49,14 +49,18 @@ def property_name(name: PropertyName) -> str:
     return name if isinstance(name, str) else function_label(name)
 
 
+def display_status(status: str) -> str:
+    """Return the spelling in text output of a verdict's JSON name."""
+    return DISPLAYED.get(status, status)
+
+
 def describe_failure(trace: Trace) -> str:
     """Return a counterexample's violation in words that cannot be read as a success."""
     violation = trace.violation
     if violation is None:
         return ""
     is_condition = not violation.describes_failure and trace.property != NO_EXCEPTION
-    values = "".join(f"; {name} = {value}" for name, value in violation.values)
-    return "not true: " * is_condition + display_text(violation.conjunct) + values
+    return "not true: " * is_condition + str(display_violation(violation))
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,7 +119,7 @@ class PropertyResult:
         if self.failed and self.trace is not None:
             reason = describe_failure(self.trace)
         return (
-            DISPLAYED.get(self.status, self.status) + " (bounded)" * self.bounded,
+            display_status(self.status) + " (bounded)" * self.bounded,
             length,
             reason or "",
         )

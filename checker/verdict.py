@@ -180,7 +180,7 @@ def decide_verdicts(
         if failed is not None:
             return Unknown(str(failed))
         if prop.kind in LIVENESS_KINDS:
-            return Unknown("the search did not come to its end")
+            return Unknown("the search did not finish")
         return HoldsWithin(
             f"the first {counts.states:,} states{' with reductions' if reduced else ''}, depth"
             f" {counts.depth}"

@@ -197,7 +197,7 @@ class Predicate:
     ignores_appends: tuple[Slot, ...] = ()  # appending to these slots never changes the result
 
 
-@deprecated.former_keywords("mendable", scope="kind", required="required")
+@deprecated.former_keywords("mendable", scope="kind", decisive="required")
 @dataclass(frozen=True, slots=True)
 class Property:
     """A temporal property: state predicates, and a `kind` that says where they must hold.

@@ -291,7 +291,7 @@ def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None
     """Say why a search ended early, unless a violation ended it."""
     has_cause = result.failure or (options.first and result.exit_code is ExitCode.VIOLATED)
     if result.stats.stopped is not None and not has_cause:
-        why = result.stats.stopped.removeprefix("the search did not come to its end").lstrip(": ")
+        why = result.stats.stopped.removeprefix("the search did not finish").lstrip(": ")
         hint = "; --resume continues from the last level" if checkpoint_file(options) else ""
         report.warn(f"warning: {target}: the search ended early{why and f': {why}'}{hint}")
 

@@ -87,7 +87,7 @@ def sweep_grid(
                 rows.append(row)
                 count(len(rows))
     except KeyboardInterrupt:
-        report.warn("interrupted; what is finished is kept, and --resume goes on from there")
+        report.warn("interrupted; finished jobs are kept; pass --resume to continue")
         codes.append(ExitCode.INTERRUPTED)
     rows.sort(key=lambda row: points.index(point_of(row)))
     for row in rows:
@@ -123,7 +123,10 @@ def print_grid(axes: Sequence[str], rows: Sequence[tuple[Mapping[str, str], Row]
     table = []
     for point, row in rows:
         results = [row.get("properties", {}).get(name) for name in names]
-        cells = [f"{r['verdict']} {r['length'] or ''}".rstrip() if r else "" for r in results]
+        cells = [
+            f"{display_status(r['verdict'])} {r['length'] or ''}".rstrip() if r else ""
+            for r in results
+        ]
         states = "error" if "error" in row else f"{row['states']:,}"
         table.append((*(point[axis] for axis in axes), states, *cells))
     report.table((*(axis.lstrip("-") for axis in axes), "states", *names), table)

@@ -321,7 +321,7 @@ def print_summary(
 def format_verdict(verdict: Verdict) -> str:
     if isinstance(verdict, Violated):
         return f"violated, in {verdict.counterexample.length} steps"
-    return "holds" if isinstance(verdict, Holds) else "not known"
+    return "holds" if isinstance(verdict, Holds) else "unknown"
 
 
 def to_json(name: str, runs: Runs, verdicts: Mapping[str, Verdict]) -> dict[str, Any]:

@@ -424,7 +424,7 @@ def test_a_bound_on_states_claims_no_more_than_was_seen() -> None:
     assert rest(exploration, "not seven", "at rest", ENDLESS.name) == [
         within,
         within,
-        Unknown("the search did not come to its end"),
+        Unknown("the search did not finish"),
     ]
     assert violation(model, "not two", exploration).length == 1
 
@@ -452,7 +452,7 @@ def test_a_bound_that_is_not_reached_changes_nothing() -> None:
 def test_no_cycle_is_sought_on_a_truncated_graph() -> None:
     model = digraph([(0, 0), (0, 1), (1, 2)], ENDLESS)
     assert rest(explore(model, max_states=2), ENDLESS.name) == [
-        Unknown("the search did not come to its end")
+        Unknown("the search did not finish")
     ]
     assert violation(model, ENDLESS.name).steps == (0,)
 

@@ -11,6 +11,7 @@ from dataclasses import replace
 from time import monotonic
 from typing import TYPE_CHECKING
 
+from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.verdict import RECURRENCE_KINDS, Exploration, Progress
 from roamcheck.model.interface import Model
 
@@ -47,6 +48,7 @@ def explore(
     compiled loops do all of it.  Raises EngineSetupError.
     """
     began, grows, known = monotonic(), "", 0
+    found: Exploration | None = None
     search: memoized.MemoizedSearch | None
     may_diverge = not model.declares_quiescence
     # the compiled loops do not know what comes again and again
@@ -61,26 +63,37 @@ def explore(
             )
         found = search.explore(observe)
         grows = fastest_growing(search) if may_diverge and not found.complete else ""
-        if not search.full or len(search.states) == max_states or search.liveness.counterexamples:
+        if (
+            found.interrupted
+            or not search.full
+            or len(search.states) == max_states
+            or search.liveness.counterexamples
+        ):
             return with_diagnosis(found, grows) if may_diverge else found
         known = len(search.states)
         search = None  # frees its states
-    from .compiled import engine as compiled  # takes half a second to load
+    try:
+        with defer_interrupts():  # an interrupted import would leave numba half loaded
+            from .compiled import engine as compiled  # slow to import
 
-    found = compiled.explore(
-        model,
-        max_states=max_states,
-        max_depth=max_depth,
-        first=first,
-        observe=observe,
-        workers=workers,
-        wide=wide,
-        reduce=reduce,
-        max_memory=max_memory,
-        checkpoint=checkpoint,
-        debug=debug,
-        reduction_threshold=COMPILE_THRESHOLD if known < COMPILE_THRESHOLD else 0,
-    )
+        found = compiled.explore(
+            model,
+            max_states=max_states,
+            max_depth=max_depth,
+            first=first,
+            observe=observe,
+            workers=workers,
+            wide=wide,
+            reduce=reduce,
+            max_memory=max_memory,
+            checkpoint=checkpoint,
+            debug=debug,
+            reduction_threshold=COMPILE_THRESHOLD if known < COMPILE_THRESHOLD else 0,
+        )
+    except KeyboardInterrupt:  # outside the compiled search loop, which handles its own
+        if found is None:
+            raise
+        found = replace(found, interrupted=True)
     found = with_diagnosis(found, grows) if may_diverge else found
     return replace(found, seconds=monotonic() - began)
 

@@ -12,6 +12,7 @@ import pytest
 
 from roamcheck.app.cli import main
 from roamcheck.app.commands import lists
+from roamcheck.checker.engines import auto
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import ABLATIONS
@@ -529,3 +530,15 @@ def test_unwritable_default_trace_folder_is_only_a_warning(tmp_path):
     assert result.returncode == 1
     assert "no traces are written" in result.stderr
     assert "no-duplicate" in result.stdout
+
+
+def test_interrupt_while_the_compiled_engine_starts_keeps_the_partial_result(monkeypatch):
+    def interrupt(*args, **keywords):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 10)
+    monkeypatch.setattr("roamcheck.checker.engines.compiled.engine.explore", interrupt)
+    result = roamcheck("check", "peers-f", "--json", "-")
+    record = json.loads(result.stdout)
+    assert (result.returncode, record["complete"]) == (130, False)
+    assert record["properties"]["well-formed"]["verdict"] == "holds-within"

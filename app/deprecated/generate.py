@@ -48,7 +48,7 @@ def draw_scenarios(options: SearchOptions) -> list[Scenario]:
     bounds = Bounds(count, options["brokers"], options["subscribers"], options["budget"])
     make = partial(draw_scenario, bounds=bounds, protocol=protocol)
     if options["strategy"] == "hypothesis":
-        scenarios: list[Scenario] = search.import_hypothesis_guide().drawn(
+        scenarios: list[Scenario] = search.import_hypothesis_guide().generate_examples(
             make, count, options["seed"]
         )
     else:

@@ -50,7 +50,7 @@ BOUNDS += " unordered where"
 SAMPLING, SPARK = "seeds seed strategy examples steps", "master conf partitions"
 COMMAND, CHECKER = "roamcheck.app.commands", "roamcheck.checker"
 SESSION = f"{CHECKER}.spark.session.spark_session"
-ENUMERATOR = {f"{CHECKER}.scenarios.choosing.estimate": f"{BOUNDS} yes"}
+ENUMERATOR = {f"{CHECKER}.pubsub.enumeration.generator.estimate": f"{BOUNDS} yes"}
 ENUMERATE = "--enumerate --brokers 2 --moves 0"
 SHORT = "--set lasts=10 --set publishes=8"
 TUNING = "workers no-reduction without fingerprint-bits max-memory debug"
@@ -117,8 +117,8 @@ FORMS = [
         reaches={
             **ENUMERATOR,
             "roamcheck.app.options.make_config": CONFIG,
-            f"{CHECKER}.scenarios.batch.Task": "no-reduction without fingerprint-bits",
-            f"{CHECKER}.scenarios.batch.findings": "workers",
+            f"{CHECKER}.pubsub.enumeration.batch.BatchOptions": "no-reduction without fingerprint-bits",
+            f"{CHECKER}.pubsub.enumeration.batch.check_scenarios": "workers",
         },
         needs={"--radio silent --losses 1": "traces", **CONSISTENT},
         slow=True,
@@ -137,7 +137,9 @@ FORMS = [
         required="guide reach",
         refused="strategy steps compare mutant no-targets database generate set periods",
         warned="property brokers subscribers budget",
-        reaches={f"{CHECKER}.reach.reaching.reach": f"{SCENARIO_ONLY} world losses examples seed"},
+        reaches={
+            f"{CHECKER}.pubsub.reach.search.reach": f"{SCENARIO_ONLY} world losses examples seed"
+        },
         needs=LOSSY,
         values="--seconds 0.000001",
         slow=True,
@@ -245,7 +247,9 @@ FORMS = [
     Form(
         "prove simple-routing --property well-formed",
         values="--property one-next-hop --filters MODEL --mutant rp16-1-l2-not-stored",
-        reaches={f"{CHECKER}.proofs.proving.Prover.prove": "reading readings property mutant"},
+        reaches={
+            f"{CHECKER}.pubsub.proofs.prover.Prover.prove": "reading readings property mutant"
+        },
         slow=True,
     ),
     Form(

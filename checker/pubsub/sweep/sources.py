@@ -28,7 +28,7 @@ def load_sources(targets: Sequence[str]) -> Iterator[Source]:
             files = sorted(str(path) for path in Path(target).rglob("*.toml"))
             if not files:
                 raise FileError(
-                    f"{target}: no .toml file is in this folder or below it; name a folder of"
+                    f"{target}: no .toml files in this folder or below it; name a folder of"
                     " scenarios"
                 )
             yield from map(load_source, files)
@@ -54,7 +54,7 @@ def generate_sources(bounds: Bounds, seed: int, protocols: Sequence[str]) -> Ite
     Raises EngineSetupError.
     """
     most_restrictive = min(protocols, key=lambda name: len(KNOWN_PROTOCOLS[name].moves))
-    scenarios: list[Scenario] = import_hypothesis_guide().drawn(
+    scenarios: list[Scenario] = import_hypothesis_guide().generate_examples(
         lambda choose: draw_scenario(choose, bounds, most_restrictive), bounds.scenarios, seed
     )
     for number, scenario in enumerate(scenarios, 1):

@@ -13,7 +13,7 @@ from roamcheck.checker.pubsub.costs import DEFAULT_MAX_STATES, Cost, worst_case_
 cost_option = click.option(
     "--cost",
     is_flag=True,
-    help="Also tell the most messages of a run, and the links and matchings of the longest chains.",
+    help="Also report the worst-case message count and the longest causal chains.",
 )
 
 
@@ -32,19 +32,15 @@ def cost_to_json(result: Cost) -> dict[str, Any]:
 def print_cost(data: dict[str, Any]) -> None:
     """Print the `cost` entry of a JSON result as a table."""
     if "unknown" in data:
-        report.say(f"cost unknown: {data['unknown']} (--max-states says how many are looked at)")
+        report.say(f"cost unknown: {data['unknown']} (--max-states sets the state limit)")
         return
     messages = data["messages"]
-    bound = (
-        "no most, since a run may go round for ever"
-        if messages is None
-        else f"at most {messages:,}"
-    )
-    report.say(f"messages in a run: {bound}; the longest chain, by what begins it:")
+    bound = "unbounded (a cycle keeps sending)" if messages is None else f"at most {messages:,}"
+    report.say(f"messages in a run: {bound}; longest causal chains:")
     report.table(
-        ("begins with", "client links", "broker links", "matched or handled"),
+        ("first message", "client links", "broker links", "matched or handled"),
         [
-            (name, *(map(str, chain.values()) if chain else ["without end"] * 3))
+            (name, *(map(str, chain.values()) if chain else ["unbounded"] * 3))
             for name, chain in data["chains"].items()
         ],
     )

@@ -55,13 +55,13 @@ MAX_CANDIDATES = 50_000  # more require --yes
 CLIENT_SIZES = ("subscribers", "publishers", "filters", "events")
 SIZES = ("brokers", "components", *CLIENT_SIZES, "moves")
 HELP = {
-    "brokers": "How many brokers: a number, or a range such as 2-4.",
-    "components": "How many trees the overlay has at the start.",
-    "subscribers": "How many subscribers, each at a broker and wanting one filter.",
-    "publishers": "How many publishers.",
-    "filters": "How many filters, which have nothing in common.",
-    "events": "How many events, each published once.",
-    "moves": "How many moves besides the publications; a client's leaving and arriving is one.",
+    "brokers": "Number of brokers, or a range such as 2-4.",
+    "components": "Number of trees in the initial overlay.",
+    "subscribers": "Number of subscribers, each with one filter.",
+    "publishers": "Number of publishers.",
+    "filters": "Number of filters, which are disjoint.",
+    "events": "Number of events, each published once.",
+    "moves": "Number of moves besides publications; a client hand-over counts as one.",
 }
 
 
@@ -77,7 +77,9 @@ class Range(click.ParamType[range]):
             return value
         match = re.fullmatch(r"(\d{1,2})(?:-(\d{1,2}))?", str(value))
         if match is None or int(match[2] or match[1]) < int(match[1]):
-            self.fail(f"{value!r} is no number and no range: write 4 or 2-4", param, ctx)
+            self.fail(
+                f"expected a number below 100 or a range such as 2-4, got {value!r}", param, ctx
+            )
         return range(int(match[1]), int(match[2] or match[1]) + 1)
 
 
@@ -89,7 +91,7 @@ def enumeration_options(command: Callable[..., Any]) -> Callable[..., Any]:
             "--enumerate",
             "enumerating",
             is_flag=True,
-            help="All scenarios within bounds, one of each isomorphism class, by Z3.",
+            help="Generate all scenarios within the bounds, up to renaming (needs Z3).",
         ),
         *(
             click.option(
@@ -107,39 +109,44 @@ def enumeration_options(command: Callable[..., Any]) -> Callable[..., Any]:
             type=click.Choice(["abstract", "heartbeat"]),
             default="abstract",
             show_default=True,
-            help="Brokers migrate and merge as moves, or find their tree by messages.",
+            help=(
+                "abstract: migrations and merges are moves. heartbeat: brokers build the tree"
+                " from heartbeats."
+            ),
         ),
         click.option(
             "--kinds",
             metavar="KIND,…",
-            help=f"What moves, of {', '.join(KINDS)} (default: all but"
-            " publisher-move; links alone with --overlay heartbeat).",
+            help=(
+                f"Kinds of moves: {', '.join(KINDS)}. Default: all but publisher-move and link-up,"
+                " or link-down and link-up with --overlay heartbeat."
+            ),
         ),
         click.option(
             "--leaders",
             type=click.Choice(["each", "one"]),
             default="each",
             show_default=True,
-            help="Try each broker as the leader, or one where the leader plays no part.",
+            help="Try each broker as the leader, or only one if the leader is irrelevant.",
         ),
         click.option(
             "--unordered",
             is_flag=True,
-            help="No move waits for another; otherwise every partial order is a scenario.",
+            help="Make all moves concurrent, instead of enumerating every partial order.",
         ),
         click.option(
             "--where",
             multiple=True,
-            metavar="WORDS",
+            metavar="CONSTRAINT",
             help='A constraint (repeatable), such as "two migrations concurrent".',
         ),
         click.option(
             "--at-most",
             type=click.IntRange(min=1),
             metavar="N",
-            help="The first N scenarios alone.",
+            help="Stop after N scenarios.",
         ),
-        click.option("--yes", is_flag=True, help="Go on however many there are."),
+        click.option("--yes", is_flag=True, help=f"Allow more than {MAX_CANDIDATES:,} candidates."),
     ]
     for option in reversed(options):
         command = option(command)
@@ -162,7 +169,7 @@ def to_bounds(options: EnumerationOptions) -> Bounds:
     for kind_name in kinds:
         if kind_name not in KINDS:
             raise BoundsError(
-                f"--kinds: no move is called {kind_name!r}; choose from {', '.join(KINDS)}"
+                f"--kinds: unknown kind of move {kind_name!r}; choose from {', '.join(KINDS)}"
             )
     values: dict[str, Any] = {**options}
     if values.get("protocol") == OVERLAY:  # this protocol has no clients
@@ -170,7 +177,7 @@ def to_bounds(options: EnumerationOptions) -> Bounds:
     sizes = tuple(Size(*numbers) for numbers in product(*(values[name] for name in SIZES)))
     for name in ("brokers", "components"):
         if 0 in values[name]:
-            raise BoundsError(f"--{name} 0: there is one at least")
+            raise BoundsError(f"--{name} 0: must be at least 1")
     largest = {name: values[name][-1] for name in SIZES}
     renamings = prod(
         map(factorial, (largest["brokers"] - 1, *(largest[name] for name in CLIENT_SIZES)))
@@ -178,8 +185,8 @@ def to_bounds(options: EnumerationOptions) -> Bounds:
     if max(renamings, factorial(largest["moves"])) > MAX_CANDIDATES:
         name = max(largest, key=lambda name: largest[name])
         raise BoundsError(
-            f"--{name} {largest[name]}: too many, since each scenario is compared with all that"
-            " differ from it by names alone"
+            f"--{name} {largest[name]}: too many for symmetry reduction, which tries at most"
+            f" {MAX_CANDIDATES:,} renamings per scenario; use a smaller value"
         )
     return Bounds(
         sizes,
@@ -204,8 +211,8 @@ def generate_scenarios(options: EnumerationOptions) -> Iterator[Scenario]:
         bounds, constraints, limit=inf if is_confirmed else MAX_CANDIDATES
     )
     if estimate > MAX_CANDIDATES and not is_confirmed:
-        hint = "narrow the bounds, add a --where, take --at-most N, or say --yes"
-        raise BoundsError(f"about {estimate:,.0f} candidates or more are to be looked at: {hint}")
+        hint = "narrow the bounds, or add --where, --at-most N or --yes"
+        raise BoundsError(f"the bounds allow about {estimate:,.0f} candidates or more; {hint}")
     candidates = islice(generator.enumerate_scenarios(bounds, constraints), options["at_most"])
     with report.counting("candidates", estimate) as tick:
         for number, candidate in enumerate(candidates, 1):
@@ -227,7 +234,7 @@ def scenario_title(candidate: Candidate) -> str:
         for b, parent in enumerate(candidate.parents)
     )
     if candidate.radio is not None:
-        overlay += "; who hears whom: " + " ".join(f"b{u + 1}–b{v + 1}" for u, v in candidate.radio)
+        overlay += "; radio links: " + " ".join(f"b{u + 1}–b{v + 1}" for u, v in candidate.radio)
     clients = [f"s{s + 1}@b{b + 1}" for s, (b, _) in enumerate(candidate.subscribers)] + [
         f"p{p + 1}@b{b + 1}" for p, b in enumerate(candidate.publishers)
     ]
@@ -275,7 +282,7 @@ def run_enumeration(task: Callable[[], int], options: EnumerationOptions) -> Exi
         report.warn(f"error: {error}")
         return ExitCode.UNDECIDED
     except (MemoryError, BrokenProcessPool):
-        report.warn("error: no memory is left, or a process was killed; this is what was found")
+        report.warn("error: out of memory, or a worker was killed; the results are partial")
         return ExitCode.UNDECIDED
     except KeyboardInterrupt:
         return ExitCode.INTERRUPTED
@@ -289,11 +296,11 @@ def explain_empty_result(options: EnumerationOptions) -> str:
     bounds = to_bounds(options)
     for text in options["where"]:
         if not generator.estimate(bounds, (parse_constraint(text),), probes=1):
-            return f"no scenario within these bounds has {text!r}"
+            return f"no scenario within these bounds satisfies --where {text!r}; widen them"
     return (
-        "no scenario within these bounds meets the constraints together"
+        "no scenario within these bounds satisfies all --where constraints together"
         if options["where"]
-        else "no scenario is within these bounds"
+        else "no scenario within these bounds can fire all its moves; change the sizes or --kinds"
     )
 
 
@@ -367,7 +374,7 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
         options["at_most"] is None or summary.scenarios < options["at_most"]
     )
     if code is ExitCode.INTERRUPTED:
-        report.warn("interrupted; this is what was found so far")
+        report.warn("interrupted; the results are partial")
     try:
         if summary.scenarios:
             lines.add(batch.summary_record(summary, complete, seconds))

@@ -62,7 +62,7 @@ class ProveOptions(TypedDict):
 @click.option(
     "--mutant",
     metavar="NAME",
-    help="Plant a fault in the algorithms (see `roamcheck list mutants`).",
+    help="Inject a bug into the algorithms (see `roamcheck list mutants`).",
 )
 @click.option(
     "--timeout",
@@ -70,13 +70,13 @@ class ProveOptions(TypedDict):
     default=300.0,
     show_default=True,
     metavar="S",
-    help="Seconds in all.",
+    help="Time limit for all proofs together, in seconds.",
 )
 @click.option(
     "--filters",
     "scenario",
     metavar="SCENARIO",
-    help="Decide instead which filters of SCENARIO cover, overlap or equal which.",
+    help="Instead, decide which filters of SCENARIO cover, overlap or equal each other.",
 )
 @common_options
 def prove(
@@ -121,7 +121,7 @@ def prove_all(protocols: tuple[str, ...], lines: Any, options: ProveOptions) -> 
     for name in options["properties"]:
         if name not in prover.PROVABLE:
             raise UsageError(
-                f"no property that can be proved is called {name!r}; choose from"
+                f"--property: no proof is available for {name!r}; choose from"
                 f" {', '.join(prover.PROVABLE)}"
             )
     values = parse_assignments(options["reading"], "--reading")
@@ -145,7 +145,7 @@ def prove_all(protocols: tuple[str, ...], lines: Any, options: ProveOptions) -> 
     if not lines.quiet:
         print_proofs(proofs, time.monotonic() - started)
     if interrupted:
-        report.warn("interrupted; this is what was proved so far")
+        report.warn("interrupted; the remaining properties were not checked")
         return ExitCode.INTERRUPTED
     return exit_code(proofs)
 
@@ -193,7 +193,7 @@ def print_proofs(proofs: Sequence[Any], seconds: float) -> None:
             "readings",
             "property",
             "verdict",
-            "why, or the run that breaches it",
+            "details",
             "paths",
             "s",
         ),
@@ -203,12 +203,15 @@ def print_proofs(proofs: Sequence[Any], seconds: float) -> None:
     link_scopes = {ARROW: arrow_links.SCOPE, NO_HOP_CYCLE: next_hops.SCOPE}
     local = ", ".join(name for name in attempted if name not in link_scopes)
     if not attempted:
-        report.say("nothing to prove: no such property is asked there")
+        report.say("nothing to prove: none of the selected properties applies")
         return
-    report.say(f"{seconds:.1f} s in all\n\nproved: for runs of any length, from every state")
+    report.say(
+        f"{seconds:.1f} s in total\n\n`proved` means: for runs of any length, within the scope"
+        " below"
+    )
     for name, scope in {local: (*SCOPE, LINK_ASSUMPTION), **link_scopes}.items():
         if name and (name == local or name in attempted):
-            report.say(f"of this universe, {name}:")
+            report.say(f"scope of {name}:")
             for line in scope:
                 report.say(f"  {line}")
     for name in attempted:
@@ -216,12 +219,12 @@ def print_proofs(proofs: Sequence[Any], seconds: float) -> None:
         for line in ALL_STRENGTHENINGS[name]:
             report.say(f"  {line}")
         if name in EXCLUSIONS:
-            report.say(f"  and says nothing of {EXCLUSIONS[name]}")
+            report.say(f"  not covered: {EXCLUSIONS[name]}")
     for p in proofs:
         for example in p.counterexamples:
             report.say(
-                f"\n{p.protocol}, {p.property}: a reaction that does not preserve"
-                f" {'it' if example.violates_property else 'what strengthens it'}"
+                f"\n{p.protocol}, {p.property}: counterexample to induction for"
+                f" {'the property' if example.violates_property else 'its strengthening'}"
             )
             for line in format_counterexample(example):
                 report.say(line)
@@ -238,12 +241,9 @@ def verdict_details(proof: Any) -> str:
     elif proof.reached is not None:
         parts.append(str(proof.reached))
     if proof.unproved_assumptions:
-        parts.append(f"while {', '.join(proof.unproved_assumptions)} holds, which is not proved")
+        parts.append(f"assumes {', '.join(proof.unproved_assumptions)}, which is not proved")
     if proof.reused_from:
-        parts.append(
-            f"the paths of {proof.reused_from}: the same functions, and no reading that differs is"
-            " asked for"
-        )
+        parts.append(f"reused from {proof.reused_from} (same handlers and relevant readings)")
     return "; ".join(parts)
 
 
@@ -264,7 +264,7 @@ def compare_filters(name: str, lines: Any) -> ExitCode:
         for f, definition in scenario.filters:
             report.say(f"{f}: {describe(definition)}")
         report.table(
-            ("filter", "relation", "filter", "an event that shows it"),
+            ("filter", "relation", "filter", "witness event"),
             [relation.as_row() for relation in results],
         )
     return ExitCode.HOLDS

@@ -49,7 +49,7 @@ def reach_all(
     except (FileError, EngineSetupError) as error:
         codes.append(refuse(error))
     except KeyboardInterrupt:
-        report.warn("interrupted; what was asked of the scenarios before stands")
+        report.warn("interrupted; the remaining scenarios were not searched")
         codes.append(ExitCode.INTERRUPTED)
     sys.exit(worst(codes))
 
@@ -87,7 +87,7 @@ def reach_one(
     lines.add(search.as_record(result, path))
     if not lines.quiet:
         where = "" if path is None else f"  {path}"
-        tried = f"orders tried: {result.solutions:,}, runs among them: {result.replayed:,}"
+        tried = f"orderings tried: {result.solutions:,}, executable: {result.replayed:,}"
         report.say(
             f"{config.scenario.name}: {text}: {result.verdict} ({result.method}; {tried}){where}"
         )

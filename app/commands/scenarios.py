@@ -54,11 +54,11 @@ def scenarios_group(
     if options["enumerating"]:
         if context.invoked_subcommand is not None:
             raise click.UsageError(
-                f"--enumerate and {context.invoked_subcommand}: give one of the two"
+                f"--enumerate cannot be combined with `{context.invoked_subcommand}`"
             )
         list_all(options, out, json_to)
     elif context.invoked_subcommand is None:
-        raise click.UsageError("give list, show or validate, or --enumerate and bounds")
+        raise click.UsageError("expected a subcommand (list, show or validate) or --enumerate")
     warn_unused(context.params, f"before `{context.invoked_subcommand}`")
 
 

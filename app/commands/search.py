@@ -54,23 +54,24 @@ SAMPLING_ONLY = (
     type=click.Choice(STRATEGIES),
     default=STRATEGIES[0],
     show_default=True,
-    help="Who chooses the steps.",
+    help="How to choose the steps of each run.",
 )
 @click.option(
     "--guide",
     type=click.Choice(["z3"]),
-    help="Z3 orders events so that a condition arises; goes with --reach.",
+    help="Use Z3 to find an order of events that meets the --reach condition.",
 )
 @click.option(
     "--reach",
     metavar="CONDITION",
-    help="Find a run on which this comes about; goes with --guide z3.",
+    help="Find a run that meets CONDITION (needs --guide z3).",
 )
 @click.option(
     "--no-targets",
     is_flag=True,
     help=(
-        "Hypothesis follows no measures (staleness, disagreement, hop-count error, queued events)."
+        "Do not let Hypothesis maximize the model's measures (staleness, disagreement,"
+        " hop-count error, queued events)."
     ),
 )
 @click.option(
@@ -79,7 +80,7 @@ SAMPLING_ONLY = (
     default=2_000,
     show_default=True,
     metavar="N",
-    help="How many runs.",
+    help="Number of runs to sample.",
 )
 @click.option(
     "--steps",
@@ -87,19 +88,19 @@ SAMPLING_ONLY = (
     default=200,
     show_default=True,
     metavar="N",
-    help="The longest run.",
+    help="Maximum number of steps per run.",
 )
 @SEED
 @click.option(
     "--seconds",
     type=click.FloatRange(min=0, min_open=True),
     metavar="S",
-    help="End the search after so long; then the answer may vary.",
+    help="Time limit in seconds. Results may then vary for the same seed.",
 )
 @click.option(
     "--database",
     metavar="DIR",
-    help="Where Hypothesis keeps runs that found something, to try them first the next time.",
+    help="Folder in which Hypothesis stores failing runs, to try them first next time.",
 )
 @click.option(
     "--compare",
@@ -107,7 +108,7 @@ SAMPLING_ONLY = (
     default=20_000,
     show_default=True,
     metavar="N",
-    help="Look for the shortest in N states.",
+    help="Search N states breadth-first to see whether the traces are shortest (0: skip).",
 )
 @trace_options
 @generate.generation_options
@@ -164,11 +165,11 @@ def validate_options(targets: Sequence[str], options: SearchOptions) -> None:
         reject_options(["given"], "applies only to Python models")
         warn_unused(("database", "no_targets"), "with --generate")
     if (options["guide"] is None) != (options["reach"] is None):
-        raise click.UsageError("--guide z3 and --reach CONDITION go together: give both or neither")
+        raise click.UsageError("--guide z3 and --reach CONDITION must be used together")
     if options["guide"] is not None:
         for target in targets:
             loader.require_scenario(target, "--guide z3")
-        reject_options(SAMPLING_ONLY, "is no option of --guide z3")
+        reject_options(SAMPLING_ONLY, "cannot be used with --guide z3")
         warn_unused(["properties"], "with --guide z3")
     if options["mutant"] is not None:
         warn_unused(["traces"], "with --mutant")
@@ -218,7 +219,7 @@ def print_discoveries(result: Result) -> None:
             f"{hit.example:,}",
             str(hit.length),
             str(result.traces[name].length),
-            "not known" if hit.shortest is None else str(hit.shortest),
+            "unknown" if hit.shortest is None else str(hit.shortest),
         )
         for hit, name in sorted(hits, key=lambda item: item[0].example)
     ]

@@ -256,10 +256,12 @@ def worst_case_cost(
 def require_countable_messages(config: ScenarioConfig) -> None:
     """Raise UsageError if the scenario has messages that do not pass through channels."""
     if config.assume.client_links == "instant":
-        raise UsageError("--cost counts what is on links: say --client-links queued")
+        raise UsageError(
+            "--cost needs queued client links, but they are instant; use --client-links queued"
+        )
     if config.scenario.overlay is not None:
         raise UsageError(
-            "--cost counts no heartbeats: leave it out where the overlay is one by messages"
+            "--cost does not support heartbeat overlays; remove --cost for this scenario"
         )
 
 

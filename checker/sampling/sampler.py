@@ -252,8 +252,8 @@ class Sampler:
         if prop.name in self.counterexamples:
             return Violated(self.counterexamples[prop.name].counterexample)
         bound = (
-            f"{self.run_count:,} {'run' if self.run_count == 1 else 'runs'} of at most {self.max_depth} steps,"
-            f" {strategy}"
+            f"{self.run_count:,} {('run' if self.run_count == 1 else 'runs')} of at most"
+            f" {self.max_depth} steps, {strategy}"
         )
         if prop.kind is PropertyKind.REACHABILITY:
             return Unknown(f"not reached in {bound}")

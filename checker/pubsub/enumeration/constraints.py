@@ -104,8 +104,8 @@ def parse_constraint(text: str) -> Constraint:
     parsed, rest = _parse_or(normalized)
     if rest:
         raise PhraseError(
-            f"--where {text!r}: {rest!r} is not understood; phrases are joined by and, or, not:"
-            f" {'; '.join(PHRASES)}"
+            f"--where {text!r}: cannot parse {rest!r}; expected these phrases, combined with"
+            f" and/or/not: {'; '.join(PHRASES)}"
         )
     return parsed
 
@@ -142,13 +142,13 @@ def _parse_atom(text: str) -> tuple[Constraint, str]:
     if text.startswith("("):
         inner, rest = _parse_or(text[1:].lstrip())
         if not rest.startswith(")"):
-            raise PhraseError(f"--where: a bracket is not closed before {rest!r}")
+            raise PhraseError(f"--where: expected ')', got {repr(rest) if rest else 'the end'}")
         return inner, rest[1:].lstrip()
     for pattern, build in _RULES:
         if match := pattern.match(text):
             return _bind_match(build, match), text[match.end() :].lstrip()
     raise PhraseError(
-        f"--where: {text!r} is not understood; phrases are joined by and, or, not:"
+        f"--where: cannot parse {text!r}; expected these phrases, combined with and/or/not:"
         f" {'; '.join(PHRASES)}"
     )
 

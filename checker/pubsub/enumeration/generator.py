@@ -60,7 +60,7 @@ def is_satisfiable(solver: z3.Solver, assumptions: Sequence[z3.BoolRef]) -> bool
     result = solver.check(*assumptions)
     if result == z3.symbol:
         raise Undecided(
-            f"Z3 does not say whether there is such a scenario: {solver.reason_unknown()}; narrow"
+            f"Z3 could not decide whether a scenario exists: {solver.reason_unknown()}; narrow"
             " the bounds"
         )
     return bool(result == z3.sat)

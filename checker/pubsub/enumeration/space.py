@@ -99,31 +99,35 @@ class Bounds:
                 raise BoundsError(
                     f"--kinds {KINDS[kind]}: "
                     + (
-                        "brokers migrate and merge by themselves with --overlay heartbeat; change"
-                        " who hears whom, by link-up and link-down"
+                        (
+                            "not available with --overlay heartbeat, where brokers migrate and"
+                            " merge by themselves; use link-up and link-down"
+                        )
                         if self.heartbeats
-                        else "it needs --overlay heartbeat; here brokers migrate and merge"
+                        else "needs --overlay heartbeat; otherwise use migrate or merge"
                     )
                 )
         if not self.rooted and {MIGRATE, MERGE} & {*self.kinds}:
             raise BoundsError(
-                "migrations and merges depend on who leads: give --leaders each, or leave them out"
-                " of --kinds"
+                "--leaders one: migrations and merges depend on the leader; use --leaders"
+                " each, or remove them from --kinds"
             )
         for size in self.sizes:
             if size.components > size.brokers:
                 raise BoundsError(
-                    f"{size.brokers} brokers cannot make {size.components} components"
+                    f"--components must be at most --brokers: {size.brokers} brokers cannot"
+                    f" form {size.components} components"
                 )
             if size.publishers > size.events:
                 raise BoundsError(
-                    f"{size.publishers} publishers and {size.events} events: each publisher"
-                    " publishes one at least"
+                    f"--publishers must be at most --events ({size.events}), got"
+                    f" {size.publishers}: each publisher needs an event"
                 )
             if size.filters > size.subscribers + size.events:
                 raise BoundsError(
-                    f"{size.filters} filters: each is wanted by a subscriber or matched by an"
-                    " event, of which there are fewer"
+                    "--filters must be at most --subscribers plus --events"
+                    f" ({size.subscribers + size.events}), got {size.filters}: every filter"
+                    " must be used"
                 )
 
 

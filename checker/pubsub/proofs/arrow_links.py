@@ -53,37 +53,38 @@ NEIGHBOURS = tuple(BrokerId(f"b{n}") for n in range(2, 6))
 MAX_IN_FLIGHT = 2  # messages about s1, per direction
 LETTERS = "TCO-cd"
 HANDLER_RAISED = Reaction(ArrowBroker(B1, (), (), ()))  # sentinel
-ARROW = "one end of each link points over it, or one reversal is on its way"
+ARROW = "one end of each link points over it, or one reversal is in flight"
 SCOPE = (
     (
         "a broker with one to four neighbours (of a network of up to five brokers), and one"
         " subscriber: attached or not, known, half known or unknown"
     ),
     (
-        "a link at a time, its far end in every state; on their way in each direction at most"
-        f" {MAX_IN_FLIGHT} messages about the subscriber"
+        f"one link at a time, with its far end in any state and at most {MAX_IN_FLIGHT}"
+        " messages about the subscriber in flight per direction"
     ),
-    "message numbers: any integers from 1 on",
+    "sequence numbers: any positive integers",
 )
 STRENGTHENING = (
     (
-        "where the joiner of a link knows s, one end points over it, or one TURN, or BMIG that"
-        " lists s in C, or claim of the joiner is on it"
+        "if a link's joiner knows s, exactly one end points over the link or one reversal is"
+        " in flight: a TURN, a BMIG that lists s in C, or a claim by the joiner"
     ),
     (
-        "where it does not there is nothing of that; and if the host knows s, a claim of the host"
-        " is on its way, or the BMIG"
+        "otherwise there is no such pointer or reversal; if the host knows s, its claim or"
+        " the BMIG is in flight"
     ),
-    "the first that a host tells a joiner who does not know s is a claim",
+    "a host's first data on s for a joiner that does not know s is a claim",
     (
         "BMIG is the first message on a link and the only one, and until it arrives the host sends"
         " nothing and does not point over the link"
     ),
     (
-        "who tells of s knows s; who turns s has heard of s; who is turned or pointed at has heard"
-        " of s, or will before, from BMIG"
+        "a broker that sends data on s knows s; a broker that sends TURN has a next hop for"
+        " s; the target of a TURN or pointer has a next hop for s, or gets one from BMIG"
+        " first"
     ),
-    "a next hop is a greeted neighbour, s or lost; who knows s has one",
+    "a next hop is a greeted neighbour, s or lost; a broker that knows s has one",
 )
 
 
@@ -146,9 +147,9 @@ def violated_link_conjunct(i: LinkEnd, y: LinkEnd, outgoing: str, incoming: str)
     if pointing != joiner.knows:
         return ARROW if joiner.knows else "nothing points over a link whose joiner does not know s"
     if not joiner.knows and host.knows and host.role == HOST and "c" not in to_joiner:
-        return "a joiner that does not know s will be told by a claim"
+        return "a joiner that does not know s will receive a claim"
     if not joiner.knows and to_joiner.replace("T", "").startswith("d"):
-        return "the first that a host tells a joiner who does not know s is a claim"
+        return "a host's first data on s for a joiner that does not know s is a claim"
     return _violated_knowledge_conjunct(joiner, host, to_host) or _violated_knowledge_conjunct(
         host, joiner, to_joiner
     )
@@ -156,16 +157,16 @@ def violated_link_conjunct(i: LinkEnd, y: LinkEnd, outgoing: str, incoming: str)
 
 def _violated_knowledge_conjunct(sender: LinkEnd, receiver: LinkEnd, in_flight: str) -> str | None:
     if not sender.knows and any(code in "cdCO" for code in in_flight):
-        return "who tells of s knows s"
+        return "a broker that sends data on s knows s"
     if not sender.heard and "T" in in_flight:
-        return "who turns s has heard of s"
+        return "a broker that sends TURN has a next hop for s"
     announcements = [index for index, code in enumerate(in_flight) if code in "CO"]
     if (
         not receiver.heard
         and (sender.points or "T" in in_flight)
         and (not announcements or "T" in in_flight[: announcements[0]])
     ):
-        return "who is turned or pointed at has heard of s, or will before, from BMIG"
+        return "the target of a TURN or pointer has a next hop for s, or gets one from BMIG first"
     return None
 
 
@@ -174,7 +175,7 @@ def violated_broker_conjunct(i: ArrowBroker) -> str | None:
     y = i.direction(S1)
     if y in NEIGHBOURS and i.role(cast(BrokerId, y)) is None:
         return "a next hop is a greeted neighbour, s or lost"
-    return "who knows s has a next hop" if i.number(S1) > 0 and y is None else None
+    return "a broker that knows s has a next hop" if i.number(S1) > 0 and y is None else None
 
 
 @cache
@@ -298,7 +299,10 @@ def _make_counterexample(
     )
     lines = [
         f"before  {_format_broker(i)}",
-        f"link    {far_text}; on its way there: {_format_channel(outgoing)}; back: {_format_channel(incoming)}",
+        (
+            f"link    {far_text}; outgoing: {_format_channel(outgoing)}; incoming:"
+            f" {_format_channel(incoming)}"
+        ),
     ]
     lines += [f"takes   {describe(concrete(m, solution))}"] if m is not None else []
     lines += [

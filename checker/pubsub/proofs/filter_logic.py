@@ -229,7 +229,7 @@ def find_event(
     )
     result = solver.check()
     if result == z3.symbol:
-        raise Undecided(f"Z3 answers unknown: {solver.reason_unknown()}")
+        raise Undecided(f"Z3 returned unknown: {solver.reason_unknown()}")
     if result == z3.unsat:
         return None
     values = ((a.name, a.value(solver.model())) for a in attributes.values())
@@ -238,9 +238,7 @@ def find_event(
         all(matches(f, witness) for f in matching)
         and not any(matches(f, witness) for f in excluded)
     ):
-        raise Undecided(
-            f"the filters do not confirm the event {format_event(witness)} that Z3 gives"
-        )
+        raise Undecided(f"evaluating the filters contradicts Z3's witness {format_event(witness)}")
     return witness
 
 

@@ -45,36 +45,30 @@ WELL_FORMED, ONE_NEXT_HOP, TIMESTAMP_BOUND, MONOTONE = (
     "timestamps-never-go-back",
 )
 LOCAL_PROPERTIES = (WELL_FORMED, ONE_NEXT_HOP, TIMESTAMP_BOUND, MONOTONE)
-RAISED = "the step ends"
+RAISED = "the step raises no exception"
 
 STRENGTHENING: Mapping[str, tuple[str, ...]] = {
     WELL_FORMED: (
+        ("subscribers send only SUB, UNS and MIG about themselves; publishers send only PUB"),
         (
-            "what a subscriber sends is SUB, UNS or MIG and names itself; what a publisher sends"
-            " is PUB"
+            "subscribers receive only PUB, REP and FILTERS; only PUB and REP are returned to"
+            " their sender; brokers do not send FILTERS to each other"
         ),
-        (
-            "what reaches a subscriber is PUB, REP or FILTERS; what may come back is PUB or REP;"
-            " brokers do not send FILTERS to each other"
-        ),
-        "a subscriber wants filters that exist and is, or was last, at a broker that exists",
+        "a subscriber's filters and its current or last broker exist",
     ),
     ONE_NEXT_HOP: ("well-formed",),
     TIMESTAMP_BOUND: (
         "well-formed",
         (
-            "every SUB, UNS, MIG, BMIG, BQUERY and BSUB under way carries of s a t that is at most"
-            " what s has sent"
+            "in every in-flight SUB, UNS, MIG, BMIG, BQUERY and BSUB, the t of subscriber s"
+            " is at most the send counter of s"
         ),
-        "hop counts under way are at least 0, those of subscribers in BMIG and BSUB at least 1",
-        "what s has sent is at least 0 and never goes back",
+        "in-flight hop counts are at least 0, and at least 1 for subscribers in BMIG and BSUB",
+        "the send counter of s is non-negative and never decreases",
     ),
     MONOTONE: ("well-formed",),
 }
-LINK_ASSUMPTION = (
-    "what a message comes from is an interface that is up: the channels of a link are emptied when"
-    " it falls"
-)
+LINK_ASSUMPTION = "messages arrive only over links that are up: a link that goes down is emptied"
 
 PropertyViolation = tuple[str, Violation]  # also for a violation of the property's strengthening
 
@@ -219,7 +213,7 @@ def broker_violations(
                 ("subscriber", str(s)),
                 ("T_i(s).t", f"{before.stamp(s).t} → {after.stamp(s).t}"),
             )
-            yield MONOTONE, Violation("T_i(s).t never goes back", details)
+            yield MONOTONE, Violation("T_i(s).t never decreases", details)
 
 
 def subscriber_violations(
@@ -247,7 +241,7 @@ def subscriber_violations(
         yield (
             TIMESTAMP_BOUND,
             Violation(
-                "what s has sent never goes back",
+                "the send counter of s never decreases",
                 (("subscriber", before.me), ("sent", f"{before.sent} → {after.sent}")),
             ),
         )
@@ -274,7 +268,7 @@ def misrouted_message(m: Message, channel: Channel | None, world: World) -> Viol
         return None
     u, v = channel if channel is not None else ("a link", "the sender")
     return Violation(
-        "messages go where they belong", (("from", u), ("to", v), ("message", kind(m)))
+        "the message is allowed on its channel", (("from", u), ("to", v), ("message", kind(m)))
     )
 
 
@@ -283,15 +277,15 @@ def message_bound_violation(m: Message, clocks: Mapping[SubscriberId, Any]) -> V
     for s, t, h, min_hops in message_timestamps(m):
         if t > clocks[s]:
             return Violation(
-                "a message under way is no newer than what s has sent",
+                "an in-flight t is at most the send counter of s",
                 (("subscriber", s), ("t", str(t)), ("sent", str(clocks[s]))),
             )
         if h < min_hops:
             return Violation(
-                f"a hop count under way is at least {min_hops}", (("subscriber", s), ("h", str(h)))
+                f"an in-flight hop count is at least {min_hops}", (("subscriber", s), ("h", str(h)))
             )
     if isinstance(m, Bmig | Bsub) and m.h < 0:
-        return Violation("a hop count under way is at least 0", (("h", str(m.h)),))
+        return Violation("an in-flight hop count is at least 0", (("h", str(m.h)),))
     return None
 
 
@@ -446,7 +440,8 @@ def confirm_counterexample(
     )
     if reproduced is None:
         raise Undecided(
-            f"{step}: a counterexample to induction does not fail when it is fired: {violation}"
+            f"{step}: a counterexample to induction is not reproduced by concrete replay:"
+            f" {violation}"
         )
     violates_property = failed == MONOTONE or any(
         predicate.check(tuple(after[slot] for slot in predicate.reads)) == reproduced

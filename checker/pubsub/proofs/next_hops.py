@@ -23,24 +23,23 @@ from .symbolic import Oracle, concrete, paths
 
 NO_HOP_CYCLE = "no-hop-cycle"
 RANK_ORDER = (
-    "a next hop that follows knows a newer round; or as new a one, of a better leader; or the same,"
-    " and knew it first"
+    "a non-leader next hop ranks above its follower: by newer round, then by better leader,"
+    " then by earlier acceptance"
 )
 LEADER_IS_CURRENT = (
-    "of this period's rounds a next hop that leads has sent one, as good as its follower's"
+    "if a leader's follower knows the current round, so does the leader, with at least the"
+    " same priority"
 )
-SENDER_IS_CURRENT = "who has sent a heartbeat in this period knows it, or a better one"
-ROUNDS_ADD_UP = (
-    "who follows has heard of its leader once in all periods but those that it has missed"
-)
+SENDER_IS_CURRENT = "the sender of a current heartbeat knows that heartbeat or a better one"
+ROUNDS_ADD_UP = "a follower's newest round plus its missed rounds equals the current round"
 STRENGTHENING = (RANK_ORDER, LEADER_IS_CURRENT, SENDER_IS_CURRENT, ROUNDS_ADD_UP)
 SCOPE = (
-    "any number of brokers that hear each other or do not, and any number of rounds to be missed",
-    "heartbeats are lost, or heard in the period in which they were sent",
+    "any number of brokers, any radio topology and any limit on missed rounds",
+    "heartbeats are lost, or received in the period in which they were sent",
 )
 EXCLUSIONS = (
-    "heartbeats that come late, and of brokers that crash and forget: both lead to rings"
-    " (late-heartbeat, forgetful-broker)"
+    "late heartbeats and volatile crashes; both can cause cycles (scenarios late-heartbeat"
+    " and forgetful-broker)"
 )
 LEADER_NAMES = tuple(
     map(BrokerId, ("b1", "b2", "b3"))

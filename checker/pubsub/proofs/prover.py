@@ -49,7 +49,7 @@ ALL_STRENGTHENINGS = {
     NO_HOP_CYCLE: next_hops.STRENGTHENING,
 }
 EXCLUSIONS = {
-    MONOTONE: "a volatile crash, which is to empty T_i",
+    MONOTONE: "volatile crashes, which erase T_i by design",
     NO_HOP_CYCLE: next_hops.EXCLUSIONS,
 }
 # Proved in one pass, over unconstrained integers. timestamp-bound needs its own hypothesis.
@@ -215,7 +215,7 @@ class Prover:
                 readings,
                 algorithms,
                 oracle,
-                lambda seen: self.observe(f"{definition.name}: {ARROW}: {seen:,} conditions"),
+                lambda seen: self.observe(f"{definition.name}: {ARROW}: {seen:,} link states"),
                 results[-1],
             )
             used_readings.update(reading.name for reading in fields(readings))
@@ -263,7 +263,7 @@ class Prover:
 def why_not_applicable(name: str, protocol: Protocol) -> str | None:
     """Return why the property cannot be proved for this protocol, or None if it can."""
     if protocol.broker is not Broker and name != ARROW:
-        return f"brokers of {protocol.name} keep more than the universe of `prove` holds"
+        return f"the proof does not model the extra broker state of {protocol.name}"
     if name in PROPERTIES:
         return not_applicable(PROPERTIES[name], protocol)
     return None if protocol.timestamps else f"{protocol.name} keeps no timestamps"
@@ -272,12 +272,12 @@ def why_not_applicable(name: str, protocol: Protocol) -> str | None:
 def why_readings_unsupported(name: str, readings: Readings) -> str | None:
     """Return why the proof does not cover these readings, or None if it does."""
     if (readings.matching, readings.replay) != ("every-broker", "wanted"):
-        return "no messages are looked at that name all subscribers, or want no replay"
+        return "the proof needs the readings matching=every-broker and replay=wanted"
     layers = [
         layer for layer in ("acknowledged_links", "custody") if getattr(readings, layer) == "on"
     ]
     return (
-        f"the links that are looked at have no {', '.join(layers).replace('_', '-')}"
+        f"the proof does not model links with {', '.join(layers).replace('_', '-')}"
         if name == ARROW and layers
         else None
     )
@@ -318,15 +318,13 @@ def select_protocols(names: Sequence[str], mutant: str | None) -> list[str]:
     """
     for name in names:
         if name not in KNOWN_PROTOCOLS:
-            raise UsageError(
-                f"no protocol is called {name!r}; choose from {', '.join(KNOWN_PROTOCOLS)}"
-            )
+            raise UsageError(f"unknown protocol {name!r}; choose from {', '.join(KNOWN_PROTOCOLS)}")
     if mutant is not None and mutant not in MUTANTS:
-        raise UsageError(f"no mutant is called {mutant!r}; `roamcheck list mutants` names them")
+        raise UsageError(f"unknown mutant {mutant!r}; see `roamcheck list mutants`")
     affected = protocols_of(MUTANTS[mutant]) if mutant is not None else list(KNOWN_PROTOCOLS)
     if names and mutant is not None and not set(names) & set(affected):
         raise UsageError(
-            f"mutant {mutant} changes nothing that {', '.join(names)} runs; it is a fault of"
+            f"mutant {mutant} does not affect {', '.join(names)}; it applies to"
             f" {', '.join(affected)}"
         )
     return [name for name in names or KNOWN_PROTOCOLS if name in affected or names]
@@ -337,9 +335,7 @@ def select_readings(label: str, values: Mapping[str, str], protocol: str) -> tup
     readings and then by `values`. Raises UsageError.
     """
     if label not in NAMED_SETS:
-        raise UsageError(
-            f"no set of readings is called {label!r}; choose from {', '.join(NAMED_SETS)}"
-        )
+        raise UsageError(f"unknown set of readings {label!r}; choose from {', '.join(NAMED_SETS)}")
     try:
         readings = NAMED_SETS[label].with_values({**KNOWN_PROTOCOLS[protocol].printed(), **values})
     except ValueError as error:

@@ -241,7 +241,7 @@ class Oracle:
             self._trail.append([0, options])
         taken, expected = self._trail[self._position]
         if expected != options:
-            raise Undecided("the function does not take the same way twice: it is not pure")
+            raise Undecided("the function is not pure: it branched differently when re-executed")
         self._position += 1
         return taken
 
@@ -297,7 +297,7 @@ class Oracle:
             self._solver.add(*expressions)
             result = self._solver.check()
             if result == z3.symbol:
-                raise Undecided(f"Z3 answers unknown: {self._solver.reason_unknown()}")
+                raise Undecided(f"Z3 returned unknown: {self._solver.reason_unknown()}")
             return self._solver.model() if result == z3.sat else None
         finally:
             self._solver.pop()

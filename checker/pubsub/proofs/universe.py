@@ -72,26 +72,26 @@ def lazy_choice(oracle: Oracle, choices: Sequence[Any]) -> Any:
 
 SCOPE = (
     (
-        "3 brokers, the one looked at with 2 possible neighbours; steps up to renaming brokers and"
-        " subscribers"
+        "3 brokers: one under proof and 2 possible neighbours; steps up to symmetry of"
+        " brokers and subscribers"
     ),
     (
-        "s1 in every state: no entry or any next hop for each of f1 and f2 (for timestamp-bound: f1"
-        " alone), attached or not, known or not"
+        "s1 in every state: no entry or any next hop for each of f1 and f2 (for"
+        " timestamp-bound: only f1), attached or not, known or not"
     ),
-    "beside it s2, attached, with one entry or none",
+    "a second subscriber s2, attached, with at most one entry",
     (
-        "queues: empty, or (e1, e2) for s1 and (e1) for s2; of the links that fall one has messages"
-        " under way, at most a PUB and a REP"
+        "queues: empty, or (e1, e2) for s1 and (e1) for s2; one of the links that go down has"
+        " at most a PUB and a REP in flight"
     ),
     (
-        "BMIG names s1 in either list, in both or in none, and beside it s2 in either or in none"
-        " (in none, under the assumptions that are not printed)"
+        "BMIG names s1 in either list, both or neither, and s2 in at most one (in neither"
+        " under assumptions other than the papers')"
     ),
     "timestamps, hop counts and the subscribers' clocks: any integers",
     (
-        "a step that touches several brokers: one of them in every state, the others bare, each in"
-        " turn (none sees another's state)"
+        "steps that touch several brokers: each in turn has an arbitrary state while the"
+        " others are empty (no broker reads another's state)"
     ),
     (
         "assumptions: bounce atomic and later, client-links queued and instant, radio detected,"

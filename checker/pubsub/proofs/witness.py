@@ -47,8 +47,8 @@ class NoWitness:
 
     def __str__(self) -> str:
         return (
-            f"none found: {self.scenarios} bundled scenarios, the first {self.max_states:,} states of"
-            f" each, {self.states:,} in all"
+            f"no violation found in {self.scenarios} bundled scenarios (up to"
+            f" {self.max_states:,} states each, {self.states:,} in total)"
         )
 
 
@@ -167,5 +167,5 @@ def timestamp_decrease(before: object, after: object) -> Violation | None:
                 ("subscriber", str(s)),
                 ("T_i(s).t", f"{stamp.t} → {after.stamp(s).t}"),
             )
-            return Violation("T_i(s).t never goes back", details)
+            return Violation("T_i(s).t never decreases", details)
     return None

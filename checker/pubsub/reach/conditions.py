@@ -293,7 +293,7 @@ def parse_condition(text: str, world: World) -> Condition:
     match = _FLIGHT.fullmatch(phrase)
     if match is None or not (match["when"] or match["falling"]):
         raise ConditionError(
-            f"--reach {text!r} is not understood; it is one of: {'; '.join(FORMS)}"
+            f"--reach {text!r}: cannot parse the condition; expected one of: {'; '.join(FORMS)}"
         )
     when = (
         _parse_event(text, match["when"]) if match["when"] else StepPattern(LINK_BREAKING_ACTIONS)
@@ -317,7 +317,9 @@ def _parse_event(text: str, phrase: str) -> StepPattern:
     for pattern, build in _WHEN:
         if match := pattern.fullmatch(phrase):
             return build(match)
-    raise ConditionError(f"--reach {text!r}: {phrase!r} is no event; it is one of: {EVENTS}")
+    raise ConditionError(
+        f"--reach {text!r}: cannot parse the event {phrase!r}; expected one of: {EVENTS}"
+    )
 
 
 def _validate_names(world: World, text: str, names: dict[str | None, str]) -> None:
@@ -331,7 +333,7 @@ def _validate_names(world: World, text: str, names: dict[str | None, str]) -> No
     for name, role in names.items():
         if name is not None and name not in known[role]:
             raise ConditionError(
-                f"--reach {text!r}: {name} is no {role} of this scenario; it has"
+                f"--reach {text!r}: unknown {role} {name!r}; the scenario has"
                 f" {', '.join(known[role])}"
             )
 

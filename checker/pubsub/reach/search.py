@@ -66,7 +66,7 @@ def reach(
         assert length == len(result.steps), "the last step must meet the goal"
         trace = witness_trace(config, model, result.steps, "z3", seed)
         return ReachResult(
-            config, text, REACHABLE, "by an order of events that Z3 gave, replayed", trace, *counts
+            config, text, REACHABLE, "replayed an ordering found by Z3", trace, *counts
         )
     explored = auto.explore(
         with_monitor(world, model, goal), max_states=max_states, first=True, observe=observe
@@ -77,7 +77,12 @@ def reach(
     if isinstance(verdict, Violated):
         trace = witness_trace(config, model, verdict.counterexample.steps, "tabled", seed)
         return ReachResult(
-            config, text, REACHABLE, "by exploring: Z3 found no order", trace, *counts
+            config,
+            text,
+            REACHABLE,
+            "found by exhaustive search after Z3 found no ordering",
+            trace,
+            *counts,
         )
     if isinstance(verdict, Holds):
         return ReachResult(
@@ -87,7 +92,7 @@ def reach(
         config,
         text,
         NOT_FOUND,
-        f"within {result.solutions:,} orders and {states:,} states",
+        f"within {result.solutions:,} orderings and {states:,} states",
         None,
         *counts,
     )

@@ -199,7 +199,7 @@ def test_mutant_cases_cover_every_algorithm() -> None:
         (("--brokers", "4-2"), ("4-2", "2-4")),
         (("--brokers", "0"), ("--brokers 0",)),
         (("--components", "5"), ("5 components",)),
-        (("--publishers", "3"), ("publishes one",)),
+        (("--publishers", "3"), ("needs an event",)),
         (("--leaders", "one"), ("--leaders each",)),
         (("--where", "a comet"), ("a comet", "a KIND after")),
         (("--where", "no migration"), ("no scenario", "no migration")),

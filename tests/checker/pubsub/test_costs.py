@@ -208,8 +208,8 @@ def test_cost_is_unknown_if_a_step_raises(monkeypatch: pytest.MonkeyPatch) -> No
 @pytest.mark.parametrize(
     ("scenario", "message"),
     [
-        ("client-there-and-back-instant", "--cost counts what is on links"),
-        ("restless-ring", "--cost counts no heartbeats"),
+        ("client-there-and-back-instant", "--cost needs queued client links"),
+        ("restless-ring", "--cost does not support heartbeat overlays"),
     ],
 )
 def test_cost_rejects_instant_links_and_heartbeat_overlays(scenario: str, message: str) -> None:

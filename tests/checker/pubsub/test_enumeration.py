@@ -327,10 +327,10 @@ def test_estimate_stops_at_limit() -> None:
 @pytest.mark.parametrize(
     ("make", "message"),
     [
-        (lambda: Bounds((Size(2, components=3),)), "cannot make 3 components"),
-        (lambda: Bounds((Size(2, publishers=2),)), "each publisher publishes one"),
-        (lambda: Bounds((Size(2, filters=4),)), "4 filters"),
-        (lambda: Bounds((Size(2),), rooted=False), "depend on who leads"),
+        (lambda: Bounds((Size(2, components=3),)), "cannot form 3 components"),
+        (lambda: Bounds((Size(2, publishers=2),)), "each publisher needs an event"),
+        (lambda: Bounds((Size(2, filters=4),)), "--filters must be at most .*, got 4"),
+        (lambda: Bounds((Size(2),), rooted=False), "depend on the leader"),
     ],
 )
 def test_inconsistent_bounds_are_rejected(make: Any, message: str) -> None:

@@ -117,13 +117,13 @@ def test_state_limit_gives_not_found_instead_of_unreachable() -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("a FOO is in flight when b3 migrates", "is not understood"),
-        ("a BMIG is in flight", "is not understood"),
-        ("a BMIG is in flight when b3 dances", "is no event"),
-        ("a BMIG of b9 is in flight when b3 migrates", "b9 is no broker or client"),
-        ("a BMIG is in flight when b9 migrates", "b9 is no broker of"),
-        ("a PUB is in flight when e9 is published", "e9 is no event of this scenario"),
-        ("MIG and BSUB for s9 with the same t reach one broker", "s9 is no subscriber"),
+        ("a FOO is in flight when b3 migrates", "cannot parse the condition"),
+        ("a BMIG is in flight", "cannot parse the condition"),
+        ("a BMIG is in flight when b3 dances", "cannot parse the event"),
+        ("a BMIG of b9 is in flight when b3 migrates", "unknown broker or client 'b9'"),
+        ("a BMIG is in flight when b9 migrates", "unknown broker 'b9'"),
+        ("a PUB is in flight when e9 is published", "unknown event 'e9'"),
+        ("MIG and BSUB for s9 with the same t reach one broker", "unknown subscriber 's9'"),
     ],
 )
 def test_invalid_condition_is_rejected_in_one_line(text: str, message: str) -> None:

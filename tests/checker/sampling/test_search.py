@@ -551,14 +551,17 @@ def test_search_exit_codes(args: list[str], code: int, tmp_path: Path) -> None:
             "--database is an option of --strategy hypothesis",
         ),
         ([], "Missing argument 'MODEL…'"),
-        (["hunt-far-move", "--guide", "z3"], "--guide z3 and --reach CONDITION go together"),
+        (
+            ["hunt-far-move", "--guide", "z3"],
+            "--guide z3 and --reach CONDITION must be used together",
+        ),
         (
             ["hunt-far-move", "--reach", "b3 migrates"],
-            "--guide z3 and --reach CONDITION go together",
+            "--guide z3 and --reach CONDITION must be used together",
         ),
         (
             ["hunt-far-move", "--guide", "z3", "--reach", "b3 migrates", "--strategy", "swarm"],
-            "--strategy is no option of --guide z3",
+            "--strategy cannot be used with --guide z3",
         ),
         (["hunt-far-move", "--database", "afile"], "name a writable folder"),
         (["hunt-far-move", "--traces", "afile"], "name a writable folder"),

@@ -63,7 +63,7 @@ def two_neighbours(monkeypatch):
         (
             "mftr-4-l95-never",
             "BMIG from a broker",
-            "a joiner that does not know s will be told by a claim",
+            "a joiner that does not know s will receive a claim",
         ),
         (
             "mftr-3-l63-not-greeted",

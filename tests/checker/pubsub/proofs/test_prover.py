@@ -381,12 +381,12 @@ def test_prove_filters_reports_relations():
 @pytest.mark.parametrize(
     ("args", "message"),
     [
-        (["mqtt"], "no protocol is called 'mqtt'"),
-        (["--property", "no-duplicate"], "no property that can be proved is called 'no-duplicate'"),
-        (["--readings", "mine"], "no set of readings is called 'mine'"),
+        (["mqtt"], "unknown protocol 'mqtt'"),
+        (["--property", "no-duplicate"], "no proof is available for 'no-duplicate'"),
+        (["--readings", "mine"], "unknown set of readings 'mine'"),
         (["--reading", "queue=none"], "reading queue has no value 'none'"),
-        (["--mutant", "nobody"], "no mutant is called 'nobody'"),
-        (["phoenix", "--mutant", "tr19-6-l16-never"], "changes nothing that phoenix runs"),
+        (["--mutant", "nobody"], "unknown mutant 'nobody'"),
+        (["phoenix", "--mutant", "tr19-6-l16-never"], "does not affect phoenix"),
         (["--timeout", "0"], "0"),
         (["--filters", "nosuch"], "no such file"),
     ],

@@ -50,9 +50,7 @@ def saved(folder: Path, figures: Mapping[str, Callable[[], Any]]) -> list[Path]:
                 )
                 written.append(path)
     except OSError as error:
-        raise FileError(
-            f"{folder}: no figure can be written there: {error.strerror or error}"
-        ) from None
+        raise FileError(f"{folder}: cannot write figures: {error.strerror or error}") from None
     return written
 
 
@@ -96,7 +94,7 @@ def plot_verdicts(verdicts: Sequence[Row]) -> Any:
                     fontsize=5,
                     color="white" if fraction > 0.6 else "black",
                 )
-    figure.colorbar(image, ax=axes, label="part of the explored jobs that violate it")
+    figure.colorbar(image, ax=axes, label="fraction of explored jobs that violate the property")
     return figure
 
 
@@ -126,8 +124,5 @@ def plot_rates(rates: Sequence[Row]) -> Any:
     )
     axes.invert_yaxis()
     axes.set_xlim(0, 1)
-    axes.set_xlabel(
-        "part of the searches that violate it, 95 % interval (Wilson); in brackets how many"
-        " searches"
-    )
+    axes.set_xlabel("violation rate with 95% Wilson interval (number of searches in parentheses)")
     return figure

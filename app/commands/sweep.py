@@ -55,44 +55,44 @@ AXIS_OPTIONS = (
         "protocols",
         multiple=True,
         type=click.Choice([*KNOWN_PROTOCOLS, ALL]),
-        help="Repeatable; all: each (default: the file's).",
+        help="Protocol to check, or all (repeatable; default: the scenario's).",
     ),
     click.option(
         "--readings",
         multiple=True,
         type=click.Choice([*NAMED_SETS, ALL]),
-        help="A named set, repeatable (default: the file's own).",
+        help="Named set of readings (repeatable; default: the scenario's).",
     ),
     click.option(
         "--reading",
         multiple=True,
         metavar="NAME=VALUE",
-        help="One reading, in all jobs (repeatable).",
+        help="Override one reading in all jobs (repeatable).",
     ),
     click.option(
         "--world",
         "worlds",
         multiple=True,
         type=click.Choice([*WORLDS, BOTH_WORLDS]),
-        help="As in check; repeatable.",
+        help="Whether client messages are queued or delivered instantly (repeatable).",
     ),
     click.option(
         "--in-flight",
         multiple=True,
         type=click.Choice(ASSUMPTIONS["in-flight"]),
-        help="As in check; repeatable.",
+        help="What happens to messages in flight when their link goes down (repeatable).",
     ),
     click.option(
         "--bounce",
         multiple=True,
         type=click.Choice(ASSUMPTIONS["bounce"]),
-        help="As in check; repeatable.",
+        help="When an undelivered message returns to its sender (repeatable).",
     ),
     click.option(
         "--client-links",
         multiple=True,
         type=click.Choice(ASSUMPTIONS["client-links"]),
-        help="As in check; repeatable.",
+        help="Whether client messages are queued or delivered instantly (repeatable).",
     ),
     click.option(
         "--radio",
@@ -100,8 +100,8 @@ AXIS_OPTIONS = (
         multiple=True,
         metavar="LOSS",
         help=(
-            "reliable, detected:N or silent:N (repeatable); a file that fixes its losses itself is"
-            " asked under those alone."
+            "Message loss: reliable, detected:N or silent:N (repeatable). A scenario that sets its"
+            " own losses keeps them."
         ),
     ),
     click.option(
@@ -109,7 +109,7 @@ AXIS_OPTIONS = (
         "properties",
         multiple=True,
         metavar="NAME",
-        help="Ask only this (repeatable).",
+        help="Check only this property (repeatable).",
     ),
 )
 LIMIT_OPTIONS = (
@@ -119,7 +119,7 @@ LIMIT_OPTIONS = (
         default=100_000,
         show_default=True,
         metavar="N",
-        help="Of a job that is explored.",
+        help="State limit for each configuration.",
     ),
     click.option(
         "--seeds",
@@ -127,7 +127,7 @@ LIMIT_OPTIONS = (
         default=DEFAULT_SEEDS,
         show_default=True,
         metavar="N",
-        help="Beyond them, N searches by runs.",
+        help="Number of random searches for each configuration that exceeds --max-states.",
     ),
     click.option(
         "--seed",
@@ -135,14 +135,14 @@ LIMIT_OPTIONS = (
         default=0,
         show_default=True,
         metavar="N",
-        help="The first seed, and that of --generate.",
+        help="Seed of the first random search, and of --generate.",
     ),
     click.option(
         "--strategy",
         type=click.Choice(STRATEGIES),
         default="swarm",
         show_default=True,
-        help="Who chooses the steps of a run.",
+        help="How a random search chooses steps.",
     ),
     click.option(
         "--examples",
@@ -150,7 +150,7 @@ LIMIT_OPTIONS = (
         default=200,
         show_default=True,
         metavar="N",
-        help="Runs of a seed.",
+        help="Runs per random search.",
     ),
     click.option(
         "--steps",
@@ -158,7 +158,7 @@ LIMIT_OPTIONS = (
         default=200,
         show_default=True,
         metavar="N",
-        help="The longest run.",
+        help="Maximum steps per run.",
     ),
 )
 SPARK_OPTIONS = (
@@ -166,8 +166,8 @@ SPARK_OPTIONS = (
         "--master",
         metavar="URL",
         help=(
-            f"Spark's master (default: local[*], or what spark-submit says); {NONE}: one process,"
-            " no Spark."
+            f"Spark master URL (default: spark-submit's, or local[*]); {NONE} runs in one process"
+            " without Spark."
         ),
     ),
     click.option(
@@ -198,26 +198,26 @@ def add_options(*groups: tuple[Callable[..., Any], ...]) -> Callable[..., Any]:
     "--out",
     required=True,
     metavar="DIR",
-    help="Where the results go; all executors have to see this folder.",
+    help="Output folder; all executors must be able to access it.",
 )
 @click.option(
     "--resume",
     is_flag=True,
-    help="Go on with the sweep that is in DIR; what is done is not done again.",
+    help="Continue the sweep in DIR, skipping finished jobs.",
 )
 @add_options(SPARK_OPTIONS, AXIS_OPTIONS, LIMIT_OPTIONS)
 @click.option(
     "--generate",
     type=click.IntRange(1, 1_000_000),
     metavar="N",
-    help="N scenarios drawn by Hypothesis, no larger than the bounds below.",
+    help="Add N scenarios generated by Hypothesis, within --brokers and --subscribers.",
 )
 @click.option(
     "--set",
     "parameters",
     multiple=True,
     metavar="NAME=VALUES",
-    help="Of a protocol of one's own, FILE.py: a parameter and its values, 1..4 or a,b,c.",
+    help="Values for a parameter of a Python model, such as n=1..4 or mode=a,b (repeatable).",
 )
 @enumeration_options
 @common_options
@@ -248,7 +248,9 @@ def sweep(
     from roamcheck.checker.pubsub.sweep.folder import SweepFolder
 
     if not scenarios and options["generate"] is None and not options["enumerating"]:
-        raise click.UsageError("name SCENARIOs, or give --generate N, or --enumerate and bounds")
+        raise click.UsageError(
+            "nothing to sweep; pass a SCENARIO or --generate N, or --enumerate with bounds"
+        )
     lines, start_time = report.JsonLines(json_to), monotonic()
     if options["master"] == NONE:
         warn_unused(["conf"], "with --master none")
@@ -256,7 +258,9 @@ def sweep(
         from .grid import sweep_grid
 
         if len(scenarios) > 1:
-            raise click.UsageError("a Python model is swept alone: name one")
+            raise click.UsageError(
+                f"a Python model must be the only target of a sweep, got {len(scenarios)} targets"
+            )
         try:
             sys.exit(
                 sweep_grid(
@@ -304,7 +308,7 @@ def sweep(
     if counts is not None and not lines.quiet:
         print_outcomes(out, counts, len(jobs), monotonic() - start_time)
     if code is ExitCode.INTERRUPTED:
-        report.warn("interrupted; what is finished is kept, and --resume goes on from there")
+        report.warn("interrupted; finished jobs are kept; pass --resume to continue")
     sys.exit(counts.exit_code if counts is not None and code is None else code)
 
 
@@ -421,7 +425,7 @@ def execute_sweep(
 
             import_hypothesis_guide()
         if resume and folder.manifest() is None:
-            report.warn(f"note: {folder.path} holds no sweep yet: it begins anew")
+            report.warn(f"note: {folder.path} has no sweep to resume; starting a new one")
         if folder.prepare(identity, jobs, resume):
             folder.remove_partial_files()
             folder.verify_files()
@@ -441,8 +445,8 @@ def execute_sweep(
         return ExitCode.INTERRUPTED
     except (FileError, OSError, MemoryError, RuntimeError) as error:  # machine or Spark failure
         report.warn(
-            f"error: the sweep ended early: {error or type(error).__name__}; what is finished is"
-            " kept, and --resume goes on from there"
+            f"error: the sweep ended early: {error or type(error).__name__}; finished jobs are"
+            " kept; pass --resume to continue"
         )
         return ExitCode.UNDECIDED
     except (UsageError, EngineSetupError) as error:  # after FileError, which is a UsageError
@@ -485,8 +489,8 @@ def print_outcomes(out: str, counts: Any, configurations: int, seconds: float) -
     names = [*dict.fromkeys([*counts.explored, *counts.searched])]
     names.sort(key=["violated", "undecided", "holds", "not-applicable", "error"].index)
     report.say(
-        f"{configurations:,} questions, {counts.explored.total():,} explored, {counts.searched.total():,}"
-        f" searches by seed; {seconds:.1f} s"
+        f"{configurations:,} configurations, {counts.explored.total():,} explored,"
+        f" {counts.searched.total():,} random searches; {seconds:.1f} s"
     )
     report.table(
         ["outcome", "explored", "searched"],
@@ -494,4 +498,4 @@ def print_outcomes(out: str, counts: Any, configurations: int, seconds: float) -
     )
     for origin, error in [*counts.rejected, *counts.failed]:
         report.warn(f"error: {error if error.startswith(origin) else f'{origin}: {error}'}")
-    report.say(f"the rows are in {out}; roamcheck report {out} tells what they say")
+    report.say(f"results are in {out}; summarize them with: roamcheck report {out}")

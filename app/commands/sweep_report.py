@@ -39,13 +39,13 @@ HEADING_PREFIXES = {  # by column, for the heading of a verdict table
 }
 
 
-@click.command("report", epilog="Example: roamcheck report sweep.d --figures figures-of-mine")
+@click.command("report", epilog="Example: roamcheck report sweep.d --figures figures")
 @click.argument("folder", metavar="DIR")
 @add_options(SPARK_OPTIONS)
 @click.option(
     "--traces",
     metavar="DIR",
-    help="Write the smallest trace of each cause to DIR (default: traces in the sweep's folder).",
+    help="Write the shortest trace of each cause to DIR (default: traces in the sweep's folder).",
 )
 @click.option("--figures", metavar="DIR", help="Draw figures into DIR, as SVG and PNG.")
 @common_options
@@ -108,8 +108,8 @@ def build_report(
                 f" {folder / RESULTS}, and repeating their command with --resume prints them"
             )
         raise FileError(
-            f"{folder}: holds no sweep (it has no sweep.json); name the folder that was given to"
-            " sweep as --out"
+            f"{folder}: not a sweep folder (it has no sweep.json); pass the --out folder of"
+            " `roamcheck sweep`"
         )
     trace_folder = Path(traces) if traces is not None else None if quiet else folder / "traces"
     for output in filter(None, (trace_folder, None if figures is None else Path(figures))):
@@ -117,7 +117,7 @@ def build_report(
     with report.status() as set_status:
         set_status("reading the files" if master == NONE else "starting Spark")
         with defer_interrupts(), optional_session(master, conf) as session:
-            set_status("asking")
+            set_status("running queries")
             summary = Summary(session, sweep_folder)
             results, causes = summary.aggregate(), []
             for number, row in enumerate(summary.causes(), 1):
@@ -165,8 +165,8 @@ def print_report(
     total, explored = results["questions"], results["explored"]
     if explored < total:
         report.say(
-            f"not finished: {explored:,} of {total:,} questions are explored; sweep --resume"
-            f" --out {folder} goes on\n"
+            f"not finished: {explored:,} of {total:,} configurations explored; to continue, repeat"
+            f" the sweep command with --resume --out {folder}\n"
         )
     report.table(
         ["jobs", "outcome", "number", "states", "runs", "seconds"],
@@ -202,9 +202,9 @@ def print_report(
             for row in results["slowest"]
         ],
     )
-    report.say("\nprinted lines that some job passed:")
+    report.say("\ncoverage of the papers' pseudocode lines:")
     report.table(
-        ["protocol", "passed", "of", "never passed"],
+        ["protocol", "covered", "total", "not covered"],
         [
             [
                 row["protocol"],
@@ -278,9 +278,9 @@ def print_rates(rates: list[dict[str, Any]]) -> None:
     )
     if rates:
         report.say(
-            "\nsearches by seed, the part that violates a property and its 95 % interval (Wilson):"
+            "\nviolation rate of the random searches, with 95% Wilson confidence interval:"
             if violated
-            else "\nno search found anything"
+            else "\nno random search found a violation"
         )
     if violated:
         report.table(
@@ -305,14 +305,14 @@ def print_causes(causes: list[dict[str, Any]]) -> None:
     from roamcheck.app import report
 
     if not causes:
-        report.say("\nnothing is violated")
+        report.say("\nno violations")
         return
     report.say(
-        f"\n{len(causes):,} distinct causes (protocol, property, conjunct, printed lines passed);"
-        f" the first {min(len(causes), MAX_PRINTED_ROWS)}:"
+        f"\n{len(causes):,} distinct causes (protocol, property, conjunct, pseudocode lines); the"
+        f" first {min(len(causes), MAX_PRINTED_ROWS)}:"
     )
     report.table(
-        ["property", "protocol", "questions", "steps", "smallest trace", "lines"],
+        ["property", "protocol", "configurations", "steps", "shortest trace", "lines"],
         [
             [
                 row["property"],

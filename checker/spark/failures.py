@@ -18,9 +18,9 @@ PACKAGES = ("numpy", "numba", "pyarrow")
 MAX_SUMMARY_LENGTH = 400  # characters
 PYTHON_MISMATCH = (
     "the executors have Python {0}, the driver {1}: set PYSPARK_PYTHON, or --conf"
-    " spark.pyspark.python=PATH, to the same on both"
+    " spark.pyspark.python=PATH, so that both use the same version"
 )
-JVM_EXITED = "the Java side has ended"
+JVM_EXITED = "the JVM has exited"
 HINTS = (
     (r"^\[Errno \d+\] Connection re|Java side is empty|the Java server", JVM_EXITED),
     (r"^Error while sending or receiving", JVM_EXITED),
@@ -28,12 +28,12 @@ HINTS = (
     (r"^An error occurred while calling [^\n]*\Z|does not exist in the JVM\Z", JVM_EXITED),
     (
         r"invalid null input: name",
-        "Spark needs a user who has a name: add one to /etc/passwd, or do without Spark",
+        "Spark needs a user name for the current UID; add one to /etc/passwd, or run without Spark",
     ),
     (
         r"No module named '(roamcheck[\w.]*)'",
         (
-            "executors have no {0}: install it there, or give the wheel: --conf"
+            "executors have no {0}: install it there, or ship the wheel: --conf"
             " spark.submit.pyFiles=…whl"
         ),
     ),
@@ -85,7 +85,8 @@ def require_same_versions(expected: Mapping[str, str]) -> None:
     ]
     if differing:
         raise VersionMismatchError(
-            f"versions differ: an executor has {'; '.join(differing)}: install the same on both"
+            f"versions differ: an executor has {'; '.join(differing)}: install the same versions"
+            " on both"
         )
 
 

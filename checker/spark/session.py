@@ -124,7 +124,7 @@ def start_session(
         )
         reset_gateway()
         raise EngineSetupError(
-            f"no Spark session on {master or 'the master of spark-submit'}:"
+            f"cannot start a Spark session on {master or 'the master of spark-submit'}:"
             f" {summary}{f' ({logged})' if logged else ''}"
         ) from None
     # Silence the traceback that this private server prints when the JVM dies. The next call to
@@ -229,8 +229,8 @@ def validate_master(master: str) -> None:
     """
     if not re.match(r"(local($|\[|-cluster\[)|spark://|yarn$|k8s://)", master):
         raise EngineSetupError(
-            f"--master {master}: no Spark master; write local[*], local[N], spark://HOST:PORT, yarn"
-            " or k8s://HOST:PORT"
+            f"--master {master}: invalid Spark master; expected local[*], local[N],"
+            " spark://HOST:PORT, yarn or k8s://HOST:PORT"
         )
     scheme = re.match(r"spark://|k8s://(?:https?://)?", master)
     if scheme is None:
@@ -244,8 +244,8 @@ def validate_master(master: str) -> None:
         except (OSError, ValueError) as error:
             detail = f"{address}: {getattr(error, 'strerror', None) or error}"
     raise EngineSetupError(
-        f"--master {master}: nothing answers there ({detail}): is the master running, and the address"
-        " right?"
+        f"--master {master}: cannot connect ({detail}); check the address and that the master is"
+        " running"
     )
 
 

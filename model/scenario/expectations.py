@@ -82,8 +82,8 @@ def check_expectations(
             raise FieldError(
                 path,
                 None,
-                f"asks the same as number {first + 1}: one protocol, one set of readings",
-                "join the two",
+                f"duplicates entry {first + 1} (same protocol and readings)",
+                "merge the two entries",
             )
 
 

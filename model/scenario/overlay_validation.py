@@ -20,7 +20,7 @@ def check_leaders(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
             raise FieldError(
                 path,
                 actual,
-                f"{format_names([leader])} is no broker",
+                f"{format_names([leader])} is not a broker",
                 choices_hint("brokers", scenario.brokers, leader),
             )
         if leader in leader_of:
@@ -36,7 +36,7 @@ def check_leaders(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
             raise FieldError(
                 path,
                 actual,
-                f"nobody leads the component of {format_names(members)}",
+                f"no leader in the component of {format_names(members)}",
                 f"add one of {format_names(members)}",
             )
 
@@ -50,11 +50,16 @@ def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
     for number, move in enumerate(scenario.moves):
         if move.do in (("migrate", "merge") if has_heartbeats else ("link-up",)):
             hint = (
-                "the overlay does that by itself: link-up and link-down say who hears whom"
+                "a heartbeat overlay migrates and merges by itself; use link-up and link-down"
                 if has_heartbeats
-                else 'it needs [overlay] kind = "heartbeat"; here brokers migrate and merge'
+                else 'set [overlay] kind = "heartbeat", or use migrate or merge'
             )
-            raise FieldError(("moves", number, "do"), show(move.do), "not on this overlay", hint)
+            raise FieldError(
+                ("moves", number, "do"),
+                show(move.do),
+                "not supported by this kind of overlay",
+                hint,
+            )
     budgets = ("broker_moves", "merges", "link_failures") if has_heartbeats else ("link_changes",)
     for name in budgets:
         if count := getattr(scenario.free, name):
@@ -62,8 +67,8 @@ def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
             raise FieldError(
                 ("free", name.replace("_", "-")),
                 str(count),
-                "not on this overlay",
-                f"give {hint} instead",
+                "not supported by this kind of overlay",
+                f"use {hint} instead",
             )
     if scenario.overlay is None:
         return
@@ -74,7 +79,7 @@ def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
                 raise FieldError(
                     path,
                     show([u, v]),
-                    f"{end} is no broker",
+                    f"{end} is not a broker",
                     choices_hint("brokers", scenario.brokers, end),
                 )
         merged = reachable[u] | reachable[v]
@@ -82,20 +87,29 @@ def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
     in_range = {frozenset(pair) for pair in scenario.overlay.radio}
     for u, v in scenario.links:
         if frozenset((u, v)) not in in_range:
-            hint = f"add {show([u, v])}: neighbours hear each other"
-            raise FieldError(path, show(scenario.overlay.radio), f"{u} and {v} have a link", hint)
+            hint = f"add {show([u, v])}: linked brokers must be in radio range"
+            raise FieldError(
+                path,
+                show(scenario.overlay.radio),
+                f"{u} and {v} have a link but are not listed",
+                hint,
+            )
     for broker in scenario.brokers:
         if unlinked := sorted(reachable[broker] - {*component[broker]}):
-            hint = f"add a link, so that the links are a tree of {format_names(sorted(reachable[broker]))}"
-            problem = f"{broker} can hear of {unlinked[0]}, and no links lead there"
+            hint = (
+                "add a link, so that the links form a spanning tree of"
+                f" {format_names(sorted(reachable[broker]))}"
+            )
+            problem = f"{broker} reaches {unlinked[0]} by radio but not by links"
             raise FieldError(("network", "links"), show(scenario.links), problem, hint)
         leader = min(reachable[broker], key=priority)
         if leader not in scenario.leaders:
             reason = (
-                f"{format_names(sorted(reachable[broker]))} follow {leader}, whose name comes first"
+                f"{format_names(sorted(reachable[broker]))} would elect {leader}, whose name sorts"
+                " first"
             )
             raise FieldError(
-                ("network", "leaders"), show(scenario.leaders), reason, f"{leader} leads"
+                ("network", "leaders"), show(scenario.leaders), reason, f"make {leader} the leader"
             )
 
 
@@ -113,7 +127,13 @@ def overlay_warnings(scenario: Scenario) -> Iterator[str]:
     for move in scenario.moves:
         pair = frozenset(move.link or ())
         if move.do == "link-down" and pair not in in_range and ("link-up", pair) not in changes:
-            yield f"move {move.id}: {format_names(sorted(pair))} never hear each other: it never happens"
+            yield (
+                f"move {move.id}: {format_names(sorted(pair))} are never in radio range, so this"
+                " move never happens"
+            )
         can_go_down = crashes or ("link-down", pair) in changes
         if move.do == "link-up" and pair in in_range and not can_go_down:
-            yield f"move {move.id}: {format_names(sorted(pair))} hear each other anyway"
+            yield (
+                f"move {move.id}: {format_names(sorted(pair))} are always in radio range, so this"
+                " move never happens"
+            )

@@ -99,7 +99,10 @@ def parse_scenario(
     size = len(text.encode("utf-8", "surrogatepass"))
     if size > _MAX_BYTES:
         raise ScenarioError(
-            where, None, f"{size} bytes are too many", f"a scenario has at most {_MAX_BYTES}"
+            where,
+            None,
+            f"{size} bytes exceed the size limit",
+            f"a scenario has at most {_MAX_BYTES}",
         )
     for number, line in enumerate(text.split("\n"), 1):
         if line.count(".") > _MAX_DOTS:
@@ -164,7 +167,7 @@ def _read_scenario(data: object) -> Scenario:
         raise FieldError(
             ("format",),
             actual,
-            "no format that is known here" if actual else "missing",
+            "unknown format" if actual else "missing",
             f"this version reads format = {show(FORMAT)}",
         )
     top.reject_unknown_keys(_KEYS[""])
@@ -219,14 +222,14 @@ def _read_scenario(data: object) -> Scenario:
 
 
 _RADIO_HINT = (
-    'it lists all pairs of brokers that hear each other, as ["b1", "b2"]; links are among them'
+    'list all pairs of brokers in radio range, such as ["b1", "b2"], including linked ones'
 )
 
 
 def _read_overlay(data: object) -> Heartbeats | None:
     table = Table(("overlay",), data, _KEYS["overlay"])
     if table.data:
-        table.require("kind", 'kind = "heartbeat" makes it one by messages')
+        table.require("kind", 'add kind = "heartbeat" for an overlay maintained by heartbeats')
     if table.choice("kind", ("abstract", "heartbeat"), "abstract") == "abstract":
         table.reject_unknown_keys(("kind",))
         return None
@@ -237,7 +240,10 @@ def _read_overlay(data: object) -> Heartbeats | None:
     misses = table.count("misses") if "misses" in table.data else 1
     if not misses:
         raise FieldError(
-            ("overlay", "misses"), "0", "too few", "a broker waits for one round at least"
+            ("overlay", "misses"),
+            "0",
+            "must be at least 1",
+            "it counts the missed rounds before a broker declares itself leader",
         )
     periods = table.count("periods") if "periods" in table.data else None
     return Heartbeats(radio, misses, table.count("lost"), table.count("late"), periods)
@@ -268,9 +274,9 @@ def _read_move(table: Table) -> Move:
         if len(client) != 1:
             problem = (
                 f"{do} takes a subscriber or a publisher,"
-                f" {'not both' if client else 'and neither is there'}"
+                f" {'not both' if client else 'but has neither'}"
             )
-            raise FieldError(table.path, None, problem, "give one of the two")
+            raise FieldError(table.path, None, problem, "set exactly one")
         required = (client[0], *required[1:])
     optional = ("replay",) if do == "attach" and "subscriber" in required else ()
     table.reject_unknown_keys(("id", "do", "after", "when", *required, *optional))
@@ -279,7 +285,7 @@ def _read_move(table: Table) -> Move:
     replay = table.get("replay")
     if not isinstance(replay, bool | None):
         raise FieldError(
-            (*table.path, "replay"), show(replay), "not a truth value", "true or false"
+            (*table.path, "replay"), show(replay), "not a boolean", "expected true or false"
         )
     arguments = {key: table.name(key) for key in required if key not in ("link", "state")}
     return Move(
@@ -305,14 +311,17 @@ def _read_assumptions(table: Table) -> Assumptions:
     lossy = table.names("lossy")
     if "lossy" in table.data and not lossy:
         raise FieldError(
-            ("assume", "lossy"), "[]", "names no kind of message", "leave it out for every kind"
+            ("assume", "lossy"),
+            "[]",
+            "the list is empty",
+            "omit lossy to allow losing every kind of message",
         )
     for kind in lossy:
         if kind not in MESSAGE_KINDS:
             raise FieldError(
                 ("assume", "lossy"),
                 show(lossy),
-                f"{format_names([kind])} is no kind of message",
+                f"{format_names([kind])} is not a message kind",
                 choices_hint("kinds", MESSAGE_KINDS, kind.upper()),
             )
     world = table.choice("world", tuple(WORLDS)) if "world" in table.data else None

@@ -109,7 +109,9 @@ class Table:
         names = tuple(require_name(path, name) for name in require_list(path, self.get(key, [])))
         if len(set(names)) < len(names):
             duplicate = next(name for name, times in Counter(names).items() if times > 1)
-            raise FieldError(path, show(names), f"{duplicate} is there twice", "name each once")
+            raise FieldError(
+                path, show(names), f"{duplicate} is listed twice", "remove the duplicate"
+            )
         return names
 
     def choice(self, key: str, values: Collection[str], default: str | None = None) -> str:
@@ -132,8 +134,8 @@ class Table:
             raise FieldError(
                 (*self.path, key),
                 show(raw),
-                "not a line",
-                f"it is one line of at most {MAX_LINE_LENGTH} printable characters",
+                "invalid text",
+                f"expected one line of at most {MAX_LINE_LENGTH} printable characters",
             )
         return raw
 
@@ -144,8 +146,8 @@ class Table:
             raise FieldError(
                 (*self.path, key),
                 show(raw),
-                "not a budget",
-                f"a budget is an integer from 0 to {MAX_BUDGET}",
+                "invalid count",
+                f"expected an integer from 0 to {MAX_BUDGET}",
             )
         return raw
 
@@ -157,7 +159,7 @@ class Table:
                 (*self.path, key),
                 show(raw),
                 "not a table",
-                f"one entry for each of the {key}, by name",
+                f"expected a table of {key} by name",
             )
         return sorted(
             (
@@ -183,14 +185,14 @@ def require_link(path: KeyPath, raw: object) -> tuple[str, str]:
     pair = [require_name(path, end) for end in require_list(path, raw)]
     if len(pair) != 2:
         raise FieldError(
-            path, show(raw), "not a link", 'a link is a list of two brokers, such as ["b1", "b2"]'
+            path, show(raw), "not a link", 'expected a list of two brokers, such as ["b1", "b2"]'
         )
     return pair[0], pair[1]
 
 
 def require_string(path: KeyPath, raw: object) -> str:
     if not isinstance(raw, str):
-        raise FieldError(path, show(raw), "not a string", 'a string is in quotes, such as "b1"')
+        raise FieldError(path, show(raw), "not a string", 'expected quoted text, such as "b1"')
     return raw
 
 

@@ -71,8 +71,8 @@ def _check_size(scenario: Scenario) -> None:
         raise FieldError(
             ("network", "brokers"),
             f"{brokers:,} brokers",
-            f"{links:,} links may come up",
-            f"at most {MAX_LINKS:,} can be explored: take fewer brokers",
+            f"{links:,} links are possible",
+            f"at most {MAX_LINKS:,} can be explored: use fewer brokers",
         )
 
 
@@ -121,7 +121,7 @@ def _components(scenario: Scenario) -> dict[str, list[str]]:
                 raise FieldError(
                     path,
                     actual,
-                    f"{format_names([end])} is no broker",
+                    f"{format_names([end])} is not a broker",
                     choices_hint("brokers", scenario.brokers, end),
                 )
         if u == v:
@@ -132,7 +132,7 @@ def _components(scenario: Scenario) -> dict[str, list[str]]:
             raise FieldError(
                 path,
                 actual,
-                "this link is there twice",
+                "this link is listed twice",
                 "keep one of the two: a link goes both ways",
             )
         if component[u] is component[v]:
@@ -225,8 +225,8 @@ def _check_order(scenario: Scenario) -> None:
             raise FieldError(
                 ("moves", number, "id"),
                 show(move.id),
-                f"move number {ids[move.id] + 1} has this id too",
-                "give each its own",
+                f"move number {ids[move.id] + 1} has the same id",
+                "use a unique id",
             )
     for number, move in enumerate(scenario.moves):
         for other in move.after:
@@ -255,8 +255,8 @@ def _check_order(scenario: Scenario) -> None:
         raise FieldError(
             ("moves", ids[current], "after"),
             show(blocked[current].after),
-            f"{current} waits for itself: {format_names(cycle)}",
-            "break the circle",
+            f"{current} depends on itself: {format_names(cycle)}",
+            "break the cycle",
         )
 
 
@@ -292,7 +292,10 @@ def warnings(scenario: Scenario) -> tuple[str, ...]:
 
 def _filter_and_event_warnings(scenario: Scenario) -> Iterator[str]:
     if len(scenario.filters) * len(scenario.events) > 1_000_000:
-        yield f"{len(scenario.filters)} filters and {len(scenario.events)} events: too many to compare them all"
+        yield (
+            f"{len(scenario.filters)} filters and {len(scenario.events)} events: too many to"
+            " compare them all"
+        )
         return
     impossible = [name for name, f in scenario.filters if not satisfiable(f)]
     unmatched = [
@@ -319,12 +322,16 @@ def _filter_and_event_warnings(scenario: Scenario) -> Iterator[str]:
         (
             impossible,
             "filter",
-            "can match no event whatever: its constraints contradict each other",
+            "is unsatisfiable: its constraints contradict each other",
         ),
         (unmatched if scenario.events else [], "filter", "is matched by none of the events"),
         (unused, "filter", "is used by no subscriber and no move"),
         (unmatched_events, "event", "matches no filter"),
-        (unpublished, "event", "is never published: no move does it, and publish in [free] is 0"),
+        (
+            unpublished,
+            "event",
+            "is never published: no move publishes it, and publish in [free] is 0",
+        ),
     ):
         if names:
             yield (
@@ -344,8 +351,8 @@ def _move_warnings(scenario: Scenario) -> Iterator[str]:
     for move in scenario.moves if not any_link else ():
         if move.link and frozenset(move.link) not in links:
             yield (
-                f"move {move.id}: the link {move.link[0]}-{move.link[1]} can never be there, so"
-                " this move never happens"
+                f"move {move.id}: the link {move.link[0]}-{move.link[1]} can never exist, so this"
+                " move never happens"
             )
 
 
@@ -358,7 +365,7 @@ def _size_warnings(scenario: Scenario) -> Iterator[str]:
             else f"10^{exponent:.0f}"
         )
         yield (
-            f"about {figure} interleavings of moves and free choices, before those of the messages:"
+            f"about {figure} interleavings of moves and free choices, not counting message orders:"
             " exploring them all may take too long"
         )
 
@@ -400,15 +407,16 @@ def log10_interleavings(scenario: Scenario) -> float:
 def _radio_warnings(scenario: Scenario) -> Iterator[str]:
     if scenario.assume.radio == "reliable" and scenario.free.losses:
         yield (
-            f'losses = {scenario.free.losses} in [free] but radio = "reliable" in [assume]: nothing is'
-            ' lost; radio is "detected" or "silent" where it is'
+            f'losses = {scenario.free.losses} in [free] but radio = "reliable" in [assume]:'
+            ' nothing is lost; set radio to "detected" or "silent"'
         )
     if scenario.assume.radio != "reliable" and not scenario.free.losses:
         yield (
-            f"radio = {show(scenario.assume.radio)} in [assume] but losses = 0 in [free]: nothing is lost"
+            f"radio = {show(scenario.assume.radio)} in [assume] but losses = 0 in [free]: nothing"
+            " is lost"
         )
     if scenario.free.repeats and dict(scenario.readings).get("acknowledged-links") != "on":
         yield (
             f'repeats = {scenario.free.repeats} in [free] but acknowledged-links is not "on" in'
-            " [readings]: nothing is repeated"
+            " [readings]: nothing is retransmitted"
         )

@@ -49,7 +49,7 @@ def test_json_file_is_written_after_stdout_closes(channel, tmp_path):
 @pytest.mark.parametrize(
     ("args", "message"),
     [
-        (["sweep", "free-star", "--out", "new", "--master", "lokal"], "no Spark master"),
+        (["sweep", "free-star", "--out", "new", "--master", "lokal"], "invalid Spark master"),
         (["check", "free-star", "--checkpoint", ""], "after --checkpoint"),
         (["check", "free-star", "--checkpoint="], "--checkpoint="),
     ],
@@ -187,7 +187,7 @@ def test_killed_jvm_gives_one_warning_and_a_resumable_checkpoint(tmp_path):
     os.kill(next(pid for pid, parent, _ in processes() if parent == search.pid), signal.SIGKILL)
     _, stderr = search.communicate(timeout=300)
     assert stderr.splitlines() == [
-        "roamcheck: warning: free-crash: the search ended early: Spark: the Java side has ended;"
+        "roamcheck: warning: free-crash: the search ended early: Spark: the JVM has exited;"
         " --resume continues from the last level"
     ]
     again = run(*args, "--resume", cwd=tmp_path, stdout=subprocess.PIPE)

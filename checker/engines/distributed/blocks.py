@@ -119,7 +119,9 @@ def block_from_columns(columns: Mapping[str, Any]) -> Block:
             raise ValueError
         words = words.reshape(len(fingerprints), packing_for(widths).words)
     except ValueError:
-        raise CorruptDataError("a block has columns of other lengths than its states") from None
+        raise CorruptDataError(
+            "corrupt block: its column lengths do not match its state count"
+        ) from None
     return Block(
         fingerprints,
         labels,
@@ -164,7 +166,7 @@ def decode_block(block: Block, value_ids: ValueIdMap) -> Any:
     rows = np.empty((len(block), len(block.widths)), dtype)
     kernels.unpack(block.words, layout.word, layout.shift, layout.mask, local_ids, offsets, rows)
     if len(rows) and rows.max() == np.iinfo(dtype).max:
-        raise CorruptDataError("a block has a value that is not there")
+        raise CorruptDataError("corrupt block: it refers to an unknown value ID")
     return rows
 
 

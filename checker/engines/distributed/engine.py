@@ -72,8 +72,8 @@ def explore(
 
     if unsupported := [prop.name for prop in model.properties if prop.kind in RECURRENCE_KINDS]:
         raise EngineSetupError(
-            f"{', '.join(unsupported)}: what comes again and again is judged on one machine; leave"
-            " --engine spark out, or ask for another --property"
+            f"{', '.join(unsupported)}: --engine spark cannot check recurrence or stabilization"
+            " properties; use another engine, or select other properties with --property"
         )
     spark_home()
     if find_spec("pyarrow") is None:
@@ -90,7 +90,7 @@ def explore(
                 session = stack.enter_context(new_session)
             if options.folder is None and not str(session.sparkContext.master).startswith("local"):
                 raise EngineSetupError(
-                    "executors on other machines need a folder that all of them see: name it with"
+                    "a Spark cluster needs a folder that all executors can access; pass"
                     " --checkpoint DIR"
                 )
             folder = options.folder or stack.enter_context(scratch())

@@ -77,13 +77,15 @@ def open_parquet(folder: Path, file: FileRef) -> Any:
     path = folder / file[0]
     with as_store_error(str(path)):
         if not path.exists():
-            raise CorruptDataError(f"{path}: is not there")
+            raise CorruptDataError(f"{path}: file is missing")
         if path.stat().st_size != file[1]:
-            raise CorruptDataError(f"{path}: {path.stat().st_size:,} octets, and was {file[1]:,}")
+            raise CorruptDataError(
+                f"{path}: expected {file[1]:,} bytes, found {path.stat().st_size:,}"
+            )
     try:
         return pq.ParquetFile(path, page_checksum_verification=True, pre_buffer=False)
     except (OSError, pa.ArrowException):
-        raise CorruptDataError(f"{path}: is no Parquet file any more") from None
+        raise CorruptDataError(f"{path}: not a valid Parquet file") from None
 
 
 def read_row_groups(

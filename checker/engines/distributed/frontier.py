@@ -126,7 +126,7 @@ class DistributedSearch:
                 self.commit_level(self.cluster.run_level(self.next_job()))
             self.save()
         except CorruptDataError as error:
-            raise CheckpointError(f"{error}; begin anew in another folder") from None
+            raise CheckpointError(f"{error}; start again in another folder") from None
 
     def stop_at_limit(self) -> None:
         """Save a checkpoint and raise StopSearch if a limit is reached. Called between levels."""
@@ -392,8 +392,8 @@ class DistributedSearch:
         if checkpoint["partitions"] != self.partitions:
             count = checkpoint["partitions"]
             raise CheckpointError(
-                f"{self.folder}: a checkpoint of {count} partitions, not {self.partitions}; give"
-                f" --partitions {count}"
+                f"{self.folder}: the checkpoint has {count} partitions, not {self.partitions};"
+                f" pass --partitions {count}"
             )
 
         def file_ref(data: Sequence[Any] | None) -> FileRef | None:
@@ -423,7 +423,7 @@ class DistributedSearch:
         )
         for name in self.live_files():
             if not (self.folder / name).exists():
-                raise CorruptDataError(f"{self.folder / name}: is not there")
+                raise CorruptDataError(f"{self.folder / name}: file is missing")
         self.manifest.remove_unlisted(self.live_files())
         for stored in self.value_files:
             values = read_values(self.folder, stored)

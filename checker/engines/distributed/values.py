@@ -58,7 +58,7 @@ def deserialize_value(data: bytes) -> Value:
         value: Value = from_tagged_json(json.loads(data))
         return value
     except Exception as error:  # corrupt bytes can raise anything
-        raise CorruptDataError(f"a value cannot be read: {error}") from None
+        raise CorruptDataError(f"cannot deserialize a state value: {error}") from None
 
 
 def to_tagged_json(value: Any) -> Any:
@@ -103,7 +103,7 @@ def resolve_type(name: str) -> Any:
         is_dataclass(target) or issubclass(target, Enum | frozenset | tuple)
     ):
         return target
-    raise CorruptDataError(f"{name} is no value of a state")
+    raise CorruptDataError(f"{name} is not an imported dataclass, enum, tuple or frozenset type")
 
 
 def pack_values(values: Iterable[SerializedValue]) -> bytes:
@@ -122,7 +122,7 @@ def unpack_values(data: bytes) -> list[SerializedValue]:
             offset += VALUE_HEADER.size + length
             values.append(SerializedValue(slot, key, data[offset - length : offset]))
     except struct.error:
-        raise CorruptDataError("the values of a block end too early") from None
+        raise CorruptDataError("corrupt block: its list of values is truncated") from None
     return values
 
 

@@ -71,7 +71,7 @@ class SweepFolder:
             is_vacated = has_archive(self.path) and not self.finished_chunks()
             if self.path.is_dir() and any(self.path.iterdir()) and not is_vacated:
                 raise FileError(
-                    f"{self.path}: not empty, and no folder of a sweep (it has no {MANIFEST}); name"
+                    f"{self.path}: not empty and not a sweep folder (it has no {MANIFEST}); name"
                     " another with --out"
                 )
         elif reuse_or_archive(
@@ -129,7 +129,8 @@ class SweepFolder:
                 rows = plan.read_row_group(int(number)).to_pylist()
         except (OSError, pa.ArrowException) as error:
             raise FileError(
-                f"{path}: cannot be read: {os_error_text(error)}; do all executors see this folder?"
+                f"{path}: cannot be read: {os_error_text(error)}; check that all executors can"
+                " access this folder"
             ) from None
         configs = (
             None if row["asked"] is None else config_from_json(json.loads(row["asked"]))

@@ -49,8 +49,8 @@ def parse_radio(text: str) -> Radio:
     is_valid = number.isdecimal() and 0 < int(number) <= 1000 if colon else kind == "reliable"
     if kind not in ASSUMPTIONS["radio"] or not is_valid or (kind == "reliable" and colon):
         raise UsageError(
-            f"--radio {text!r}: write reliable, detected:N or silent:N, N messages lost at most (1"
-            " to 1000)"
+            f"--radio {text!r}: expected reliable, detected:N or silent:N, where N (1 to 1000) is"
+            " the maximum number of lost messages"
         )
     return Radio(kind, int(number) if colon else 0)
 

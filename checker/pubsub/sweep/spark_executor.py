@@ -138,5 +138,5 @@ def format_progress(session: SparkSession, group: str) -> str:
                 tasks, done = tasks + status.numTasks, done + status.numCompletedTasks
                 running, failed = running + status.numActiveTasks, failed + status.numFailedTasks
     return f"{done:,} of {tasks:,} chunks, {running:,} running" + (
-        f", {failed:,} failed and tried again" if failed else ""
+        f", {failed:,} failed and retried" if failed else ""
     )

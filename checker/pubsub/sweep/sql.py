@@ -85,7 +85,7 @@ class SparkBackend:
         match = re.search(r"file:/*(/[^\s,]*?\.parquet)", str(error))
         if match is None:
             return None
-        return FileError(f"{match[1]}: no sound Parquet file; {DAMAGE_HINT}")
+        return FileError(f"{match[1]}: not a valid Parquet file; {DAMAGE_HINT}")
 
 
 class SqliteBackend:

@@ -68,8 +68,8 @@ class Summary:
         manifest = folder.manifest()
         if manifest is None:
             raise FileError(
-                f"{folder.path}: holds no sweep (it has no sweep.json); name the folder that was"
-                " given to sweep as --out"
+                f"{folder.path}: not a sweep folder (it has no sweep.json); pass the --out folder"
+                " of `roamcheck sweep`"
             )
         self.manifest = manifest
         self.backend = SqliteBackend(folder) if session is None else SparkBackend(session, folder)

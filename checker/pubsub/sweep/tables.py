@@ -158,7 +158,7 @@ def read_parquet(path: Path, columns: list[str] | None = None) -> list[Row]:
         )
     except (OSError, pa.ArrowException, KeyError) as error:
         raise FileError(
-            f"{path}: no sound Parquet file: {' '.join(str(error).split())[:200]}; {DAMAGE_HINT}"
+            f"{path}: not a valid Parquet file: {' '.join(str(error).split())[:200]}; {DAMAGE_HINT}"
         ) from None
     return rows
 

@@ -113,8 +113,8 @@ def test_expectations_round_trip(text: str) -> None:
         (
             '[[expect]]\n[[expect]]\nprotocol = "mft-pubsub"',
             (
-                "5: [expect, number 2]: asks the same as number 1: one protocol, one set of"
-                " readings; join the two"
+                "5: [expect, number 2]: duplicates entry 1 (same protocol and readings); merge the"
+                " two entries"
             ),
         ),
         ("expect = 3", "4: expect = 3: not a table; keys are protocol, readings, "),

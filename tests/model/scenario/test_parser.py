@@ -289,8 +289,8 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         "scenario/1",
         "scenario/x",
         (
-            '1: format = "roamcheck-scenario/x": no format that is known here;'
-            ' this version reads format = "roamcheck-scenario/1"'
+            '1: format = "roamcheck-scenario/x": unknown format; this version reads format ='
+            ' "roamcheck-scenario/1"'
         ),
     ),
     (
@@ -310,7 +310,8 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
     (
         '"per-entry"',
         "#" * (1 << 20),
-        f"{len(EXAMPLE) - 11 + (1 << 20)} bytes are too many; a scenario has at most 1048576",
+        f"{len(EXAMPLE) - 11 + (1 << 20)} bytes exceed the size limit; a scenario has at most"
+        " 1048576",
     ),
     (
         "name =",
@@ -323,7 +324,7 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
     ),
     ('name = "two-brokers-move"\n', "", f"name is missing; {NAMES}"),
     # types
-    ('"two-brokers-move"', "7", '2: name = 7: not a string; a string is in quotes, such as "b1"'),
+    ('"two-brokers-move"', "7", '2: name = 7: not a string; expected quoted text, such as "b1"'),
     (
         '"two-brokers-move"',
         '"two\\u001bbrokers"',
@@ -333,7 +334,7 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
     (
         '"TR19 Figure 1b"',
         '"""\na\nb"""',
-        '4: source = "a\\nb": not a line; it is one line of at most 500 printable characters',
+        '4: source = "a\\nb": invalid text; expected one line of at most 500 printable characters',
     ),
     (
         "[subscribers.nomad]",
@@ -357,17 +358,17 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
     (
         "losses = 1",
         "losses = -1",
-        "58: [free] losses = -1: not a budget; a budget is an integer from 0 to 1000",
+        "58: [free] losses = -1: invalid count; expected an integer from 0 to 1000",
     ),
     (
         "losses = 1",
         "losses = 1001",
-        "58: [free] losses = 1001: not a budget; a budget is an integer from 0 to 1000",
+        "58: [free] losses = 1001: invalid count; expected an integer from 0 to 1000",
     ),
     (
         "losses = 1",
         "losses = true",
-        "58: [free] losses = true: not a budget; a budget is an integer from 0 to 1000",
+        "58: [free] losses = true: invalid count; expected an integer from 0 to 1000",
     ),
     (
         "losses = 1",
@@ -395,24 +396,25 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         '["REP", "PUB"]',
         '["rep"]',
         (
-            '62: [assume] lossy = ["rep"]: rep is no kind of message; did you mean REP? kinds are'
+            '62: [assume] lossy = ["rep"]: rep is not a message kind; did you mean REP? kinds are'
             f" {KINDS}"
         ),
     ),
     (
         '["REP", "PUB"]',
         "[]",
-        "62: [assume] lossy = []: names no kind of message; leave it out for every kind",
+        "62: [assume] lossy = []: the list is empty; omit lossy to allow losing every kind of"
+        " message",
     ),
     (
         '["REP", "PUB"]',
         '["REP", "REP"]',
-        '62: [assume] lossy = ["REP", "REP"]: REP is there twice; name each once',
+        '62: [assume] lossy = ["REP", "REP"]: REP is listed twice; remove the duplicate',
     ),
     (
         'queue = "per-entry"',
         "queue = 1",
-        '65: [readings] queue = 1: not a string; a string is in quotes, such as "b1"',
+        '65: [readings] queue = 1: not a string; expected quoted text, such as "b1"',
     ),
     # the registries
     (
@@ -450,7 +452,7 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         LINKS,
         '[["b1"]]',
         (
-            '8: [network] links = ["b1"]: not a link; a link is a list of two brokers, such as'
+            '8: [network] links = ["b1"]: not a link; expected a list of two brokers, such as'
             ' ["b1", "b2"]'
         ),
     ),
@@ -466,7 +468,7 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         '["b1","b3"]',
         '["b2","b1"]',
         (
-            '8: [network] links = ["b2", "b1"]: this link is there twice; keep one of the two: a'
+            '8: [network] links = ["b2", "b1"]: this link is listed twice; keep one of the two: a'
             " link goes both ways"
         ),
     ),
@@ -481,12 +483,12 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
     (
         "[network]",
         '[network]\nbrokers = ["b1", "b2"]',
-        '9: [network] links = ["b1", "b3"]: b3 is no broker; brokers are b1, b2',
+        '9: [network] links = ["b1", "b3"]: b3 is not a broker; brokers are b1, b2',
     ),
     (
         "[network]",
         '[network]\nbrokers = ["b1", "b1"]',
-        '7: [network] brokers = ["b1", "b1"]: b1 is there twice; name each once',
+        '7: [network] brokers = ["b1", "b1"]: b1 is listed twice; remove the duplicate',
     ),
     (
         'leaders = ["b1", "c1"]\nlinks = ' + LINKS,
@@ -499,7 +501,7 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
     (
         'leaders = ["b1", "c1"]',
         'leaders = ["b1"]',
-        '7: [network] leaders = ["b1"]: nobody leads the component of c1, c2; add one of c1, c2',
+        '7: [network] leaders = ["b1"]: no leader in the component of c1, c2; add one of c1, c2',
     ),
     (
         'leaders = ["b1", "c1"]',
@@ -605,7 +607,7 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
     (
         'id = "roam"',
         'id = "cut"',
-        '39: [moves.cut] id = "cut": move number 1 has this id too; give each its own',
+        '39: [moves.cut] id = "cut": move number 1 has the same id; use a unique id',
     ),
     ('to = "b2"\n', "", "38: [moves.roam]: to is missing; migrate takes broker and to"),
     (
@@ -632,17 +634,14 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         'subscriber = "s6"',
         "",
         (
-            "51: [moves.leave]: detach takes a subscriber or a publisher, and neither is there;"
-            " give one of the two"
+            "51: [moves.leave]: detach takes a subscriber or a publisher, but has neither; set"
+            " exactly one"
         ),
     ),
     (
         'subscriber = "s6"',
         'subscriber = "s6"\npublisher = "p1"',
-        (
-            "51: [moves.leave]: detach takes a subscriber or a publisher, not both;"
-            " give one of the two"
-        ),
+        ("51: [moves.leave]: detach takes a subscriber or a publisher, not both; set exactly one"),
     ),
     (
         'subscriber = "s6"',
@@ -681,12 +680,12 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
     (
         '["cut"]',
         '["roam"]',
-        '43: [moves.roam] after = ["roam"]: roam waits for itself: roam, roam; break the circle',
+        '43: [moves.roam] after = ["roam"]: roam depends on itself: roam, roam; break the cycle',
     ),
     (
         'link = ["b3", "b1"]',
         'link = ["b3", "b1"]\nafter = ["roam"]',
-        '37: [moves.cut] after = ["roam"]: cut waits for itself: cut, roam, cut; break the circle',
+        '37: [moves.cut] after = ["roam"]: cut depends on itself: cut, roam, cut; break the cycle',
     ),
     (
         '"quiescent"',

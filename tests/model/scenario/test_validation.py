@@ -28,7 +28,7 @@ moves = [
 ]
 """
 SIZE_WARNING = (
-    "about {} interleavings of moves and free choices, before those of the messages: exploring them"
+    "about {} interleavings of moves and free choices, not counting message orders: exploring them"
     " all may take too long"
 )
 
@@ -43,18 +43,18 @@ SIZE_WARNING = (
         (
             "{ ge = 30 }",
             "{ ge = 30, lt = 30 }",
-            "filter hot can match no event whatever: its constraints contradict each other",
+            "filter hot is unsatisfiable: its constraints contradict each other",
         ),
         ('attributes = { topic = "t6" }', "attributes = {}", "event e2 matches no filter"),
         (
             "publish = 1, ",
             "",
-            "event e2 is never published: no move does it, and publish in [free] is 0",
+            "event e2 is never published: no move publishes it, and publish in [free] is 0",
         ),
         (
             '["b3", "b1"]',
             '["b3", "c1"]',
-            "move cut: the link b3-c1 can never be there, so this move never happens",
+            "move cut: the link b3-c1 can never exist, so this move never happens",
         ),
         ('["b3", "b1"]', '["b3", "b2"]', None),  # comes up when b3 migrates
         (
@@ -72,16 +72,16 @@ SIZE_WARNING = (
             '"silent"',
             '"reliable"',
             (
-                'losses = 1 in [free] but radio = "reliable" in [assume]: nothing is lost; radio is'
-                ' "detected" or "silent" where it is'
+                'losses = 1 in [free] but radio = "reliable" in [assume]: nothing is lost; set'
+                ' radio to "detected" or "silent"'
             ),
         ),
         (
             "losses = 1",
             "losses = 1, repeats = 2",
             (
-                'repeats = 2 in [free] but acknowledged-links is not "on" in [readings]: nothing is'
-                " repeated"
+                'repeats = 2 in [free] but acknowledged-links is not "on" in [readings]: nothing'
+                " is retransmitted"
             ),
         ),
         ("losses = 1", "losses = 20", SIZE_WARNING.format("6,400,000")),

@@ -345,7 +345,7 @@ def test_mismatched_checkpoint_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(CheckpointError, match='its model is "counter", here it is "crane"'):
         explore(TOYS["crane"], tmp_path, resume=True)
     with pytest.raises(
-        CheckpointError, match="a checkpoint of 3 partitions, not 2; give --partitions 3"
+        CheckpointError, match="the checkpoint has 3 partitions, not 2; pass --partitions 3"
     ):
         explore(TOYS["counter"], tmp_path, 2, resume=True)
     (tmp_path / "checkpoint.json").write_text(
@@ -371,7 +371,7 @@ def test_corrupt_checkpoint_file_is_rejected(folder: str, damage: str, tmp_path:
     )
     if damage == "gone":
         path.unlink()
-    with pytest.raises(CheckpointError, match=f"{path.name}: .*; begin anew in another folder"):
+    with pytest.raises(CheckpointError, match=f"{path.name}: .*; start again in another folder"):
         explore(scenario("free-star"), tmp_path, resume=True)
 
 
@@ -428,13 +428,15 @@ def test_values_round_trip_and_deserialization_runs_no_code() -> None:
         assert deserialize_value(serialize_value(value)) == value
 
     for data, message in {
-        b'["os:getcwd"]': "getcwd is no value of a state",
-        b'["io:StringIO"]': "StringIO is no value of a state",
+        b'["os:getcwd"]': "getcwd is not an imported dataclass, enum, tuple or frozenset type",
+        b'["io:StringIO"]': "StringIO is not an imported dataclass, enum, tuple or frozenset type",
         b'["roamcheck.spec.messages:Sub"]': "",  # without its fields
         b'{"__class__": 1}': "",
         pickle.dumps(1): "",
     }.items():
-        with pytest.raises(CorruptDataError, match=f"a value cannot be read: .*{message}"):
+        with pytest.raises(
+            CorruptDataError, match=f"cannot deserialize a state value: .*{message}"
+        ):
             deserialize_value(data)
 
 

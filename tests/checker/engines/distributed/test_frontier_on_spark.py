@@ -178,7 +178,10 @@ def test_gateway_variables_do_not_leak_to_subprocesses(session: Any) -> None:
         (["--debug"], "--debug is an option of --engine tabled"),
         (["--workers", "2"], "--workers is an option of --engine tabled"),
         (["--counts"], "--counts is an option of --engine tabled and --engine reference"),
-        (["--master", "mesos://here"], "--master mesos://here: no Spark master; write local"),
+        (
+            ["--master", "mesos://here"],
+            "--master mesos://here: invalid Spark master; expected local",
+        ),
         (["--conf", "spark.memory"], "--conf 'spark.memory': expected NAME=VALUE"),
     ],
 )
@@ -350,5 +353,5 @@ def test_cluster_requires_a_shared_folder(standalone: StandaloneCluster, tmp_pat
         cwd=tmp_path,
     )
     _, error = process.communicate(timeout=300)
-    assert "need a folder that all of them see: name it with --checkpoint DIR" in error
+    assert "needs a folder that all executors can access; pass --checkpoint DIR" in error
     assert (process.returncode, [*tmp_path.iterdir()]) == (2, [])

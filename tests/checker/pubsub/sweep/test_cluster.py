@@ -149,7 +149,7 @@ def test_interrupt_keeps_finished_chunks(baseline: SweepFolder, tmp_path: Path) 
     code, stderr = wait_for_exit(process)
     assert (code, stderr) == (
         130,
-        "roamcheck: interrupted; what is finished is kept, and --resume goes on from there\n",
+        "roamcheck: interrupted; finished jobs are kept; pass --resume to continue\n",
     )
     assert folder.finished_chunks()
     assert not list(folder.path.glob("*/.*"))

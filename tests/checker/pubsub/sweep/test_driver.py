@@ -163,7 +163,7 @@ def test_radio_option_round_trips(text: str, radio: Radio) -> None:
     ],
 )
 def test_invalid_radio_option_is_rejected(text: str) -> None:
-    with pytest.raises(UsageError, match=r"write reliable, detected:N or silent:N"):
+    with pytest.raises(UsageError, match=r"expected reliable, detected:N or silent:N"):
         parse_radio(text)
 
 
@@ -337,7 +337,7 @@ def test_folder_of_a_different_sweep_is_rejected(folder: SweepFolder) -> None:
 
 def test_unrelated_non_empty_folder_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "letter.txt").write_text("dear")
-    with pytest.raises(FileError, match=r"not empty, and no folder of a sweep"):
+    with pytest.raises(FileError, match=r"not empty and not a sweep folder"):
         SweepFolder(tmp_path).prepare({}, [], False)
     assert [path.name for path in tmp_path.iterdir()] == ["letter.txt"]
 
@@ -424,7 +424,7 @@ def test_sweep_command_runs_and_resumes_without_spark(tmp_path: Path, cli: RunCl
     assert "out: holds this sweep already; pass --resume" in stderr
     code, stdout, stderr = cli(*args, "--resume")
     assert code == 2
-    assert "13 questions, 13 explored" in stdout
+    assert "13 configurations, 13 explored" in stdout
     assert "mine/worse.toml:2" in stderr
     manifest = tmp_path / "out" / "sweep.json"
     manifest.write_text(re.sub(r"sources \w+", "sources 0123", manifest.read_text()))
@@ -494,15 +494,18 @@ def bundled_text(name: str) -> str:
         ),
         (
             ("figure-1b", "--out", "out", "--radio", "silent"),
-            "--radio 'silent': write reliable, detected:N or silent:N",
+            "--radio 'silent': expected reliable, detected:N or silent:N",
         ),
         (
             ("figure-1b", "--out", "out", "--conf", "x", "--master", "local[1]"),
             "--conf 'x': expected NAME=VALUE",
         ),
-        (("figure-1b", "--out", "out", "--master", "sprak"), "--master sprak: no Spark master"),
-        (("--out", "out"), "name SCENARIOs, or give --generate N"),
-        (("empty", "--out", "out"), "empty: no .toml file is in this folder"),
+        (
+            ("figure-1b", "--out", "out", "--master", "sprak"),
+            "--master sprak: invalid Spark master",
+        ),
+        (("--out", "out"), "nothing to sweep; pass a SCENARIO or --generate N"),
+        (("empty", "--out", "out"), "empty: no .toml files in this folder"),
     ],
 )
 def test_bad_input_is_reported_in_one_line(
@@ -523,7 +526,7 @@ def test_corrupt_chunk_is_reported_and_rerun_once_deleted(tmp_path: Path, cli: R
     damaged.write_bytes(damaged.read_bytes()[:-9])
     code, _, stderr = cli(*args)
     assert code == 2
-    assert f"{damaged.name}: no sound Parquet file" in stderr
+    assert f"{damaged.name}: not a valid Parquet file" in stderr
     damaged.unlink()
     assert cli(*args)[0] == 1
     assert stable_rows(SweepFolder(tmp_path / "out")) == before
@@ -540,8 +543,8 @@ def test_full_disk_is_reported_and_leaves_no_partial_files(tmp_path: Path) -> No
     assert process.returncode == 3, process.stderr
     assert "the sweep ended early" in process.stderr
     assert (
-        "cannot be written: File too large; what is finished is kept, and --resume goes on from"
-        " there" in process.stderr
+        "cannot be written: File too large; finished jobs are kept; pass --resume to continue"
+        in process.stderr
     )
     assert not list((tmp_path / "out").glob("*/.*"))
     assert run_subprocess(*args, "--resume", cwd=tmp_path).returncode == 1

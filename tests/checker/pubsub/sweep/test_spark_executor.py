@@ -316,7 +316,7 @@ def test_summary_ignores_orphan_files_and_reports_corrupt_ones(
     with pytest.raises(
         FileError,
         match=(
-            r"jobs/explore-000000.parquet: no sound Parquet file.*; restore it, or move it out"
+            r"jobs/explore-000000.parquet: not a valid Parquet file.*; restore it, or move it out"
             r" of the folder"
         ),
     ):
@@ -325,7 +325,7 @@ def test_summary_ignores_orphan_files_and_reports_corrupt_ones(
 
 @pytest.mark.integration
 def test_summary_rejects_folder_without_sweep(session: Any, tmp_path: Path) -> None:
-    with pytest.raises(FileError, match=r"holds no sweep \(it has no sweep.json\)"):
+    with pytest.raises(FileError, match=r"not a sweep folder \(it has no sweep.json\)"):
         Summary(session, SweepFolder(tmp_path))
 
 
@@ -366,10 +366,10 @@ def test_sweep_and_report_commands_run_on_spark(
     assert code == 0
     for heading in (
         "violated of explored jobs (shortest)",
-        "searches by seed",
+        "random searches",
         "distinct causes",
         "slowest jobs:",
-        "never passed",
+        "not covered",
     ):
         assert heading in stdout
     code, stdout = call("report", "here", "--json", "-")

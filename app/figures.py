@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.files import FileError
-from roamcheck.spec.errors import (
-    EngineSetupError,
-)
+from roamcheck.spec.errors import EngineSetupError
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
 
 Row = Mapping[str, Any]
 FORMATS = ("svg", "png")
@@ -23,7 +24,7 @@ def draw_sweep_figures(folder: Path, verdicts: Sequence[Row], rates: Sequence[Ro
     return saved(folder, figures | ({"rates": lambda: plot_rates(rates)} if rates else {}))
 
 
-def saved(folder: Path, figures: Mapping[str, Callable[[], Any]]) -> list[Path]:
+def saved(folder: Path, figures: Mapping[str, Callable[[], Figure]]) -> list[Path]:
     """Save each figure as SVG and PNG and return the paths. Raises FileError, EngineSetupError."""
     try:
         import matplotlib
@@ -54,7 +55,7 @@ def saved(folder: Path, figures: Mapping[str, Callable[[], Any]]) -> list[Path]:
     return written
 
 
-def plot_verdicts(verdicts: Sequence[Row]) -> Any:
+def plot_verdicts(verdicts: Sequence[Row]) -> Figure:
     """Return a heat map of the fraction of jobs that violate each property, by configuration."""
     from matplotlib.figure import Figure
 
@@ -98,7 +99,7 @@ def plot_verdicts(verdicts: Sequence[Row]) -> Any:
     return figure
 
 
-def plot_rates(rates: Sequence[Row]) -> Any:
+def plot_rates(rates: Sequence[Row]) -> Figure:
     """Return a plot of the non-zero violation rates with their 95% confidence intervals."""
     from matplotlib.figure import Figure
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from importlib.util import find_spec
 from pathlib import Path
 from time import monotonic
-from typing import Any, Unpack
+from typing import TYPE_CHECKING, Any, Unpack
 
 import click
 
@@ -28,11 +28,7 @@ from roamcheck.checker.options import MAX_RUN_LENGTH, STRATEGIES, require_choice
 from roamcheck.checker.sources import version
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS
-from roamcheck.spec.errors import (
-    EngineSetupError,
-    RoamcheckError,
-    UsageError,
-)
+from roamcheck.spec.errors import EngineSetupError, RoamcheckError, UsageError
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
@@ -44,6 +40,11 @@ from .enumerate import (
     reject_enumeration_bounds,
     run_enumeration,
 )
+
+if TYPE_CHECKING:
+    from roamcheck.checker.pubsub.sweep.driver import ChunkTask, Outcomes
+    from roamcheck.checker.pubsub.sweep.folder import SweepFolder
+    from roamcheck.checker.pubsub.sweep.jobs import Axes, Job, Source
 
 ALL, NONE = "all", "none"
 DEFAULT_SEEDS = 3
@@ -323,7 +324,7 @@ def require_pyarrow() -> None:
 
 def collect_jobs(
     scenarios: tuple[str, ...], options: SweepOptions
-) -> tuple[list[Any], ExitCode | None]:
+) -> tuple[list[Job], ExitCode | None]:
     """Return the jobs, and an exit code if collecting them failed or was interrupted."""
     from roamcheck.checker.pubsub.sweep.jobs import Source, make_jobs
 
@@ -344,7 +345,7 @@ def collect_jobs(
         return [], ExitCode.INTERRUPTED
 
 
-def collect_sources(scenarios: tuple[str, ...], options: SweepOptions) -> Iterator[Any]:
+def collect_sources(scenarios: tuple[str, ...], options: SweepOptions) -> Iterator[Source]:
     """Yield the named scenarios, then the generated ones."""
     from roamcheck.checker.pubsub.random_scenarios import Bounds
     from roamcheck.checker.pubsub.sweep.sources import generate_sources, load_sources
@@ -359,11 +360,11 @@ def collect_sources(scenarios: tuple[str, ...], options: SweepOptions) -> Iterat
         )
 
 
-def to_axes(options: SweepOptions) -> Any:
+def to_axes(options: SweepOptions) -> Axes:
     """Return the sweep axes that the options select. Raises UsageError."""
     from roamcheck.checker.pubsub.sweep.jobs import Axes, parse_radio
 
-    def axis(values: tuple[str, ...], all_values: Any = ()) -> tuple[str | None, ...]:
+    def axis(values: tuple[str, ...], all_values: Iterable[str] = ()) -> tuple[str | None, ...]:
         chosen = tuple(all_values) if ALL in values else values
         return tuple(dict.fromkeys(chosen)) or (None,)
 
@@ -408,7 +409,11 @@ def manifest_options(scenarios: tuple[str, ...], options: SweepOptions) -> dict[
 
 
 def execute_sweep(
-    folder: Any, jobs: list[Any], identity: dict[str, Any], resume: bool, options: SweepOptions
+    folder: SweepFolder,
+    jobs: list[Job],
+    identity: dict[str, Any],
+    resume: bool,
+    options: SweepOptions,
 ) -> ExitCode | None:
     """Prepare the folder and run the jobs. Return an exit code only if the sweep ends early."""
     from roamcheck.app import report
@@ -458,7 +463,7 @@ def execute_sweep(
 
 
 def dispatch_jobs(
-    task: Any, jobs: list[Any], observe: Callable[[str, str], None], options: SweepOptions
+    task: ChunkTask, jobs: list[Job], observe: Callable[[str, str], None], options: SweepOptions
 ) -> None:
     """Run the jobs on Spark, or in this process with `--master none`.
 
@@ -482,7 +487,7 @@ def dispatch_jobs(
         run_sweep(task, jobs, spark_runner(session), observe)
 
 
-def print_outcomes(out: str, counts: Any, configurations: int, seconds: float) -> None:
+def print_outcomes(out: str, counts: Outcomes, configurations: int, seconds: float) -> None:
     """Print the number of jobs per outcome, and any errors."""
     from roamcheck.app import report
 

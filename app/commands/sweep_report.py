@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from contextlib import AbstractContextManager, nullcontext
 from itertools import islice
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -22,12 +22,13 @@ from roamcheck.checker.files import FileError, require_writable_folder, write_te
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.pubsub.coverage.line_tags import Lines, describe
 from roamcheck.checker.verdict import ExitCode
-from roamcheck.spec.errors import (
-    RoamcheckError,
-)
+from roamcheck.spec.errors import RoamcheckError
 from roamcheck.spec.properties import PROPERTIES
 
 from .sweep import NONE, SPARK_OPTIONS, add_options, require_pyarrow
+
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
 
 MAX_PRINTED_ROWS = 20  # the JSON output and the trace files are complete
 HEADING_PREFIXES = {  # by column, for the heading of a verdict table
@@ -137,7 +138,9 @@ def build_report(
     return results, causes, figure_paths
 
 
-def optional_session(master: str | None, conf: tuple[str, ...]) -> AbstractContextManager[Any]:
+def optional_session(
+    master: str | None, conf: tuple[str, ...]
+) -> AbstractContextManager[SparkSession | None]:
     """Return a context that yields a Spark session, or None with `--master none`.
 
     Raises UsageError, EngineSetupError.

@@ -13,6 +13,14 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from roamcheck.checker.engines.compiled.kernels import frontier as kernels
+from roamcheck.checker.engines.compiled.kernels.arrays import (
+    I32,
+    I64,
+    U8,
+    U64,
+    Integers,
+    StateVectors,
+)
 
 from .values import CorruptDataError, SerializedValue, ValueIdMap, pack_values, unpack_values
 
@@ -23,9 +31,9 @@ BLOCK_COLUMNS = ("prints", "labels", "flags", "words", "widths", "base", "extra"
 class Packing(NamedTuple):
     """The position of each slot's value ID within the 64-bit words of a packed state."""
 
-    word: Any
-    shift: Any
-    mask: Any
+    word: I64
+    shift: U64
+    mask: U64
     words: int
 
 
@@ -63,12 +71,12 @@ class Block:
     that slot's entries in `extra_values`, in order.
     """
 
-    fingerprints: Any  # [state]
-    labels: Any  # [state]
-    flags: Any  # [state], or empty
-    words: Any  # [state, word]
+    fingerprints: U64  # [state]
+    labels: U64  # [state]
+    flags: U8  # [state], or empty
+    words: U64  # [state, word]
     widths: bytes  # bits per slot
-    shared_counts: Any  # [slot]
+    shared_counts: I32  # [slot]
     extra_values: list[SerializedValue]
 
     def __len__(self) -> int:
@@ -86,7 +94,7 @@ class Block:
         columns = {name: np.ascontiguousarray(array).tobytes() for name, array in arrays.items()}
         return {**columns, "widths": self.widths, "extra": pack_values(self.extra_values)}
 
-    def take(self, indices: Any) -> Block:
+    def take(self, indices: Integers | slice) -> Block:
         """Return a block with only the selected states."""
         flags = self.flags[indices] if len(self.flags) else self.flags
         return Block(
@@ -134,10 +142,10 @@ def block_from_columns(columns: Mapping[str, Any]) -> Block:
 
 
 def encode_block(
-    rows: Any,
-    fingerprints: Any,
-    labels: Any,
-    flags: Any,
+    rows: StateVectors,
+    fingerprints: U64,
+    labels: U64,
+    flags: U8,
     shared_counts: Sequence[int],
     value_ids: ValueIdMap,
 ) -> Block:
@@ -154,7 +162,7 @@ def encode_block(
     )
 
 
-def decode_block(block: Block, value_ids: ValueIdMap) -> Any:
+def decode_block(block: Block, value_ids: ValueIdMap) -> StateVectors:
     """Unpack a block into state vectors of local value IDs. Raises CorruptDataError."""
     local_ids, offsets = value_ids.decoding_table(
         block.shared_counts.tolist(), block.extra_values, block.widths

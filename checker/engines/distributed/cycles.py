@@ -10,13 +10,18 @@ from __future__ import annotations
 from collections.abc import Collection
 from functools import partial, reduce
 from operator import xor
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import numpy as np
 import pyarrow.parquet as pq
 
 from roamcheck.checker.engines.compiled import cycle_candidates, scc
 from roamcheck.checker.engines.compiled.cycle_candidates import SlotChanges
+from roamcheck.checker.engines.compiled.kernels.arrays import (
+    I64,
+    U64,
+    StateVectors,
+)
 from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.engines.compiled.store import Chunk, StoreError
 from roamcheck.checker.engines.compiled.termination import (
@@ -47,13 +52,13 @@ def check_cycles(search: DistributedSearch) -> Cycles:
     changes = reversible_changes(search.changes.values())
     if not changes:
         return no_cycles()
-    fingerprints = sorted(
+    deltas = sorted(
         {reduce(xor, (before ^ after for _, before, after in change), 0) for change in changes}
     )
     prefilter = tuple(changes) if len(changes) <= MAX_PREFILTER_CHANGES else None
     frontiers = tuple(map(tuple, search.frontiers))
     reports = search.cluster.scan(
-        EdgeScan(search.make_job(0), frontiers, np.array(fingerprints, np.uint64), prefilter)
+        EdgeScan(search.make_job(0), frontiers, np.array(deltas, np.uint64), prefilter)
     )
     for report in reports:
         if "damaged" in report:
@@ -107,14 +112,15 @@ def reversible_changes(changes: Collection[Change]) -> list[Change]:
 
 def states_on_cycles(
     search: DistributedSearch, files: list[str], edge_count: int
-) -> tuple[Any, Any, Any]:
+) -> tuple[U64, I64, U64]:
     """Return the sorted fingerprints, depths and labels of the states on cycles.
 
     `files` are the edge lists written by the scan. Raises StoreError.
     """
     columns = ("source", "target", "label", "depth")
+    no_states = np.empty(0, np.uint64), np.empty(0, np.int64), np.empty(0, np.uint64)
     if not files:
-        return (np.empty(0, np.uint64),) * 3
+        return no_states
     table = (
         search.cluster.trim_edges(files, MAX_DRIVER_EDGES)
         if edge_count > MAX_DRIVER_EDGES
@@ -122,7 +128,7 @@ def states_on_cycles(
     )
     source, target, label, depth = (table[name].to_numpy() for name in columns)
     if not len(source):
-        return (np.empty(0, np.uint64),) * 3
+        return no_states
     states, first, source_index = np.unique(source, return_index=True, return_inverse=True)
     positions = np.searchsorted(states, target)
     # A state without outgoing edges lies on no cycle.
@@ -141,8 +147,8 @@ def states_on_cycles(
 
 
 def load_state_vectors(
-    search: DistributedSearch, fingerprints: Any, depths: Any, labels: Any
-) -> Any:
+    search: DistributedSearch, fingerprints: U64, depths: I64, labels: U64
+) -> StateVectors:
     """Read the given states, sorted by depth and label, from the frontier files.
 
     Raises CorruptDataError, StoreError.
@@ -170,7 +176,7 @@ def load_state_vectors(
     return rows
 
 
-def protocol_edges(search: CompiledSearch, rows: Any, fingerprints: Any) -> ProtocolEdges:
+def protocol_edges(search: CompiledSearch, rows: StateVectors, fingerprints: U64) -> ProtocolEdges:
     """Return the protocol steps among the states on cycles."""
     is_protocol_step = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
     order = np.argsort(fingerprints)

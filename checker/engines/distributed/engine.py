@@ -28,11 +28,11 @@ from roamcheck.checker.verdict import (
     decide_verdicts,
 )
 from roamcheck.model.interface import Model
-from roamcheck.spec.errors import (
-    EngineSetupError,
-)
+from roamcheck.spec.errors import EngineSetupError
 
 if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
+
     from roamcheck.checker.engines.distributed.frontier import DistributedSearch
 
 
@@ -58,7 +58,7 @@ def explore(
     first: bool = False,
     observe: Callable[[Progress], None] | None = None,
     options: SparkOptions | None = None,
-    session: Any = None,
+    session: SparkSession | None = None,
 ) -> Exploration:
     """Explore `model` on Spark and return a verdict for each property.
 

@@ -6,12 +6,17 @@ The model and the compiled engine's memoization tables are kept between tasks.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any
 
 import numpy as np
 
 from roamcheck.checker.engines.compiled.commit import build_new_states
 from roamcheck.checker.engines.compiled.kernels import frontier as kernels
+from roamcheck.checker.engines.compiled.kernels.arrays import (
+    I64,
+    U32,
+    U64,
+    StateVectors,
+)
 from roamcheck.checker.engines.compiled.kernels.rows import materialise
 from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.engines.compiled.store import Chunk
@@ -66,7 +71,7 @@ class Expander:
             )
         )
 
-    def _index_firings(self, firings: Any) -> None:
+    def _index_firings(self, firings: U64) -> None:
         capacity = 1 << max(16, (8 * len(firings)).bit_length())
         self._table, self._shift = (
             np.zeros(capacity, np.uint64),
@@ -83,7 +88,7 @@ class Expander:
         return Chunk(rows, block.fingerprints.reshape(-1, 1), busy, 0)
 
     def expand(
-        self, batch: Chunk, labels: Any, shared_counts: Sequence[int]
+        self, batch: Chunk, labels: U64, shared_counts: Sequence[int]
     ) -> tuple[Block, list[tuple[int, int, int]], int | None]:
         """Generate the successors of a batch and check them.
 
@@ -115,7 +120,7 @@ class Expander:
             failed,
         )
 
-    def _drop_sent_candidates(self, batch: Chunk, labels: Any) -> tuple[Any, Any, Any]:
+    def _drop_sent_candidates(self, batch: Chunk, labels: U64) -> tuple[U32, U32, U64]:
         """Return the indices, parent rows and labels of the candidates not known to be sent.
 
         Slot changes are recorded for all candidates, including the dropped ones.
@@ -162,7 +167,7 @@ class Expander:
             if row == rows:
                 return kept[: counts[0]], origin[: counts[0]], label[: counts[0]]
 
-    def _record_changes(self, batch: Chunk, indices: Any, origin: Any) -> None:
+    def _record_changes(self, batch: Chunk, indices: U32, origin: U32) -> None:
         """Record the slot changes made by the steps that produced these candidates."""
         candidates, key = self.search.candidates, self.tables.key.array[:, 0]
         firings = (
@@ -186,7 +191,7 @@ class Expander:
                 self.changes[identifier] = change
         self._index_firings(np.concatenate([self._recorded_firings, firings]))
 
-    def _candidate_rows(self, batch: Chunk, indices: Any, origin: Any) -> Any:
+    def _candidate_rows(self, batch: Chunk, indices: U32, origin: U32) -> StateVectors:
         """Build the state vectors of the selected candidates."""
         n, tables, candidates = len(indices), self.tables.arrays(), self.search.candidates
         dtype = np.promote_types(self.search.row_type(), batch.rows.dtype)
@@ -222,7 +227,7 @@ class Expander:
         )
         return out
 
-    def edges_with_deltas(self, batch: Chunk, deltas: Any) -> tuple[Any, Any]:
+    def edges_with_deltas(self, batch: Chunk, deltas: U64) -> tuple[U32, U64]:
         """Return the source rows and target fingerprints of matching protocol steps.
 
         A step matches if the XOR of its two fingerprints is in the sorted array `deltas`.
@@ -245,7 +250,7 @@ class Expander:
         )
         return source[:n], target[:n]
 
-    def rows_admitting(self, block: Block, changes: Iterable[Change]) -> Any:
+    def rows_admitting(self, block: Block, changes: Iterable[Change]) -> I64:
         """Return the indices of the states that hold all old values of at least one change.
 
         Raises CorruptDataError.

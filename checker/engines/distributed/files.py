@@ -14,13 +14,15 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any
 from uuid import uuid4
 
 import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 
+from roamcheck.checker.engines.compiled.kernels.arrays import (
+    U64,
+)
 from roamcheck.checker.engines.compiled.manifest import FOLDERS, Manifest
 from roamcheck.checker.engines.compiled.store import as_store_error
 from roamcheck.model import formats
@@ -45,7 +47,7 @@ Change = list[tuple[int, int, int]]
 
 
 def write_table(
-    folder: Path, stem: str, table: Any, row_group: int | None = None, durable: bool = False
+    folder: Path, stem: str, table: pa.Table, row_group: int | None = None, durable: bool = False
 ) -> FileRef:
     """Write a table to a new, uniquely named file. Raises StoreError."""
     name = f"{stem}-{uuid4().hex[:12]}.parquet"
@@ -72,7 +74,7 @@ def write_table(
         return name, path.stat().st_size
 
 
-def open_parquet(folder: Path, file: FileRef) -> Any:
+def open_parquet(folder: Path, file: FileRef) -> pq.ParquetFile:
     """Open a file after verifying its size. Raises CorruptDataError, StoreError."""
     path = folder / file[0]
     with as_store_error(str(path)):
@@ -90,7 +92,7 @@ def open_parquet(folder: Path, file: FileRef) -> Any:
 
 def read_row_groups(
     folder: Path, file: FileRef, columns: Sequence[str] | None = None
-) -> Iterator[Any]:
+) -> Iterator[pa.Table]:
     """Yield each row group as a table. Raises CorruptDataError, StoreError."""
     source = open_parquet(folder, file)
     try:
@@ -123,7 +125,7 @@ def read_frontier(folder: Path, file: FileRef) -> Iterator[Block]:
             yield block_from_columns(row)
 
 
-def read_labels(folder: Path, file: FileRef) -> Any:
+def read_labels(folder: Path, file: FileRef) -> U64:
     """Return the state labels of a frontier file. Raises CorruptDataError, StoreError."""
     cells = [
         cell
@@ -133,7 +135,7 @@ def read_labels(folder: Path, file: FileRef) -> Any:
     return np.frombuffer(b"".join(cells), np.uint64).copy()
 
 
-def write_fingerprints(folder: Path, stem: str, fingerprints: Any, durable: bool) -> FileRef:
+def write_fingerprints(folder: Path, stem: str, fingerprints: U64, durable: bool) -> FileRef:
     """Write a sorted run of fingerprints. Raises StoreError."""
     return write_table(
         folder,
@@ -144,7 +146,7 @@ def write_fingerprints(folder: Path, stem: str, fingerprints: Any, durable: bool
     )
 
 
-def read_fingerprints(folder: Path, file: FileRef) -> Iterator[Any]:
+def read_fingerprints(folder: Path, file: FileRef) -> Iterator[U64]:
     """Yield sorted fingerprints, one row group at a time. Raises CorruptDataError, StoreError."""
     for table in read_row_groups(folder, file):
         yield table["print"].combine_chunks().to_numpy()

@@ -7,14 +7,12 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, TypeVar
 
 from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.spark.failures import package_versions, translate_spark_error
-from roamcheck.spec.errors import (
-    EngineSetupError,
-)
+from roamcheck.spec.errors import EngineSetupError
 
 from .tasks import (
     RESULT_DDL,
@@ -31,7 +29,10 @@ from .tasks import (
 from .values import SerializedValue, unpack_values
 
 if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
+    import pyarrow as pa
+    from pyspark.sql import DataFrame, SparkSession
+
+T = TypeVar("T")
 
 POLL_SECONDS = 0.1
 SETTINGS = {
@@ -74,7 +75,7 @@ class Cluster:
     def run_level(self, job: LevelJob) -> list[tuple[Report, list[SerializedValue]]]:
         """Expand, shuffle and merge one BFS level. Raises StoreError, CorruptDataError."""
 
-        def merged() -> Any:
+        def merged() -> DataFrame:
             sent = self._partition_numbers().mapInArrow(partial(expand, job), SHUFFLE_DDL)
             return sent.repartition(self.partitions, "key").mapInArrow(
                 partial(merge, job), RESULT_DDL
@@ -91,14 +92,14 @@ class Cluster:
             )
         ]
 
-    def trim_edges(self, files: Iterable[str], max_edges: int) -> Any:
+    def trim_edges(self, files: Iterable[str], max_edges: int) -> pa.Table:
         """Repeatedly drop edges without a predecessor or a successor, and return the rest.
 
         Stops at `max_edges`, or when a round removes at most 10%. Raises StoreError.
         """
         names = [*files]
 
-        def trim() -> Any:
+        def trim() -> pa.Table:
             edges = self.session.read.parquet(*names)
             counts = [edges.count()]
             while counts[-1] > max_edges and (len(counts) < 2 or 10 * counts[-1] < 9 * counts[-2]):
@@ -116,16 +117,16 @@ class Cluster:
 
         return self._run_interruptibly(trim)
 
-    def _partition_numbers(self) -> Any:
+    def _partition_numbers(self) -> DataFrame:
         return self.session.range(0, self.partitions, 1, self.partitions)
 
     def _collect_reports(
-        self, frame: Callable[[], Any]
+        self, frame: Callable[[], DataFrame]
     ) -> list[tuple[Report, list[SerializedValue]]]:
         rows = self._run_interruptibly(lambda: frame().collect())
         return [(json.loads(row["report"]), unpack_values(bytes(row["extra"]))) for row in rows]
 
-    def _run_interruptibly(self, work: Callable[[], Any]) -> Any:
+    def _run_interruptibly(self, work: Callable[[], T]) -> T:
         """Run `work` in a thread and return its result. Raises StoreError, KeyboardInterrupt."""
         try:
             with ThreadPoolExecutor(1) as pool, self._job_settings():

@@ -20,6 +20,10 @@ import numpy as np
 import pyarrow as pa
 
 from roamcheck.checker.engines.compiled.kernels import frontier as kernels
+from roamcheck.checker.engines.compiled.kernels.arrays import (
+    U16,
+    U64,
+)
 from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.engines.compiled.warmup import TWO_STATES, load
 from roamcheck.checker.spark.failures import require_same_versions
@@ -52,7 +56,7 @@ EDGE_SCHEMA = pa.schema(
 )
 
 Report = dict[str, Any]
-Batches = Iterable[Any]
+Batches = Iterable[pa.RecordBatch]
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +73,7 @@ class LevelJob:
     visited: tuple[tuple[FileRef, ...], ...]  # by partition
     value_files: tuple[FileRef, ...]
     shared_counts: tuple[int, ...]  # number of shared value IDs per slot
-    known_changes: Any  # change IDs
+    known_changes: U64  # change IDs
     violated: tuple[int, ...]  # indices of the properties that need no more checking
     rank_labels: bool  # replace labels by their ranks before expanding
     durable: bool  # fsync every file
@@ -93,11 +97,11 @@ class LevelJob:
 
 
 def with_file_errors_reported(
-    task: Callable[[LevelJob, int], Iterator[Any]],
+    task: Callable[[LevelJob, int], Iterator[pa.RecordBatch]],
     job: LevelJob,
     partition: int,
-    to_batch: Callable[[Report], Any],
-) -> Iterator[Any]:
+    to_batch: Callable[[Report], pa.RecordBatch],
+) -> Iterator[pa.RecordBatch]:
     """Run `task`, turning file errors into reports, because a retry by Spark would not help."""
     try:
         yield from task(job, partition)
@@ -110,7 +114,7 @@ def with_file_errors_reported(
 # ---- expand --------------------------------------------------------------------------------------
 
 
-def expand(job: LevelJob, batches: Batches) -> Iterator[Any]:
+def expand(job: LevelJob, batches: Batches) -> Iterator[pa.RecordBatch]:
     """Map partition numbers to blocks of successor candidates and one report each."""
     for batch in batches:
         for partition in batch.column(0).to_pylist():
@@ -119,7 +123,7 @@ def expand(job: LevelJob, batches: Batches) -> Iterator[Any]:
             )
 
 
-def expand_partition(job: LevelJob, partition: int) -> Iterator[Any]:
+def expand_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
     """Yield the successor candidates of one partition's frontier, then its report."""
     file, report = (
         job.frontier[partition],
@@ -150,7 +154,7 @@ def expand_partition(job: LevelJob, partition: int) -> Iterator[Any]:
     yield report_batch(job, report)
 
 
-def label_ranks(job: LevelJob, partition: int) -> Any:
+def label_ranks(job: LevelJob, partition: int) -> U64:
     """Return the rank of each of a partition's labels within the whole level."""
     file = job.frontier[partition]
     labels = read_labels(job.folder, file) if file else np.empty(0, np.uint64)
@@ -161,14 +165,14 @@ def label_ranks(job: LevelJob, partition: int) -> Any:
     return ranks
 
 
-def partition_of(fingerprints: Any, partitions: int) -> Any:
+def partition_of(fingerprints: U64, partitions: int) -> U16:
     """Return the partition that owns each fingerprint."""
     return ((fingerprints >> np.uint64(32)) * np.uint64(partitions) >> np.uint64(32)).astype(
         np.uint16
     )
 
 
-def block_batch(job: LevelJob, candidates: Block) -> Any:
+def block_batch(job: LevelJob, candidates: Block) -> pa.RecordBatch:
     """Split candidates by owning partition, one shuffle row per non-empty partition."""
     partitions = partition_of(candidates.fingerprints, len(job.shuffle_keys))
     order = np.argsort(partitions, kind="stable")
@@ -184,7 +188,7 @@ def block_batch(job: LevelJob, candidates: Block) -> Any:
     return pa.RecordBatch.from_pylist(rows, SHUFFLE_SCHEMA)
 
 
-def report_batch(job: LevelJob, report: Report) -> Any:
+def report_batch(job: LevelJob, report: Report) -> pa.RecordBatch:
     """Wrap a report in a shuffle row addressed to its own partition."""
     return pa.RecordBatch.from_pylist(
         [{"key": job.shuffle_keys[report["part"]], "report": json.dumps(report).encode()}],
@@ -195,7 +199,7 @@ def report_batch(job: LevelJob, report: Report) -> Any:
 # ---- merge ---------------------------------------------------------------------------------------
 
 
-def merge(job: LevelJob, batches: Batches) -> Iterator[Any]:
+def merge(job: LevelJob, batches: Batches) -> Iterator[pa.RecordBatch]:
     """Merge the shuffled blocks of each partition, and yield one result per partition."""
     blocks: dict[int, list[Block]] = {}
     reports: dict[int, Report] = {}
@@ -212,7 +216,9 @@ def merge(job: LevelJob, batches: Batches) -> Iterator[Any]:
                 )
     for partition, report in reports.items():
 
-        def merged(job: LevelJob, partition: int, report: Report = report) -> Iterator[Any]:
+        def merged(
+            job: LevelJob, partition: int, report: Report = report
+        ) -> Iterator[pa.RecordBatch]:
             yield merge_partition(job, partition, blocks.pop(partition, []), report)
 
         yield from with_file_errors_reported(
@@ -220,7 +226,9 @@ def merge(job: LevelJob, batches: Batches) -> Iterator[Any]:
         )
 
 
-def merge_partition(job: LevelJob, partition: int, blocks: list[Block], report: Report) -> Any:
+def merge_partition(
+    job: LevelJob, partition: int, blocks: list[Block], report: Report
+) -> pa.RecordBatch:
     """Write a partition's unvisited candidates as its next frontier, and return the result.
 
     Among duplicates, the smallest label wins. Raises StoreError, CorruptDataError.
@@ -261,7 +269,7 @@ def merge_partition(job: LevelJob, partition: int, blocks: list[Block], report: 
     return result_batch(report, pack_values(block.extra_values))
 
 
-def extend_visited(job: LevelJob, partition: int, stem: str, fingerprints: Any) -> list[FileRef]:
+def extend_visited(job: LevelJob, partition: int, stem: str, fingerprints: U64) -> list[FileRef]:
     """Add fingerprints to a partition's visited set, and return its new list of files.
 
     Raises StoreError, CorruptDataError.
@@ -276,7 +284,7 @@ def extend_visited(job: LevelJob, partition: int, stem: str, fingerprints: Any) 
     return [write_fingerprints(job.folder, stem, merged, job.durable)]
 
 
-def result_batch(report: Report, extra_values: bytes) -> Any:
+def result_batch(report: Report, extra_values: bytes) -> pa.RecordBatch:
     """Return a row for the driver: a report, and the values that have no shared ID yet."""
     return pa.RecordBatch.from_pylist(
         [{"report": json.dumps(report).encode(), "extra": extra_values}], RESULT_SCHEMA
@@ -292,14 +300,14 @@ class EdgeScan:
 
     job: LevelJob
     frontiers: tuple[tuple[FileRef | None, ...], ...]  # by depth and partition
-    deltas: Any  # sorted XORs of source and target fingerprints
+    deltas: U64  # sorted XORs of source and target fingerprints
     changes: tuple[Change, ...] | None  # None if there are too many for prefiltering states
 
 
-def scan(task: EdgeScan, batches: Batches) -> Iterator[Any]:
+def scan(task: EdgeScan, batches: Batches) -> Iterator[pa.RecordBatch]:
     """Write one file of matching edges per partition and depth, and yield a report for each."""
 
-    def scan_partition(job: LevelJob, partition: int) -> Iterator[Any]:
+    def scan_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
         expander = job.expander(partition)
         for depth, files in enumerate(task.frontiers):
             file = files[partition]
@@ -325,7 +333,7 @@ def scan(task: EdgeScan, batches: Batches) -> Iterator[Any]:
             )
 
 
-def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int) -> Any:
+def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int) -> pa.RecordBatch:
     """Return the edges from a block's states that match the scan. Raises CorruptDataError."""
     if task.changes is not None:
         block = block.take(expander.rows_admitting(block, task.changes))
@@ -345,7 +353,7 @@ def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int)
 # ---- warm-up -------------------------------------------------------------------------------------
 
 
-def warm_up_executor(versions: Mapping[str, str], batches: Batches) -> Iterator[Any]:
+def warm_up_executor(versions: Mapping[str, str], batches: Batches) -> Iterator[pa.RecordBatch]:
     """Verify package versions and load the kernels. Raises VersionMismatchError."""
     require_same_versions(versions)
     load_distributed_kernels()

@@ -20,6 +20,11 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from roamcheck.checker.engines.compiled.content_keys import keys
+from roamcheck.checker.engines.compiled.kernels.arrays import (
+    I32,
+    I64,
+    U8,
+)
 from roamcheck.checker.engines.compiled.tables import Tables
 from roamcheck.model.interface import Slot, Value
 from roamcheck.spec.errors import ModelError
@@ -167,7 +172,7 @@ class ValueIdMap:
         return self.tables.intern(value.slot, deserialize_value(value.data))
 
     @property
-    def shared_ids(self) -> Any:
+    def shared_ids(self) -> I32:
         """The shared ID for each local ID, or -1 if it has none."""
         missing = len(self.tables.values) - len(self._shared_ids)
         if missing > 0:
@@ -185,8 +190,8 @@ class ValueIdMap:
         )
 
     def encoding_table(
-        self, shared_counts: Sequence[int], is_used: Any
-    ) -> tuple[Any, list[int], list[SerializedValue]]:
+        self, shared_counts: Sequence[int], is_used: U8
+    ) -> tuple[I32, list[int], list[SerializedValue]]:
         """Assign block IDs to the values marked in `is_used`.
 
         Returns the block ID for each local ID, the number of IDs per slot, and the values that the
@@ -207,7 +212,7 @@ class ValueIdMap:
 
     def decoding_table(
         self, shared_counts: Sequence[int], extra_values: Iterable[SerializedValue], widths: bytes
-    ) -> tuple[Any, Any]:
+    ) -> tuple[I32, I64]:
         """Return a flat table from block IDs to local IDs, and each slot's offset in it.
 
         Each slot is padded with -1 to its bit width. Raises CorruptDataError.

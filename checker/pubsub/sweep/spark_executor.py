@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import gc
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from roamcheck.checker.engines.compiled.warmup import load
 from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
@@ -20,6 +20,7 @@ from .driver import ChunkRunner, ChunkTask, ProgressCallback
 from .worker import worker_caches
 
 if TYPE_CHECKING:
+    import pyarrow as pa
     from pyspark.sql import SparkSession
 
 # The queries are so small that optimizing and compiling them costs more than running them.
@@ -70,7 +71,7 @@ def spark_runner(session: SparkSession) -> ChunkRunner:
     def run(chunk_task: ChunkTask, names: Sequence[str], on_progress: ProgressCallback) -> None:
         driver_versions = dict(package_versions())
 
-        def task(batches: Iterator[Any]) -> Iterator[Any]:
+        def task(batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
             import pyarrow as pa
 
             require_same_versions(driver_versions)
@@ -91,7 +92,7 @@ def spark_runner(session: SparkSession) -> ChunkRunner:
 
 
 def run_with_progress(
-    session: SparkSession, group: str, action: Any, on_progress: ProgressCallback
+    session: SparkSession, group: str, action: Callable[[], object], on_progress: ProgressCallback
 ) -> None:
     """Run a Spark action in a thread, report its progress, and cancel it on Ctrl-C.
 

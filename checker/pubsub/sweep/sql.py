@@ -22,6 +22,7 @@ from .tables import DAMAGE_HINT, JOBS, VIOLATIONS, queried_columns, read_parquet
 from .worker import Row
 
 if TYPE_CHECKING:
+    import pyarrow as pa
     from pyspark.sql import DataFrame, SparkSession
 
 GROUP_COLUMNS = "protocol, readings, radio, world, in_flight, bounce, client_links"
@@ -51,7 +52,7 @@ class SparkBackend:
             "passed"
         )
 
-    def read_table(self, table: str, schema: Any, orphans: list[str]) -> DataFrame:
+    def read_table(self, table: str, schema: pa.Schema, orphans: list[str]) -> DataFrame:
         """Return a table's rows, excluding the `orphans` files left by unfinished chunks."""
         from pyspark.sql.functions import col
         from pyspark.sql.pandas.types import from_arrow_schema
@@ -112,7 +113,7 @@ class SqliteBackend:
             self.database.execute(f"CREATE VIEW {name} AS {query}")
         self.database.executescript(self.VIEWS)
 
-    def load_table(self, folder: SweepFolder, table: str, schema: Any) -> None:
+    def load_table(self, folder: SweepFolder, table: str, schema: pa.Schema) -> None:
         """Copy one table's finished chunks. Raises FileError, KeyboardInterrupt."""
         names = queried_columns(schema)
         self.database.execute(f"CREATE TABLE stored_{table} ({', '.join(names)})")

@@ -91,7 +91,7 @@ JOB_DEFAULTS: Mapping[str, Any] = {
 }
 
 
-def queried_columns(schema: Any) -> list[str]:
+def queried_columns(schema: pa.Schema) -> list[str]:
     """Return the columns that reports can use: all but the maps, which SQLite lacks."""
     return [field.name for field in schema if not pa.types.is_map(field.type)]
 
@@ -123,7 +123,7 @@ def to_arrow_row(row: Row) -> Row:
     }
 
 
-def write_parquet(path: Path, groups: Iterable[Any], schema: Any) -> None:
+def write_parquet(path: Path, groups: Iterable[pa.Table], schema: pa.Schema) -> None:
     """Write a file atomically, one row group per table. Raises FileError."""
     # Spark and SweepFolder both ignore names that start with a dot.
     temporary = path.with_name(f".{path.name}.{os.getpid()}")

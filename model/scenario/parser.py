@@ -7,14 +7,12 @@ from __future__ import annotations
 
 import re
 import tomllib
-from collections import Counter
 from collections.abc import Collection, Mapping
 from dataclasses import fields
-from typing import Any, Final
+from typing import Final
 
 from roamcheck.model import formats
 from roamcheck.spec.filters import (
-    NAME,
     Filter,
     FilterError,
     parse_attributes,
@@ -40,13 +38,13 @@ from .data import (
     Subscriber,
 )
 from .expectations import check_expectations, read_expectations
+from .locations import to_scenario_error
 from .tables import (
     FieldError,
     KeyPath,
     Table,
     choices_hint,
     format_names,
-    format_path,
     require_link,
     require_list,
     require_string,
@@ -154,7 +152,7 @@ def _read_and_validate(
         validate_scenario(scenario, protocols, readings)
         check_expectations(scenario.expect, scenario.protocol, protocols)
     except FieldError as problem:
-        raise _to_scenario_error(problem, where, data, text) from None
+        raise to_scenario_error(problem, where, data, text) from None
     return scenario
 
 
@@ -332,75 +330,3 @@ def _read_assumptions(table: Table) -> Assumptions:
 
 def dashed(name: str) -> str:
     return name.replace("_", "-")
-
-
-# ---- error locations -----------------------------------------------------------------------------
-
-HEADER_DEPTH: Final = {  # number of path components in a section's header
-    **dict.fromkeys(("network", "overlay", "filters", "start", "free", "assume", "readings"), 1),
-    **dict.fromkeys(("subscribers", "publishers", "events", "moves", "expect"), 2),
-}
-_KEY_PART: Final = re.compile(r"""[A-Za-z0-9_-]+|"[^"]*"|'[^']*'""")
-
-
-def _to_scenario_error(problem: FieldError, where: str, data: Any, text: str) -> ScenarioError:
-    """Add the file, line and key to an error: `[subscribers.s3] at = "b9": no such broker`."""
-    path = problem.path
-    # Identify a move by its id, if it has a valid one.
-    if path[:1] == ("moves",) and len(path) > 1 and isinstance(data["moves"][path[1]], Mapping):
-        move_id = data["moves"][path[1]].get("id")
-        path = (
-            "moves",
-            move_id if isinstance(move_id, str) and NAME.fullmatch(move_id) else path[1],
-            *path[2:],
-        )
-    depth = HEADER_DEPTH.get(str(path[0]), 0) if path else 0
-    depth = depth if len(path) > depth or (len(path) == depth and problem.actual is None) else 0
-    section, keys = format_path(path[:depth]), format_path(path[depth:])
-    label = " ".join(
-        filter(
-            None,
-            (f"[{section}]" if section else "", " = ".join(filter(None, (keys, problem.actual)))),
-        )
-    )
-    return ScenarioError(
-        where,
-        _find_line(text, problem.path),
-        f"{label}: {problem.problem}" if label else problem.problem,
-        problem.hint,
-    )
-
-
-def _find_line(text: str, path: KeyPath) -> int | None:
-    """Return the line of the innermost table or key of `path` that starts a line.
-
-    tomllib reports no positions, so this is a heuristic scan of text that it has accepted.
-    """
-    lines: dict[KeyPath, int] = {}
-    seen: Counter[KeyPath] = Counter()  # [[headers]]
-    header: KeyPath = ()
-    quotes: str | None = None  # the delimiter of the open multi-line string
-    for number, line in enumerate(text.split("\n"), 1):
-        line, opens = (
-            line.strip(),
-            None if quotes else next((q for q in ('"""', "'''") if line.count(q) % 2), None),
-        )
-        if quotes:
-            quotes = None if line.count(quotes) % 2 else quotes
-        elif line.startswith("[") and "," not in line.partition("]")[0]:
-            header = tuple(part.strip("\"'") for part in _KEY_PART.findall(line.partition("]")[0]))
-            lines.setdefault(header, number)
-            if line.startswith("[["):
-                seen[header] += 1
-                header = (*header, seen[header] - 1)
-                lines.setdefault(header, number)
-        elif not line.startswith("#") and "=" in line:
-            keys: KeyPath = tuple(
-                part.strip("\"'") for part in _KEY_PART.findall(line.partition("=")[0])
-            )
-            for length in range(1, min(len(keys), 4) + 1):
-                lines.setdefault((*header, *keys[:length]), number)
-        quotes = quotes or opens
-    return next(
-        (lines[path[:length]] for length in range(len(path), 0, -1) if path[:length] in lines), None
-    )

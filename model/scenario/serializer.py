@@ -10,7 +10,8 @@ from roamcheck.spec.filters import filter_table
 
 from .data import ASSUMPTIONS, FORMAT, JSON, Assumptions, Free, Heartbeats, Move, Scenario
 from .expectations import expectations_data
-from .parser import HEADER_DEPTH, dashed
+from .locations import HEADER_DEPTH
+from .parser import dashed
 
 
 def assumed_values(assume: Assumptions) -> dict[str, JSON]:

@@ -21,10 +21,10 @@ MAX_RATE_BARS = 60
 def draw_sweep_figures(folder: Path, verdicts: Sequence[Row], rates: Sequence[Row]) -> list[Path]:
     """Write a sweep's figures and return their paths. Raises FileError, EngineSetupError."""
     figures = {"verdicts": lambda: plot_verdicts(verdicts)}
-    return saved(folder, figures | ({"rates": lambda: plot_rates(rates)} if rates else {}))
+    return write_figures(folder, figures | ({"rates": lambda: plot_rates(rates)} if rates else {}))
 
 
-def saved(folder: Path, figures: Mapping[str, Callable[[], Figure]]) -> list[Path]:
+def write_figures(folder: Path, figures: Mapping[str, Callable[[], Figure]]) -> list[Path]:
     """Save each figure as SVG and PNG and return the paths. Raises FileError, EngineSetupError."""
     try:
         import matplotlib

@@ -12,7 +12,7 @@ from typing import Any
 import click
 
 from roamcheck.app import report
-from roamcheck.app.figures import saved
+from roamcheck.app.figures import write_figures
 from roamcheck.app.options import SEED, common_options, parse_assignments, refuse, warn_unused
 from roamcheck.checker.sweeps import grid
 from roamcheck.checker.sweeps.grid import RUNS
@@ -255,7 +255,7 @@ def save_figures(folder: Path, records: Sequence[Mapping[str, Any]]) -> list[Pat
         name: partial(plot_metric, records, key, label, logarithmic)
         for name, key, label, logarithmic in FIGURES
     }
-    return saved(folder, builders if records else {})
+    return write_figures(folder, builders if records else {})
 
 
 def plot_metric(

@@ -13,7 +13,7 @@ import pytest
 
 from roamcheck.checker.files import FileError
 from roamcheck.checker.pubsub.sweep import jobs as planning
-from roamcheck.checker.pubsub.sweep import summary as summaries
+from roamcheck.checker.pubsub.sweep import summary
 from roamcheck.checker.pubsub.sweep.folder import SweepFolder
 from roamcheck.checker.pubsub.sweep.spark_executor import spark_runner
 from roamcheck.checker.pubsub.sweep.summary import Summary, coverage, trace_path
@@ -215,12 +215,12 @@ def test_summary_counts_match_stored_rows(session: Any, baseline: SweepFolder) -
     expected: dict[tuple[str, ...], list[Any]] = {}
     for row in jobs:
         for verdict in row["verdicts"] if row["seed"] is None else ():
-            key = *(row[name] for name in summaries.GROUP_COLUMNS.split(", ")), verdict["property"]
+            key = *(row[name] for name in summary.GROUP_COLUMNS.split(", ")), verdict["property"]
             expected.setdefault(key, []).append(verdict)
     assert len(result["verdicts"]) == len(expected)
     for row in result["verdicts"]:
         verdicts = expected[
-            *(row[name] for name in summaries.GROUP_COLUMNS.split(", ")), row["property"]
+            *(row[name] for name in summary.GROUP_COLUMNS.split(", ")), row["property"]
         ]
         lengths = [verdict["length"] for verdict in verdicts if verdict["length"] is not None]
         assert (row["jobs"], row["violated"], row["shortest"]) == (

@@ -24,7 +24,6 @@ from roamcheck.spec.errors import (
     ModelError,
     UsageError,
 )
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 
 BOTH_WORLDS = "both"
@@ -137,7 +136,7 @@ CONFIG_OPTIONS = (
     click.option(
         "--protocol",
         metavar="NAME",
-        help=f"One of {', '.join(KNOWN_PROTOCOLS)} (default: the file's, else mft-pubsub).",
+        help="See `roamcheck list protocols` (default: the file's, else mft-pubsub).",
     ),
     click.option(
         "--readings",

@@ -90,6 +90,7 @@ class CheckCommand(click.Command):
 @click.option(
     "--workers",
     type=click.IntRange(1, 64),
+    metavar="N",
     default=1,
     show_default=True,
     help="Threads of the tabled engine; the result does not depend on it.",

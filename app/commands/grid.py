@@ -19,6 +19,7 @@ from roamcheck.app.options import (
 from roamcheck.checker.exit_code import ExitCode, worst
 from roamcheck.checker.factories import as_params
 from roamcheck.checker.loader import absolute_target
+from roamcheck.checker.result import display_status
 from roamcheck.checker.sweeps import grid
 from roamcheck.model import formats
 from roamcheck.model.scenario import WORLDS

@@ -21,30 +21,43 @@ nav:
   - Installation: docs/install.md
   - Tutorial: docs/tutorial.md
   - Guides:
-      - A protocol of your own: docs/your-protocol.md
-      - Claims in a test suite: docs/guides/tests.md
-      - Read a trace: docs/guides/traces.md
-      - Scenarios: docs/guides/scenarios.md
-      - How often it goes wrong: docs/guides/simulate.md
-      - Run it and check its logs: docs/guides/run.md
+      - Writing a model: docs/your-protocol.md
+      - Timers and bounds: docs/guides/timers.md
+      - Recipes: docs/guides/recipes.md
+      - Testing with pytest: docs/guides/tests.md
+      - Traces: docs/guides/traces.md
+      - Simulation: docs/guides/simulate.md
+      - Running nodes: docs/guides/run.md
       - Large state spaces: docs/guides/large.md
       - Sweeps: docs/guides/sweeps.md
-      - One scenario on Spark: docs/guides/one-scenario-on-spark.md
-      - Proofs: docs/guides/proofs.md
   - Reference:
+      - Glossary: docs/reference/glossary.md
+      - Network semantics: docs/reference/networks.md
+      - State identity: docs/reference/state.md
       - Python API: docs/reference/api.md
       - Commands: docs/reference/commands.md
       - Files: docs/reference/files.md
-      - State identity: docs/reference/state.md
       - Limits: docs/reference/limits.md
+      - Performance: docs/performance.md
       - Compatibility: docs/reference/compatibility.md
-      - Semantics: docs/semantics.md
+  - Bundled protocols:
+      - Papers: docs/reference/papers.md
+      - Scenarios: docs/guides/scenarios.md
+      - Scenario semantics: docs/semantics.md
       - Readings: docs/reference/readings.md
       - Verdicts: docs/reference/verdicts.md
-      - Papers: docs/reference/papers.md
-  - Findings: FINDINGS.md
-  - To change roamcheck:
+      - Proofs: docs/guides/proofs.md
+      - One scenario on Spark: docs/guides/one-scenario-on-spark.md
+  - Findings:
+      - Summary: FINDINGS.md
+      - Published protocols: docs/findings/protocols.md
+      - Heartbeat overlay: docs/findings/overlay.md
+      - Phoenix: docs/findings/phoenix.md
+      - Repaired protocol: docs/findings/repair.md
+      - Checks of the repair: docs/findings/repair-checks.md
+      - Simulation and TCP runs: docs/findings/evaluation.md
+  - Development:
       - Architecture: ARCHITECTURE.md
       - Contributing: CONTRIBUTING.md
       - Tests: tests/README.md
-      - Changes: CHANGELOG.md
+      - Changelog: CHANGELOG.md

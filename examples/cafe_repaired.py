@@ -1,7 +1,7 @@
-"""The café of cafe.py on links that lose messages, with two repairs.
+"""The protocol of cafe.py, repaired for lossy links.
 
-A broker sends an event again until its neighbour says that it has it, and a subscriber who gets an
-event again says so and forgets it.  Without the second an event arrives twice: --set forgets=False.
+A broker retransmits each event until the neighbour acknowledges it with "thanks". The subscriber
+discards duplicates, unless you pass `--set forgets=False`.
 """
 
 from dataclasses import dataclass, replace
@@ -15,16 +15,16 @@ from roamcheck import Network, Tell, Walk
 class Broker:
     neighbours: tuple[str, ...]
     events: frozenset[str] = frozenset()
-    told: frozenset[tuple[str, str]] = frozenset()  # which neighbour has which event
+    told: frozenset[tuple[str, str]] = frozenset()  # acknowledged (neighbour, event) pairs
 
-    def untold(self, neighbour):
+    def unacked(self, neighbour):
         return sorted(event for event in self.events if (neighbour, event) not in self.told)
 
     def timers(self):
-        return {neighbour: 1 for neighbour in self.neighbours if self.untold(neighbour)}
+        return {neighbour: 1 for neighbour in self.neighbours if self.unacked(neighbour)}
 
     def timeout(self, neighbour):
-        return self, [(neighbour, event) for event in self.untold(neighbour)]
+        return self, [(neighbour, event) for event in self.unacked(neighbour)]
 
     def link_up(self, guest):
         return replace(self, neighbours=(*self.neighbours, guest))
@@ -37,25 +37,25 @@ class Broker:
             case ("thanks", event):
                 return replace(self, told=self.told | {(sender, event)})
             case event:
-                thanks = [(sender, ("thanks", event))] if sender else []
-                return replace(self, events=self.events | {event}), thanks
+                acks = [(sender, ("thanks", event))] if sender else []
+                return replace(self, events=self.events | {event}), acks
 
 
 @dataclass(frozen=True)
 class Subscriber:
-    forgets: bool
+    forgets: bool  # whether it discards duplicates
     got: tuple[str, ...] = ()
 
     def receive(self, broker, event):
-        thanks = [(broker, ("thanks", event))]
+        acks = [(broker, ("thanks", event))]
         if self.forgets and event in self.got:
-            return self, thanks
-        return replace(self, got=(*self.got, event)), thanks
+            return self, acks
+        return replace(self, got=(*self.got, event)), acks
 
 
 def cafe_repaired(losses=1, early=1, forgets=True):
     nodes = {"b1": Broker(("b2", "s")), "b2": Broker(("b1",)), "s": Subscriber(forgets)}
     links = [("b1", "b2"), ("b1", "s")]
     moves = [Tell("b1", "news"), Walk("s", leaves="b1", joins="b2")]
-    asked = {"always": [once], "at_last": [arrives]}
-    return Network(nodes, links, moves, losses=losses, early=early, **asked)
+    properties = {"always": [once], "at_last": [arrives]}
+    return Network(nodes, links, moves, losses=losses, early=early, **properties)

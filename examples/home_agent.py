@@ -1,7 +1,7 @@
-"""A client roams between two edges; its home sends letters to where it last heard of the client.
+"""A home agent forwards letters to a client that roams between two edge nodes.
 
-The client says where it is and how often it has moved.  Without that number an old word can
-overtake a new one, and letters go round for ever (--set counts=False).
+The client's location updates carry a sequence number. If the agent ignores it (`--set
+counts=False`), a stale update can replace a newer one, and letters circulate forever.
 """
 
 from dataclasses import dataclass, replace
@@ -13,7 +13,7 @@ from roamcheck import Network, Tell, Walk
 class Home:
     counts: bool
     edge: str = "a"
-    moves: int = 0  # as of which it knows
+    moves: int = 0  # the sequence number of the last accepted update
 
     def receive(self, sender, message):
         match message:
@@ -25,7 +25,7 @@ class Home:
 
 @dataclass(frozen=True)
 class Edge:
-    """Passes on what it hears; what does not reach the client goes back home."""
+    """Relays messages, and returns undeliverable ones to the home agent."""
 
     guest: bool = False
 
@@ -62,13 +62,13 @@ def once(client):
 
 
 def arrives(client):
-    """in the end every letter has arrived"""
+    """every letter has arrived"""
     return {"first", "second"} <= set(client.got)
 
 
 def home_agent(counts=True):
     nodes = {"home": Home(counts), "a": Edge(guest=True), "b": Edge(), "client": Client()}
     links = [("home", "a"), ("home", "b"), ("a", "client")]
-    letters = [Tell("home", ("letter", which)) for which in ("first", "second")]
+    letters = [Tell("home", ("letter", text)) for text in ("first", "second")]
     walks = [Walk("client", "a", "b"), Walk("client", "b", "a")]
     return Network(nodes, links, [*letters, walks], always=[once], at_last=[arrives])

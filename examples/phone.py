@@ -1,4 +1,4 @@
-"""A call is put through to a phone that walks from one mast to the other."""
+"""A call is routed to a phone that moves from one mast to another."""
 
 from dataclasses import dataclass
 

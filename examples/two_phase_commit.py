@@ -1,6 +1,7 @@
-"""Two-phase commit, after Lamport's TwoPhase.tla: 288, 8,832 and 50,816 states for 3, 5 and 6.
+"""Two-phase commit, after Lamport's TwoPhase.tla.
 
-What was sent stays there for all to read, as in the original: `duplicates=ALL`.
+Three, five and six workers have 288, 8,832 and 50,816 states. As in the original, a message can be
+received any number of times (`duplicates=ALL`).
 """
 
 from dataclasses import dataclass, replace
@@ -20,8 +21,8 @@ class Coordinator:
         return replace(self, prepared=self.prepared | {worker})
 
     def timers(self):
-        everybody = len(self.prepared) == len(self.workers)
-        return {"abort": 1, **({"commit": 1} if everybody else {})} if self.state == "init" else {}
+        can_commit = len(self.prepared) == len(self.workers)
+        return {"abort": 1, **({"commit": 1} if can_commit else {})} if self.state == "init" else {}
 
     def timeout(self, decision):
         return replace(self, state=decision), [(worker, decision) for worker in self.workers]
@@ -43,9 +44,9 @@ class Worker:
         return Worker(decision)
 
 
-def agree(one: Worker, other: Worker):
-    """no worker commits where another aborts"""
-    return {one.state, other.state} != {"commit", "abort"}
+def agree(a: Worker, b: Worker):
+    """no worker commits if another aborts"""
+    return {a.state, b.state} != {"commit", "abort"}
 
 
 def two_phase_commit(workers=3):

@@ -1,4 +1,4 @@
-"""README.md and the pages in docs/ show what the program prints, and name what is there."""
+"""The manual's links resolve, its examples run, and its generated parts are current."""
 
 from __future__ import annotations
 
@@ -24,18 +24,18 @@ PAGES = {
     str(page.relative_to(ROOT)): page.read_text(encoding="utf-8")
     for page in [*sorted(ROOT.glob("*.md")), *DOCS, ROOT / "tests" / "README.md"]
 }
-SHOWN = {name: PAGES[name] for name in PAGES if name == "README.md" or name.startswith("docs/")}
+MANUAL = {name: PAGES[name] for name in PAGES if name == "README.md" or name.startswith("docs/")}
 FENCED = re.compile(r"^```(\w*)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 
 
-def roamcheck(command: str, where: Path) -> subprocess.CompletedProcess[str]:
-    """Run a command as a shell does, with its comment and where its output goes."""
+def run_in_shell(command: str, cwd: Path) -> subprocess.CompletedProcess[str]:
+    """Run a documented command through a shell, which handles its comment and redirection."""
     return subprocess.run(
         f"{shlex.quote(sys.executable)} -m {command}",
         shell=True,
         capture_output=True,
         text=True,
-        cwd=where,
+        cwd=cwd,
         stdin=subprocess.DEVNULL,
         check=False,
     )
@@ -43,10 +43,10 @@ def roamcheck(command: str, where: Path) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.slow
 def test_generated_parts_are_up_to_date():
-    ran = subprocess.run(
+    process = subprocess.run(
         [sys.executable, str(ROOT / "benchmarks" / "readme.py"), "--check"], check=False
     )
-    assert ran.returncode == 0, "run: python benchmarks/readme.py"
+    assert process.returncode == 0, "run: python benchmarks/readme.py"
 
 
 @pytest.mark.parametrize("name", ["README.md", "FINDINGS.md", "docs/guides/large.md"])
@@ -65,7 +65,7 @@ def test_no_page_installs_roamcheck_from_pypi() -> None:
     assert [name for name, text in PAGES.items() if by_name.search(text)] == []
 
 
-def test_the_readme_links_to_every_page() -> None:
+def test_readme_or_findings_links_to_every_page() -> None:
     assert [page for page in DOCS if f"]({page.relative_to(ROOT)}" not in PAGES["README.md"]] == []
 
 
@@ -77,13 +77,13 @@ def test_the_readme_is_short():
 
 
 def anchors(text: str) -> set[str]:
-    """What a link may name behind `#`: the headings, as GitHub and MkDocs write them."""
+    """Return the heading anchors that GitHub and MkDocs generate for a page."""
     headings = re.findall(r"^#+ (.*)$", FENCED.sub("", text), re.MULTILINE)
     return {re.sub(r"[^\w\s-]", "", heading).lower().replace(" ", "-") for heading in headings}
 
 
 @pytest.mark.parametrize("name", PAGES)
-def test_links_lead_somewhere(name):
+def test_relative_links_and_anchors_resolve(name):
     for link in re.findall(r"\]\(([^)\s]+)\)", FENCED.sub("", PAGES[name])):
         if link.startswith("https://"):
             continue
@@ -95,34 +95,34 @@ def test_links_lead_somewhere(name):
 
 def test_every_page_is_in_the_menu():
     menu = (ROOT / "mkdocs.yml").read_text(encoding="utf-8")
-    assert [name for name in SHOWN if f": {name}\n" not in menu] == []
+    assert [name for name in MANUAL if f": {name}\n" not in menu] == []
 
 
-# ---- what is shown works -------------------------------------------------------------------------
+# ---- documented examples -------------------------------------------------------------------------
 
 
-def commands() -> Iterator[tuple[str, list[str]]]:
-    """The commands of each block that shows nothing else, but for files that the reader has."""
-    for name, text in SHOWN.items():
+def command_blocks() -> Iterator[tuple[str, list[str]]]:
+    """Yield each code block's commands, except those that need the reader's own files."""
+    for name, text in MANUAL.items():
         for number, (_, block) in enumerate(FENCED.findall(text)):
             lines = [line for line in block.splitlines() if line.startswith("roamcheck ")]
-            mine = [line for line in lines if not re.search(r"\b(mine|my)\.", line)]
-            if mine:
-                yield f"{name}-{number}", mine
+            runnable = [line for line in lines if not re.search(r"\b(mine|my)\.", line)]
+            if runnable:
+                yield f"{name}-{number}", runnable
 
 
-BLOCKS = dict(commands())
-LONG = (  # they begin so, and take more than a few seconds
+BLOCKS = dict(command_blocks())
+SLOW_PREFIXES = (  # commands that take more than a few seconds
     "roamcheck check peers-d --no-reduction",
     "roamcheck prove m",
     "roamcheck search hunt-child-above-parent",
 )
-FAULTS = re.findall(r"`(roamcheck check [^`]*)`", PAGES["README.md"])
+FAILING_COMMANDS = re.findall(r"`(roamcheck check [^`]*)`", PAGES["README.md"])
 
 
 @pytest.fixture
 def folder(tmp_path):
-    """Where the reader is: beside the traces and the examples."""
+    """Return a working directory that contains `traces/` and `examples/`."""
     for name in ("traces", "examples"):
         (tmp_path / name).symlink_to(ROOT / name)
     return tmp_path
@@ -145,45 +145,49 @@ def test_api_examples_print_what_the_page_shows(
 
 def run_all(lines: list[str], folder: Path) -> None:
     for command in lines:
-        ran = roamcheck(command, folder)
-        assert ran.returncode in (0, 1), (command, ran.stderr)
-        assert "error" not in ran.stderr
+        process = run_in_shell(command, folder)
+        assert process.returncode in (0, 1), (command, process.stderr)
+        assert "error" not in process.stderr
 
 
 @pytest.mark.parametrize("block", BLOCKS)
 @pytest.mark.integration
-def test_commands_run_one_after_another(block, folder):
-    run_all([line for line in BLOCKS[block] if not line.startswith(LONG)], folder)
+def test_documented_commands_run_in_order(block, folder):
+    run_all([line for line in BLOCKS[block] if not line.startswith(SLOW_PREFIXES)], folder)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "block",
-    [name for name, lines in BLOCKS.items() if any(line.startswith(LONG) for line in lines)],
+    [
+        name
+        for name, lines in BLOCKS.items()
+        if any(line.startswith(SLOW_PREFIXES) for line in lines)
+    ],
 )
 def test_slow_documented_commands_run(block, folder):
     run_all(BLOCKS[block], folder)
 
 
-@pytest.mark.parametrize("command", FAULTS)
+@pytest.mark.parametrize("command", FAILING_COMMANDS)
 @pytest.mark.integration
-def test_faults_are_found(command, folder):
-    assert roamcheck(command, folder).returncode == 1
+def test_readme_findings_are_reproducible(command, folder):
+    assert run_in_shell(command, folder).returncode == 1
 
 
 def test_documented_scenarios_are_valid(tmp_path):
     page = FENCED.findall(PAGES["docs/guides/scenarios.md"])
-    shown = [text for kind, text in page if kind == "toml"]
-    assert len(shown) == 2
-    for example in shown:
+    blocks = [text for kind, text in page if kind == "toml"]
+    assert len(blocks) == 2
+    for example in blocks:
         (tmp_path / "shown.toml").write_text(example, encoding="utf-8")
-        ran = roamcheck("roamcheck check shown.toml --json -", tmp_path)
-        assert ran.returncode in (0, 1), ran.stderr
-        assert "warning" not in ran.stderr
+        process = run_in_shell("roamcheck check shown.toml --json -", tmp_path)
+        assert process.returncode in (0, 1), process.stderr
+        assert "warning" not in process.stderr
 
 
 @pytest.mark.parametrize(
-    ("page", "begins", "passed", "failed"),
+    ("page", "preamble", "passed", "failed"),
     [
         ("README.md", "from phone import call\n\n\n", 0, 1),
         ("docs/tutorial.md", "", 1, 0),
@@ -191,11 +195,13 @@ def test_documented_scenarios_are_valid(tmp_path):
     ],
 )
 @pytest.mark.integration
-def test_tests_do_what_the_page_says(page, begins, passed, failed, tmp_path):
-    shown = [text for kind, text in FENCED.findall(PAGES[page]) if kind == "python"]
-    tests = [text for text in shown if "def test_" in text]
-    (tmp_path / "test_shown.py").write_text(begins + "\n\n".join(tests), encoding="utf-8")
-    ran = subprocess.run(
+def test_documented_pytest_examples_have_the_stated_outcome(
+    page, preamble, passed, failed, tmp_path
+):
+    blocks = [text for kind, text in FENCED.findall(PAGES[page]) if kind == "python"]
+    tests = [text for text in blocks if "def test_" in text]
+    (tmp_path / "test_shown.py").write_text(preamble + "\n\n".join(tests), encoding="utf-8")
+    process = subprocess.run(
         [sys.executable, "-m", "pytest", "-q", "--rootdir=."],
         env={**os.environ, "PYTHONPATH": str(ROOT / "examples")},
         capture_output=True,
@@ -203,12 +209,14 @@ def test_tests_do_what_the_page_says(page, begins, passed, failed, tmp_path):
         cwd=tmp_path,
         check=False,
     )
-    counts = {word: int(n) for n, word in re.findall(r"(\d+) (passed|failed)", ran.stdout)}
-    assert counts == {word: n for word, n in (("passed", passed), ("failed", failed)) if n}, (
-        ran.stdout
+    counts = {
+        outcome: int(n) for n, outcome in re.findall(r"(\d+) (passed|failed)", process.stdout)
+    }
+    assert counts == {outcome: n for outcome, n in (("passed", passed), ("failed", failed)) if n}, (
+        process.stdout
     )
     if failed:
-        assert "north detects that its link to phone is down" in ran.stdout
+        assert "north detects that its link to phone is down" in process.stdout
 
 
 def test_the_semantics_name_every_assumption_property_and_world():

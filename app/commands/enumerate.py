@@ -10,7 +10,7 @@ from itertools import islice, product
 from math import factorial, inf, prod
 from pathlib import Path
 from time import monotonic
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -51,6 +51,10 @@ from roamcheck.spec.protocols import OVERLAY
 
 from .results import save_traces
 
+if TYPE_CHECKING:
+    from roamcheck.checker.pubsub.coverage.causes import Cause
+    from roamcheck.checker.pubsub.enumeration.batch import BatchSummary
+
 MAX_CANDIDATES = 50_000  # more require --yes
 CLIENT_SIZES = ("subscribers", "publishers", "filters", "events")
 SIZES = ("brokers", "components", *CLIENT_SIZES, "moves")
@@ -71,7 +75,7 @@ class Range(click.ParamType[range]):
     name = "range"
 
     def convert(
-        self, value: Any, param: click.Parameter | None, ctx: click.Context | None
+        self, value: object, param: click.Parameter | None, ctx: click.Context | None
     ) -> range:
         if isinstance(value, range):
             return value
@@ -344,12 +348,8 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
     from roamcheck.checker.files import require_writable_folder
     from roamcheck.checker.pubsub.enumeration import batch
 
-    lines, start_time, summary, written = (
-        report.JsonLines(json_to),
-        monotonic(),
-        batch.BatchSummary(),
-        dict[Any, Path](),
-    )
+    lines, start_time, summary = report.JsonLines(json_to), monotonic(), batch.BatchSummary()
+    written: dict[Cause, Path] = {}
     folder = traces if traces is not None else (None if lines.quiet else "roamcheck-traces")
 
     def explore() -> int:
@@ -389,7 +389,9 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
     sys.exit(summary.exit_code if code is None else code)
 
 
-def write_examples(summary: Any, options: CheckOptions, folder: str | None) -> dict[Any, Path]:
+def write_examples(
+    summary: BatchSummary, options: CheckOptions, folder: str | None
+) -> dict[Cause, Path]:
     """Save the shortest trace of each cause and return the paths by cause. Raises FileError."""
     # Replay uses the unmodified algorithms, so a mutant's traces are not saved.
     if folder is None or not summary.causes or options["mutant"] is not None:

@@ -5,10 +5,11 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Sequence
-from typing import Any, TypedDict, Unpack
+from typing import TYPE_CHECKING, TypedDict, Unpack
 
 import click
 
+from roamcheck.app import report
 from roamcheck.app.options import (
     common_options,
     parse_assignments,
@@ -24,7 +25,8 @@ from roamcheck.spec.errors import (
     UsageError,
 )
 
-STYLES = {"violated": "bold red", "proved": "green"}
+if TYPE_CHECKING:  # the prover imports Z3, which is optional
+    from roamcheck.checker.pubsub.proofs.prover import Proof
 
 
 class ProveOptions(TypedDict):
@@ -85,17 +87,17 @@ def prove(
     scenario: str | None,
     **options: Unpack[ProveOptions],
 ) -> None:
-    """Prove well-formed, one-next-hop, timestamp-bound, timestamps-never-go-back, arrow and
-    no-hop-cycle of each PROTOCOL (default: all), for runs of any length.
+    """Prove invariants of each published PROTOCOL (default: all) by induction.
 
-    Where a reaction does not preserve a property it is shown, and the explorer looks for a run
-    that leads there. With --filters, the filters of a scenario are compared instead.
+    The proofs cover runs of any length. The invariants are well-formed, one-next-hop,
+    timestamp-bound, timestamps-never-go-back, arrow and no-hop-cycle.
 
-    Exit code: 0 all proved, 1 a run breaches a property, 2 bad input, 3 not proved and no such
-    run found, or out of time.
+    If a transition does not preserve an invariant, it is printed, and the bundled scenarios are
+    searched for a reachable violation. With --filters, a scenario's filters are compared instead.
+
+    Exit code: 0 all proved, 1 violated, 2 bad input, 3 undecided (not inductive, or out of time),
+    130 interrupted.
     """
-    from roamcheck.app import report
-
     lines = report.JsonLines(json_to)
     try:
         for target in filter(None, (*protocols, scenario)):
@@ -113,10 +115,11 @@ def prove(
     sys.exit(code)
 
 
-def prove_all(protocols: tuple[str, ...], lines: Any, options: ProveOptions) -> ExitCode:
+def prove_all(
+    protocols: tuple[str, ...], lines: report.JsonLines, options: ProveOptions
+) -> ExitCode:
     """Prove and report the selected properties of each protocol. Raises UsageError."""
-    from roamcheck.app import report
-    from roamcheck.checker.pubsub.proofs import prover
+    from roamcheck.checker.pubsub.proofs import formatting, prover
 
     for name in options["properties"]:
         if name not in prover.PROVABLE:
@@ -139,7 +142,7 @@ def prove_all(protocols: tuple[str, ...], lines: Any, options: ProveOptions) -> 
                         protocol, readings, label, options["properties"] or prover.PROVABLE
                     ):
                         proofs.append(proof)
-                        lines.add(prover.as_record(proof))
+                        lines.add(formatting.as_record(proof))
         except KeyboardInterrupt:
             interrupted = True
     if not lines.quiet:
@@ -150,7 +153,7 @@ def prove_all(protocols: tuple[str, ...], lines: Any, options: ProveOptions) -> 
     return exit_code(proofs)
 
 
-def exit_code(proofs: Sequence[Any]) -> ExitCode:
+def exit_code(proofs: Sequence[Proof]) -> ExitCode:
     """Return the overall exit code. A violation takes precedence over an undecided proof."""
     verdicts = {proof.verdict for proof in proofs}
     if "violated" in verdicts:
@@ -161,18 +164,13 @@ def exit_code(proofs: Sequence[Any]) -> ExitCode:
     return ExitCode.UNDECIDED if undecided else ExitCode.HOLDS
 
 
-def print_proofs(proofs: Sequence[Any], seconds: float) -> None:
+def print_proofs(proofs: Sequence[Proof], seconds: float) -> None:
     """Print the verdicts, the scope and strengthening of the proofs, and any counterexamples."""
-    from roamcheck.app import report
     from roamcheck.checker.pubsub.proofs import arrow_links, next_hops
+    from roamcheck.checker.pubsub.proofs.formatting import format_counterexample
     from roamcheck.checker.pubsub.proofs.induction import LINK_ASSUMPTION
     from roamcheck.checker.pubsub.proofs.next_hops import NO_HOP_CYCLE
-    from roamcheck.checker.pubsub.proofs.prover import (
-        ALL_STRENGTHENINGS,
-        ARROW,
-        EXCLUSIONS,
-        format_counterexample,
-    )
+    from roamcheck.checker.pubsub.proofs.prover import ALL_STRENGTHENINGS, ARROW, EXCLUSIONS
     from roamcheck.checker.pubsub.proofs.universe import SCOPE
 
     rows = [
@@ -230,7 +228,7 @@ def print_proofs(proofs: Sequence[Any], seconds: float) -> None:
                 report.say(line)
 
 
-def verdict_details(proof: Any) -> str:
+def verdict_details(proof: Proof) -> str:
     """Return the explanation that is shown next to a verdict."""
     from roamcheck.checker.pubsub.proofs.witness import Witness
 
@@ -247,9 +245,8 @@ def verdict_details(proof: Any) -> str:
     return "; ".join(parts)
 
 
-def compare_filters(name: str, lines: Any) -> ExitCode:
+def compare_filters(name: str, lines: report.JsonLines) -> ExitCode:
     """Print the relations between the filters of a scenario. Raises RoamcheckError."""
-    from roamcheck.app import report
     from roamcheck.checker.pubsub.proofs.filter_logic import relations
     from roamcheck.checker.pubsub.scenario_files import load_scenario
     from roamcheck.spec.filters import describe

@@ -6,8 +6,8 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 from time import monotonic
-from typing import Any
 
+from roamcheck.app import report
 from roamcheck.app.options import SearchOptions, refuse, require_z3, to_config, warn_unused
 from roamcheck.checker.exit_code import worst
 from roamcheck.checker.files import FileError, require_writable_folder
@@ -33,8 +33,6 @@ def reach_all(
 
     Exit codes, by precedence: 130 interrupted, 2 bad input, 1 unreachable, 3 undecided, 0 reached.
     """
-    from roamcheck.app import report
-
     lines = report.JsonLines(json_to)
     folder = traces if traces is not None else (None if lines.quiet else "roamcheck-traces")
     if lines.quiet and tell != "none":
@@ -55,10 +53,14 @@ def reach_all(
 
 
 def reach_one(
-    name: str, text: str, lines: Any, folder: str | None, tell: str, options: SearchOptions
+    name: str,
+    text: str,
+    lines: report.JsonLines,
+    folder: str | None,
+    tell: str,
+    options: SearchOptions,
 ) -> ExitCode:
     """Run the query on one scenario. Bad input is reported without stopping the others."""
-    from roamcheck.app import report
     from roamcheck.checker.pubsub.reach import search
 
     start_time = monotonic()

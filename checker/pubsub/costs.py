@@ -79,10 +79,10 @@ class CausalGraph:
     """
 
     config: ScenarioConfig
-    search: Any
+    search: MemoizedSearch
     graph: Adjacency = field(default_factory=Adjacency)
     weights: list[int] = field(default_factory=list)  # by edge
-    initial_items: list[Any] = field(default_factory=list)
+    initial_items: list[Message] = field(default_factory=list)
     # Nodes that start a chain, by message kind.
     chain_starts: defaultdict[str, set[int]] = field(default_factory=lambda: defaultdict(set))
     item_counts: dict[int, int] = field(default_factory=dict)  # by interned value id
@@ -302,7 +302,7 @@ def longest_paths(graph: Adjacency, weights: list[int]) -> list[float]:
 # ---- events in values ----------------------------------------------------------------------------
 
 
-def event_of(message: Any) -> str | None:
+def event_of(message: Message) -> str | None:
     """Return the event that a message carries, if any."""
     return getattr(getattr(message, "message", message), "event", None)
 

@@ -117,7 +117,9 @@ FORMS = [
         reaches={
             **ENUMERATOR,
             "roamcheck.app.options.make_config": CONFIG,
-            f"{CHECKER}.pubsub.enumeration.batch.BatchOptions": "no-reduction without fingerprint-bits",
+            f"{CHECKER}.pubsub.enumeration.batch.BatchOptions": (
+                "no-reduction without fingerprint-bits"
+            ),
             f"{CHECKER}.pubsub.enumeration.batch.check_scenarios": "workers",
         },
         needs={"--radio silent --losses 1": "traces", **CONSISTENT},

@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from .generator import ScenarioEncoding
 
 Constraint = Callable[["ScenarioEncoding"], z3.BoolRef]
+PhraseBuilder = Callable[["ScenarioEncoding", re.Match[str]], z3.BoolRef]
 # (index of a move or publication, formula that is true if it has the requested kind)
 Units = list[tuple[int, z3.BoolRef]]
 
@@ -76,22 +77,15 @@ PHRASES = (
     "an event matches",
 )
 _KIND = "(" + "|".join(sorted(KINDS, key=len, reverse=True)) + ")(?:s|es)?"
-_RULES: list[tuple[re.Pattern[str], Callable[[ScenarioEncoding, re.Match[str]], z3.BoolRef]]] = []
+_RULES: list[tuple[re.Pattern[str], PhraseBuilder]] = []
 
 
-def _rule(
-    pattern: str,
-) -> Callable[
-    [Callable[[ScenarioEncoding, re.Match[str]], z3.BoolRef]],
-    Callable[[ScenarioEncoding, re.Match[str]], z3.BoolRef],
-]:
+def _rule(pattern: str) -> Callable[[PhraseBuilder], PhraseBuilder]:
     """Register a constraint builder for the phrase `pattern`, in which KIND matches a kind of
     move.
     """
 
-    def register(
-        build: Callable[[ScenarioEncoding, re.Match[str]], z3.BoolRef],
-    ) -> Callable[[ScenarioEncoding, re.Match[str]], z3.BoolRef]:
+    def register(build: PhraseBuilder) -> PhraseBuilder:
         _RULES.append((re.compile(pattern.replace("KIND", _KIND) + r"(?![\w-])"), build))
         return build
 
@@ -153,9 +147,7 @@ def _parse_atom(text: str) -> tuple[Constraint, str]:
     )
 
 
-def _bind_match(
-    build: Callable[[ScenarioEncoding, re.Match[str]], z3.BoolRef], match: re.Match[str]
-) -> Constraint:
+def _bind_match(build: PhraseBuilder, match: re.Match[str]) -> Constraint:
     return lambda problem: build(problem, match)
 
 

@@ -88,15 +88,15 @@ class _Attribute:
     """The Z3 variables for one attribute of a symbolic event."""
 
     name: str
-    exists: Any
-    kind: Any  # 0 bool, 1 number, 2 string
-    truth: Any
-    rank: Any
+    exists: z3.BoolRef
+    kind: z3.ArithRef  # 0 bool, 1 number, 2 string
+    truth: z3.BoolRef
+    rank: z3.ArithRef
     numbers: tuple[Fraction, ...]
     strings: tuple[str, ...]  # includes "" and the upper bound of each prefix
     order: Order
 
-    def domain_constraints(self) -> Iterator[Any]:
+    def domain_constraints(self) -> Iterator[z3.BoolRef]:
         """Yield constraints that restrict the rank to values of the attribute's type."""
         yield z3.And(self.kind >= 0, self.kind <= 2)
         for kind, constants in ((1, self.numbers), (2, self.strings)):
@@ -119,7 +119,7 @@ class _Attribute:
         above = self.numbers[index + 1] if index + 1 < len(self.numbers) else None
         return number_between(low, above) if self.order == "values" else 0
 
-    def value(self, model: Any) -> Value | None:
+    def value(self, model: z3.ModelRef) -> Value | None:
         """Return the attribute's value in a Z3 model, or None if it is absent."""
         if not z3.is_true(model.eval(self.exists, model_completion=True)):
             return None
@@ -135,7 +135,7 @@ class _Attribute:
         number = self.numbers[int(rank) // 2]
         return int(number) if number.denominator == 1 and abs(number) < 2**63 else float(number)
 
-    def equals(self, kind: str, constant: Value) -> Any:
+    def equals(self, kind: str, constant: Value) -> z3.BoolRef:
         """Return the formula: the attribute equals `constant`."""
         if kind == "b":
             return z3.And(self.kind == 0, self.truth == bool(constant))
@@ -148,7 +148,7 @@ class _Attribute:
             else self.numbers.index(Fraction(constant))
         )
 
-    def satisfies(self, c: Constraint) -> Any:
+    def satisfies(self, c: Constraint) -> z3.BoolRef:
         """Return the formula: the attribute satisfies the constraint."""
         if c.operator == "exists":
             return self.exists == bool(c.value)
@@ -218,7 +218,7 @@ def find_event(
     """
     attributes = _attributes((*matching, *excluded), order)
 
-    def encode(f: Filter) -> Any:
+    def encode(f: Filter) -> z3.BoolRef:
         return z3.And([attributes[c.attribute].satisfies(c) for c in f.constraints])
 
     solver = new_solver()

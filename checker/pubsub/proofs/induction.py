@@ -15,6 +15,7 @@ from typing import Any, cast
 from roamcheck.checker.pubsub.solver import Undecided
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Disabled, Model, Slot, State, Step, StepContext, fire
+from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.model.pubsub.properties import predicates
 from roamcheck.model.pubsub.world import World
 from roamcheck.spec import properties as p
@@ -272,7 +273,7 @@ def misrouted_message(m: Message, channel: Channel | None, world: World) -> Viol
     )
 
 
-def message_bound_violation(m: Message, clocks: Mapping[SubscriberId, Any]) -> Violation | None:
+def message_bound_violation(m: Message, clocks: Mapping[SubscriberId, int]) -> Violation | None:
     """Check a message's timestamps and hop counts, which strengthens `timestamp-bound`."""
     for s, t, h, min_hops in message_timestamps(m):
         if t > clocks[s]:
@@ -289,7 +290,7 @@ def message_bound_violation(m: Message, clocks: Mapping[SubscriberId, Any]) -> V
     return None
 
 
-def message_timestamps(m: Message) -> Iterator[tuple[SubscriberId, Any, Any, int]]:
+def message_timestamps(m: Message) -> Iterator[tuple[SubscriberId, int, int, int]]:
     """Yield (subscriber, t, h, minimum h) for every timestamp in the message."""
     match m:
         case Sub(_, s, t, h) | Uns(_, s, t, h) | Mig(s, _, t, h) | Bquery(s, t, h):
@@ -321,7 +322,7 @@ def induct(
         overlays = universe.overlays_for(local.step)
 
         def run(
-            oracle: Oracle, local: LocalStep = local, overlays: Sequence[Any] = overlays
+            oracle: Oracle, local: LocalStep = local, overlays: Sequence[Overlay] = overlays
         ) -> tuple[StepInput, list[PropertyViolation]] | None:
             return execute_step(universe, local, oracle, overlays, properties)
 
@@ -348,7 +349,7 @@ def execute_step(
     universe: Universe,
     local: LocalStep,
     oracle: Oracle,
-    overlays: Sequence[Any],
+    overlays: Sequence[Overlay],
     properties: Sequence[str],
 ) -> tuple[StepInput, list[PropertyViolation]] | None:
     """Execute one symbolic path of a step; return its input and violations, or None if disabled."""
@@ -370,7 +371,7 @@ def execute_step(
     return frame, list(step_violations(effect, properties))
 
 
-def transition_label(step: Step, head: Any, world: World) -> str:
+def transition_label(step: Step, head: Message | None, world: World) -> str:
     """Name the kind of transition, such as "SUB from a broker" or "crash volatile"."""
     arguments = dict(step.arguments)
     if head is None:

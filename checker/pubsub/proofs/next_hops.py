@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Any, NamedTuple, cast
+from typing import NamedTuple, cast
 
 from roamcheck.spec.heartbeats import Heartbeat, Member, priority
 from roamcheck.spec.messages import BrokerId
@@ -19,7 +19,7 @@ from roamcheck.spec.readings import Readings
 from roamcheck.spec.violation import Violation
 
 from .induction import InductionResult, LinkCounterexample
-from .symbolic import Oracle, concrete, paths
+from .symbolic import Oracle, SymbolicInt, concrete, paths
 
 NO_HOP_CYCLE = "no-hop-cycle"
 RANK_ORDER = (
@@ -51,7 +51,7 @@ class TimedMember(NamedTuple):
     """A broker with a monotonic ghost variable: the time when it last accepted a heartbeat."""
 
     member: Member
-    accepted_at: Any
+    accepted_at: SymbolicInt
 
 
 def outranks_or_equals(leader: BrokerId, other: BrokerId) -> bool:
@@ -59,7 +59,7 @@ def outranks_or_equals(leader: BrokerId, other: BrokerId) -> bool:
     return priority(leader) <= priority(other)
 
 
-def round_violation(timed: TimedMember, now: Any) -> str | None:
+def round_violation(timed: TimedMember, now: int) -> str | None:
     """Return the violated conjunct if a broker's round counters disagree with `now`."""
     member = timed.member
     is_consistent = (
@@ -68,7 +68,7 @@ def round_violation(timed: TimedMember, now: Any) -> str | None:
     return None if is_consistent else ROUNDS_ADD_UP
 
 
-def rank_violation(follower: TimedMember, hop: TimedMember, now: Any) -> str | None:
+def rank_violation(follower: TimedMember, hop: TimedMember, now: int) -> str | None:
     """Return the violated conjunct if a broker's next hop does not rank above it."""
     child, parent = follower.member, hop.member
     if parent.hop is None:
@@ -85,7 +85,7 @@ def rank_violation(follower: TimedMember, hop: TimedMember, now: Any) -> str | N
     )
 
 
-def sender_violation(sender: TimedMember, beat: Heartbeat, now: Any) -> str | None:
+def sender_violation(sender: TimedMember, beat: Heartbeat, now: int) -> str | None:
     """Return the violated conjunct if an in-flight heartbeat is ahead of its sender or stale."""
     knows = sender.member.newest == now and outranks_or_equals(sender.member.leader, beat.leader)
     return None if knows and beat.round == now else SENDER_IS_CURRENT
@@ -137,7 +137,7 @@ def induct(
 
 def check_transition(
     reaction: str, other_role: str, readings: Readings, oracle: Oracle
-) -> tuple[list[tuple[str, Any]], str | None]:
+) -> tuple[list[tuple[str, object]], str | None]:
     """Execute one symbolic path of a transition, assuming that the invariant holds before it.
 
     Return the labelled values to display, and the first violated conjunct, if any.
@@ -145,7 +145,7 @@ def check_transition(
     now, misses = cast(int, oracle.symbol("now")), cast(int, oracle.symbol("misses"))
     oracle.assume_at_most(1, misses)
     me, other = symbolic_broker(oracle, ME, OTHER), symbolic_broker(oracle, OTHER, ME)
-    details: list[tuple[str, Any]] = [("now", now), ("misses", misses), ("before", me.member)]
+    details: list[tuple[str, object]] = [("now", now), ("misses", misses), ("before", me.member)]
     sent = (
         Heartbeat(oracle.pick(LEADER_NAMES), now) if other_role == RECEIVER else None
     )  # still in flight
@@ -196,7 +196,7 @@ def symbolic_broker(oracle: Oracle, name: BrokerId, hop: BrokerId) -> TimedMembe
     return TimedMember(member, oracle.symbol(f"when {name} took it"))
 
 
-def end_period(timed: TimedMember, now: Any, misses: Any, oracle: Oracle) -> TimedMember:
+def end_period(timed: TimedMember, now: int, misses: int, oracle: Oracle) -> TimedMember:
     """Advance a broker to the next period, assuming that it has no round or election to start."""
     member = timed.member
     oracle.assume(member.newest == now if member.hop is None else member.missed <= misses)

@@ -139,7 +139,7 @@ class Lazy(Sequence[T], Generic[T]):
     def __getitem__(self, index: int) -> T: ...
     @overload
     def __getitem__(self, index: slice) -> tuple[T, ...]: ...
-    def __getitem__(self, index: Any) -> Any:
+    def __getitem__(self, index: int | slice) -> T | tuple[T, ...]:
         return self.force()[index]
 
     def __contains__(self, item: object) -> bool:
@@ -174,7 +174,7 @@ class Oracle:
         self._position = 0
         self._start = self._path = _PathCondition(())
         self._solver = new_solver()
-        self._variables: dict[str, Any] = {}
+        self._variables: dict[str, z3.ArithRef] = {}
 
     # ---- called during an execution --------------------------------------------------------------
 
@@ -287,7 +287,7 @@ class Oracle:
                 }
         raise Infeasible
 
-    def _solve(self, expressions: Iterable[Any]) -> Any:
+    def _solve(self, expressions: Iterable[z3.BoolRef]) -> z3.ModelRef | None:
         """Return a Z3 model, or None if unsatisfiable. Raises Undecided."""
         self.queries += 1
         self._solver.push()
@@ -302,7 +302,7 @@ class Oracle:
         finally:
             self._solver.pop()
 
-    def _expression(self, literal: Literal) -> Any:
+    def _expression(self, literal: Literal) -> z3.BoolRef:
         (relation, terms, constant), holds = literal
         for name, _ in terms:
             if name not in self._variables:

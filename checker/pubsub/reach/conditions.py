@@ -34,7 +34,18 @@ from roamcheck.model.scenario import MESSAGE_KINDS
 from roamcheck.spec.errors import (
     UsageError,
 )
-from roamcheck.spec.messages import Bmig, BmigOnce, Bsub, Frame, Message, Pub, PubFor, Turn, kind
+from roamcheck.spec.messages import (
+    Bmig,
+    BmigOnce,
+    BrokerId,
+    Bsub,
+    Frame,
+    Message,
+    Pub,
+    PubFor,
+    Turn,
+    kind,
+)
 from roamcheck.spec.violation import Violation
 
 REACHED = "reached"
@@ -127,7 +138,7 @@ class InFlight:
     ) -> MonitorState:
         """Return the monitor's state after the step: `REACHED` if the condition is met."""
         broken = broken_links(step, cast(Overlay, values[world.overlay]))
-        if self.when.link is not None and link(*map(cast(Any, str), self.when.link)) not in broken:
+        if self.when.link is not None and link(*map(BrokerId, self.when.link)) not in broken:
             return memory
         if self.when.actions == LINK_BREAKING_ACTIONS and not broken:
             return memory
@@ -138,7 +149,7 @@ class InFlight:
         channels = [
             channel
             for channel in self.channels(world)
-            if not self.on_failing_link or link(*cast(Any, channel)) in broken
+            if not self.on_failing_link or link(*map(BrokerId, channel)) in broken
         ]
         is_in_flight = any(
             self.matches_message(message)
@@ -204,13 +215,13 @@ def broken_links(step: Step, overlay: Overlay) -> frozenset[tuple[str, str]]:
     arguments = dict(step.arguments)
     match step.action:
         case "link-down":
-            return frozenset({link(*cast(Any, arguments["link"].split("–")))})
+            return frozenset({link(*map(BrokerId, arguments["link"].split("–")))})
         case "migrate":
-            b = cast(Any, arguments["broker"])
+            b = BrokerId(arguments["broker"])
             old = overlay.follows(b)
             return frozenset({link(b, old)} if old is not None and overlay.is_up(b, old) else ())
         case "crash":
-            b = cast(Any, arguments["broker"])
+            b = BrokerId(arguments["broker"])
             return frozenset(link(b, n) for n in overlay.neighbours(b))
     return frozenset()
 

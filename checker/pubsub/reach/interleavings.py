@@ -30,7 +30,7 @@ from roamcheck.model.interface import (
     footprint_in_state,
 )
 from roamcheck.model.pubsub.world import World
-from roamcheck.spec.messages import kind
+from roamcheck.spec.messages import Message, kind
 
 from .conditions import (
     REACHED,
@@ -50,7 +50,7 @@ class SentMessage:
     """A message of a run, with the indices of the events that sent and removed it."""
 
     channel: Slot
-    message: Any
+    message: Message
     sent_by: int | None  # None if it was in flight initially
     removed_by: int | None = None  # by delivery or loss; None if still in flight
 
@@ -95,7 +95,9 @@ class InterleavingSearch:
         self.world, self.model, self.goal, self.random = world, model, goal, Random(seed)
         self.context = z3.Context()  # private, so that earlier queries cannot affect the result
         self.queue_slots = {*world.channel.values(), *world.returned.values()}
-        self.runs: deque[tuple[RecordedRun, z3.Solver, list[Any], list[Any]]] = deque()
+        self.runs: deque[tuple[RecordedRun, z3.Solver, list[z3.BoolRef], list[z3.ArithRef]]] = (
+            deque()
+        )
         self.seen: set[tuple[int, ...]] = set()
 
     def search(
@@ -310,8 +312,8 @@ class InterleavingSearch:
         run: RecordedRun,
         earlier: SentMessage,
         later: SentMessage,
-        included: list[Any],
-        position: list[Any],
+        included: list[z3.BoolRef],
+        position: list[z3.ArithRef],
     ) -> Iterator[z3.BoolRef]:
         """Yield constraints that two messages leave their channel in the order they are sent."""
         if (
@@ -332,7 +334,7 @@ class InterleavingSearch:
             yield z3.Implies(included[later.removed_by], included[earlier.removed_by])
 
     def goal_formulas(
-        self, run: RecordedRun, included: list[Any], position: list[Any]
+        self, run: RecordedRun, included: list[z3.BoolRef], position: list[z3.ArithRef]
     ) -> Iterator[z3.BoolRef]:
         """Yield a formula for each alternative by which a reordering can meet the goal."""
         goal = self.goal
@@ -386,7 +388,11 @@ class InterleavingSearch:
         return all(dict(step.arguments).get("broker") in ends for ends in links)
 
     def same_timestamp_formulas(
-        self, run: RecordedRun, goal: SameTimestamp, included: list[Any], position: list[Any]
+        self,
+        run: RecordedRun,
+        goal: SameTimestamp,
+        included: list[z3.BoolRef],
+        position: list[z3.ArithRef],
     ) -> Iterator[z3.BoolRef]:
         """Yield formulas under which two related messages reach one broker.
 
@@ -419,10 +425,10 @@ class InterleavingSearch:
                 )
             )
 
-    # ---- orders ----------------------------------------------------------------------------------
+    # ---- solving ---------------------------------------------------------------------------------
 
     def minimal_order(
-        self, solver: z3.Solver, included: list[Any], position: list[Any]
+        self, solver: z3.Solver, included: list[z3.BoolRef], position: list[z3.ArithRef]
     ) -> list[int] | None:
         """Return an ordering with the fewest events, or None if Z3 finds none in time."""
         if solver.check() != z3.sat:
@@ -445,12 +451,12 @@ class InterleavingSearch:
         self,
         run: RecordedRun,
         solver: z3.Solver,
-        included: list[Any],
-        position: list[Any],
+        included: list[z3.BoolRef],
+        position: list[z3.ArithRef],
         order: list[int],
     ) -> None:
         """Block every ordering that starts with `order`, up to swaps of independent events."""
-        differs: list[Any] = [z3.Not(included[e]) for e in order]
+        differs: list[z3.BoolRef] = [z3.Not(included[e]) for e in order]
         for i, e in enumerate(order):
             differs += [
                 position[f] < position[e]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 from roamcheck.checker.engines import auto
@@ -105,7 +106,7 @@ def witness_trace(
     return build_trace(scenario_system(config), model, Execution(steps), engine=engine, seed=seed)
 
 
-def as_record(result: ReachResult, path: Any) -> dict[str, Any]:
+def as_record(result: ReachResult, path: Path | None) -> dict[str, Any]:
     """Return the `--json` record of a query whose trace was saved at `path`."""
     return {
         "scenario": result.config.scenario.name,

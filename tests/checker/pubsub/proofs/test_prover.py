@@ -10,6 +10,7 @@ from hypothesis import HealthCheck, given
 from hypothesis import strategies as st
 
 from roamcheck.checker.pubsub.proofs import induction, prover
+from roamcheck.checker.pubsub.proofs.formatting import as_record
 from roamcheck.checker.pubsub.proofs.induction import (
     MONOTONE,
     ONE_NEXT_HOP,
@@ -25,7 +26,6 @@ from roamcheck.checker.pubsub.proofs.prover import (
     UNKNOWN,
     VIOLATED,
     Prover,
-    as_record,
     select_readings,
 )
 from roamcheck.checker.pubsub.proofs.symbolic import Oracle, SymbolicInt, concrete, paths

@@ -335,7 +335,7 @@ def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) 
         where = f", written to {out}" if out is not None else ""
         report.warn(
             f"{'interrupted after ' if code is ExitCode.INTERRUPTED else ''}{count:,}"
-            f" scenarios{where}, {monotonic() - start_time:.1f} s"
+            f" scenario{'' if count == 1 else 's'}{where}, {monotonic() - start_time:.1f} s"
         )
     sys.exit(ExitCode.HOLDS if code is None else code)
 

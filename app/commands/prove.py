@@ -150,6 +150,8 @@ def prove_all(
     if interrupted:
         report.warn("interrupted; the remaining properties were not checked")
         return ExitCode.INTERRUPTED
+    if not lines.quiet and all(proof.verdict == prover.NOT_APPLICABLE for proof in proofs):
+        report.say("nothing to prove: none of the selected properties applies")
     return exit_code(proofs)
 
 
@@ -179,29 +181,17 @@ def print_proofs(proofs: Sequence[Proof], seconds: float) -> None:
             p.label,
             p.property,
             p.verdict,
-            verdict_details(p),
             f"{p.paths:,}" if p.paths else "",
             f"{p.seconds:.1f}",
+            verdict_details(p),
         ]
         for p in proofs
     ]
-    report.table(
-        (
-            "protocol",
-            "readings",
-            "property",
-            "verdict",
-            "details",
-            "paths",
-            "s",
-        ),
-        rows,
-    )
+    report.table(("protocol", "readings", "property", "verdict", "paths", "s", "details"), rows)
     attempted = dict.fromkeys(p.property for p in proofs if p.verdict != "not-applicable")
     link_scopes = {ARROW: arrow_links.SCOPE, NO_HOP_CYCLE: next_hops.SCOPE}
     local = ", ".join(name for name in attempted if name not in link_scopes)
     if not attempted:
-        report.say("nothing to prove: none of the selected properties applies")
         return
     report.say(
         f"{seconds:.1f} s in total\n\n`proved` means: for runs of any length, within the scope"

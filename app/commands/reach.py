@@ -88,11 +88,11 @@ def reach_one(
         path = TraceFolder(Path(folder)).save(result.trace, stem)
     lines.add(search.as_record(result, path))
     if not lines.quiet:
-        where = "" if path is None else f"  {path}"
-        tried = f"orderings tried: {result.solutions:,}, executable: {result.replayed:,}"
-        report.say(
-            f"{config.scenario.name}: {text}: {result.verdict} ({result.method}; {tried}){where}"
-        )
+        report.say(f"{config.scenario.name}: {text}: {result.verdict}")
+        report.say(f"  {result.method}")
+        report.say(f"  orderings tried: {result.solutions:,}, executable: {result.replayed:,}")
+        if path is not None:
+            report.say(f"  {path}")
         if result.trace is not None and tell != "none":
             report.say(str(result.trace))
     return result.exit_code

@@ -33,6 +33,7 @@ from roamcheck.checker.verdict import ExitCode
 from .results import Reporter
 
 Z3_SOLUTIONS = 200  # unless --examples is given
+PROGRESS_WIDTH = 66  # 80 columns, less the spinner and the elapsed time
 SAMPLING_ONLY = (
     "strategy",
     "steps",
@@ -179,7 +180,7 @@ def search_target(
     reporter: Reporter, options: SearchOptions, target: loader.Target, params: Sequence[str]
 ) -> ExitCode:
     system = load_target(target, options, params)
-    with report.redirect_model_output(), report.status(system.name) as show:
+    with report.redirect_model_output(), report.status() as show:
         result = api.search(
             system,
             strategy=options["strategy"],
@@ -190,7 +191,7 @@ def search_target(
             database=options["database"],
             targets=not options["no_targets"],
             compare=options["compare"],
-            progress=lambda progress: show(progress_text(progress)),
+            progress=lambda progress: show(progress_text(system.name, progress)),
         )
     if result.model is not None and not system.measures():
         warn_unused(["no_targets"], "on a model without measures")
@@ -202,12 +203,15 @@ def search_target(
     return result.exit_code
 
 
-def progress_text(progress: SamplingProgress) -> str:
+def progress_text(name: str, progress: SamplingProgress) -> str:
+    """Return the progress line, shortening the model's name if the line would be too long."""
     rate = progress.steps / progress.seconds if progress.seconds else 0
-    return (
-        f"{progress.examples:,} of {progress.max_examples:,} runs, {progress.steps:,} steps,"
-        f" {rate:,.0f} steps/s, {progress.states:,} states seen, {progress.traces} traces found"
+    counts = (
+        f": {progress.examples:,} of {progress.max_examples:,} runs, {rate:,.0f} steps/s,"
+        f" {progress.traces} {'trace' if progress.traces == 1 else 'traces'}"
     )
+    width = PROGRESS_WIDTH - len(counts)
+    return (name if len(name) <= width else f"{name[: width - 1]}…") + counts
 
 
 def print_discoveries(result: Result) -> None:

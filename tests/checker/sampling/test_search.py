@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import load, search
+from roamcheck.app.commands.search import progress_text
 from roamcheck.app.deprecated.models import system_of
 from roamcheck.checker.engines import reference
 from roamcheck.checker.loader import scenario_system
@@ -22,7 +23,7 @@ from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, bundled_config
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.sampling import hypothesis_guide, random_walks
 from roamcheck.checker.sampling.lazy_graph import LazyGraph
-from roamcheck.checker.sampling.sampler import Run, Sampler, StopSampling
+from roamcheck.checker.sampling.sampler import Run, Sampler, SamplingProgress, StopSampling
 from roamcheck.checker.sampling.shrinking import shrink
 from roamcheck.checker.traces.replay import build_trace
 from roamcheck.checker.traces.violations import ReferenceSpace
@@ -607,3 +608,14 @@ def test_interrupted_search_reports_partial_results(tmp_path: Path) -> None:
     record = json.loads(out)
     assert record["properties"]["hop-count-exact"]["verdict"] == "violated"
     assert 0 < record["examples"] < 1_000_000
+
+
+@pytest.mark.parametrize(("traces", "ending"), [(0, "0 traces"), (1, "1 trace"), (2, "2 traces")])
+def test_progress_line_shows_runs_rate_and_traces(traces: int, ending: str) -> None:
+    progress = SamplingProgress(10, 2_000, 3_000, 50, traces, 2.0)
+    assert progress_text("ring", progress) == f"ring: 10 of 2,000 runs, 1,500 steps/s, {ending}"
+
+
+def test_progress_line_fits_80_columns() -> None:
+    progress = SamplingProgress(10**7, 10**7, 10**9, 200_000, 12, 1_000.0)
+    assert len(f"* {progress_text('long-name' * 9, progress)}, 100,000 s") < 80

@@ -364,6 +364,26 @@ def test_prove_prints_counterexample_to_induction_and_witness():
     assert "fails   all entries of a subscriber have the same interface" in process.stdout
 
 
+@pytest.mark.parametrize("protocol", ["mft-pubsub", "mft-pubsub-r"])
+def test_interrupted_prove_does_not_report_nothing_to_prove(protocol, monkeypatch):
+    """For mft-pubsub-r, some properties are reported as not applicable before the interrupt."""
+
+    def interrupt(self):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(Oracle, "start_path", interrupt)
+    process = roamcheck("prove", protocol)
+    assert process.returncode == 130
+    assert "interrupted" in process.stderr
+    assert "nothing to prove" not in process.stdout
+
+
+def test_prove_reports_when_no_property_applies():
+    process = roamcheck("prove", "simple-routing", "--property", "arrow")
+    assert process.returncode == 0
+    assert "nothing to prove" in process.stdout
+
+
 def test_prove_json_has_one_record_per_property():
     process = roamcheck("prove", "simple-routing", "--readings", "amended", "--json", "-")
     records = [json.loads(line) for line in process.stdout.splitlines()]

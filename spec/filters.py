@@ -53,7 +53,7 @@ _COMPARE: Mapping[Operator, Callable[[Any, Any], bool]] = {
     "prefix": lambda value, prefix: bool(value[: len(prefix)] == prefix),
 }
 
-_ORDERED = ("ns", "an order is between numbers or between strings")
+_ORDERED = ("ns", "only numbers and strings can be ordered")
 _OPERAND_KINDS: Mapping[Operator, tuple[str, str]] = {
     "<": _ORDERED,
     "<=": _ORDERED,
@@ -273,7 +273,7 @@ def parse_filter(table: object) -> Filter:
             constraints.append(Constraint(name, "=", _parse_value((name,), condition)))
         elif not condition:
             raise FilterError(
-                (name,), "{}", "says nothing", f"operators are {', '.join(OPERATORS)}"
+                (name,), "{}", "expected an operator", f"operators are {', '.join(OPERATORS)}"
             )
         else:
             for key, value in condition.items():
@@ -318,7 +318,7 @@ def filter_table(f: Filter) -> dict[str, Any]:
         operators = table.setdefault(c.attribute, {})
         if _KEYS[c.operator] in operators:
             raise ValueError(
-                f"{c.attribute} has two constraints {c.operator}: a table has room for one"
+                f"{c.attribute} has two constraints {c.operator}; a table can hold only one"
             )
         operators[_KEYS[c.operator]] = list(c.value) if isinstance(c.value, tuple) else c.value
     return {name: _abbreviate_equality(operators) for name, operators in table.items()}

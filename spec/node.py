@@ -166,9 +166,7 @@ class NodeState:
         for node, sends in handler_outcomes(where, self.node, order):
             if type(node) is not type(self.node):
                 kind = type(self.node).__name__
-                raise ModelError(
-                    f"{where} answers {node!r}, which is no {kind}; answer a node, or (node, sends)"
-                )
+                raise ModelError(f"{where} returned {node!r}; expected a {kind} or ({kind}, sends)")
             require_hashable(node, where)
             branches: list[tuple[NodeState, tuple[Any, ...]]] = [
                 (NodeState(node, self.links, self.up), ())
@@ -180,9 +178,9 @@ class NodeState:
                     continue
                 if known is not None and send[0] not in known:
                     others = ", ".join(sorted({*known} - {me}))
-                    but = f" but {others}" if others else ""
+                    hint = f"possible neighbours: {others}" if others else "add a link"
                     raise ModelError(
-                        f"{where} sends {send!r}: {me} is never linked with anybody{but}"
+                        f"{where} sends {send!r}, but {me} is never linked to {send[0]}; {hint}"
                     )
                 if send[0] in self.links:
                     branches = [(state, (*sent, send)) for state, sent in branches]
@@ -196,7 +194,7 @@ class NodeState:
                     ]
             outcomes += branches
         if not outcomes and event not in MAY_DEFER:
-            raise ModelError(f"{where} answers LATER, but only receive and timeout can be put off")
+            raise ModelError(f"{where} returned LATER; only receive and timeout can be deferred")
         return tuple(outcomes)
 
 
@@ -256,12 +254,13 @@ def require_repeatable(where: HandlerCall, first: list[Outcome], second: list[Ou
         return
     if format_outcomes(first) == format_outcomes(second) or " at 0x" in format_outcomes(first):
         raise ModelError(
-            f"{where} returns a different object on each call, in {format_outcomes(first)}; define functions"
-            " and sentinels outside the handler, and use frozen dataclasses with eq=True for data"
+            f"{where} returns a different object on each call, in {format_outcomes(first)};"
+            " define functions and sentinels outside the handler, and use frozen dataclasses"
+            " with eq=True for data"
         )
     raise ModelError(
-        f"{where} answers {format_outcomes(first)}, and {format_outcomes(second)} when it is asked again: a node"
-        " may depend on nothing but itself and what it is told"
+        f"{where} is not deterministic: it returned {format_outcomes(first)}, then"
+        f" {format_outcomes(second)}; use only self and the arguments, and yield alternatives"
     )
 
 
@@ -364,11 +363,11 @@ def parse_outcomes(
     if type(answer) in (CoroutineType, AsyncGeneratorType):
         if isinstance(answer, CoroutineType):
             answer.close()
-        raise ModelError(f"{where} answers later, by itself: write `def`, and not `async def`")
+        raise ModelError(f"{where} is asynchronous; write `def` instead of `async def`")
     if type(answer) is not tuple:
         return [(answer, ())]
     if len(answer) != 2:
-        raise ModelError(f"{where} answers {answer!r}: a node, or (node, sends), is meant")
+        raise ModelError(f"{where} returned {answer!r}; expected a node or (node, sends)")
     return [(answer[0], validate_sends(answer[1], where))]
 
 
@@ -381,7 +380,7 @@ def collect_alternatives(
         return_value = yield from answer
         if return_value is not None:
             raise ModelError(
-                f"{where} yields its answers, so `return {return_value!r}` is lost: yield it"
+                f"{where} is a generator, so `return {return_value!r}` is lost: yield it"
             )
 
     return take_bounded(alternatives(), where, "alternatives")
@@ -398,7 +397,7 @@ def take_bounded(items: Iterable[Any], where: HandlerCall | str, noun: str) -> l
 def validate_sends(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
     """Return a handler's sends as a tuple. Raises ModelError if they are malformed."""
     if type(sends) is not list and (isinstance(sends, str) or not isinstance(sends, Iterable)):
-        raise ModelError(f"{where} sends {sends!r}: a list of (to, message) is meant")
+        raise ModelError(f"{where} sends {sends!r}; expected a list of (to, message)")
     items = tuple(sends if type(sends) in (list, tuple) else take_bounded(sends, where, "sends"))
     if type(sends) is set or type(sends) is frozenset:
         items = tuple(sorted(items, key=identity))
@@ -410,8 +409,8 @@ def validate_sends(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
         if (is_pair and isinstance(send[0], str)) or isinstance(send, REQUESTS):
             continue
         if is_pair and send[0] is None:
-            raise ModelError(f"{where} answers the outside: who tells a node something is None")
-        raise ModelError(f"{where} sends {items!r}: a list of (to, message) is meant")
+            raise ModelError(f"{where} cannot send to None: a message from Tell has no sender")
+        raise ModelError(f"{where} sends {items!r}; expected a list of (to, message)")
     return items
 
 
@@ -422,8 +421,8 @@ def require_hashable(value: Any, where: HandlerCall | str) -> None:
     except TypeError:
         label, mutable = find_unhashable(value)
         raise ModelError(
-            f"{where}: {label}{mutable!r} is a {type(mutable).__name__}, which can change; use a"
-            " tuple, a frozenset or a frozen dataclass"
+            f"{where}: {label}{mutable!r} is a {type(mutable).__name__}, which is mutable;"
+            " use a tuple, a frozenset or a frozen dataclass"
         ) from None
 
 
@@ -459,7 +458,7 @@ def misspelled_handlers(kind: type) -> Iterator[str]:
             ]
             suggestions = missing or (similar if name in vars(kind) else [])
             if suggestions and not calls_method(kind, name):
-                yield f"{kind.__name__}.{name} is called by nobody; did you mean {suggestions[0]}?"
+                yield f"{kind.__name__}.{name} is never called; did you mean {suggestions[0]}?"
 
 
 def uncalled_handlers(node: Any) -> Iterator[str]:
@@ -484,8 +483,8 @@ def uncalled_handlers(node: Any) -> Iterator[str]:
         if is_handler or (name == "timers" and has_timeout and not callable(member)):
             expected = ", ".join(filter(None, ("self", parameters)))
             yield (
-                f"{kind.__name__}.{name} is {description}, so it is never called as a handler; write"
-                f" def {name}({expected}), and give data another name"
+                f"{kind.__name__}.{name} is {description}, so it is never called as a handler;"
+                f" write def {name}({expected}), and give data another name"
             )
     if has_timeout and not hasattr(node, "timers") and not calls_method(kind, "timeout"):
         yield (
@@ -532,4 +531,4 @@ def missing_returns(kind: type) -> Iterator[str]:
             called = ast.unparse(first.func) if isinstance(first, ast.Call) else ""
             if called.split(".")[-1] in ("replace", kind.__name__):
                 expression = ast.unparse(statement.value)
-                yield f"{kind.__name__}.{name} drops its answer: write `return {expression}`"
+                yield f"{kind.__name__}.{name} discards its result; write `return {expression}`"

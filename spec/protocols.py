@@ -166,7 +166,7 @@ PROTOCOLS: dict[str, Protocol] = {
     for protocol in (
         Protocol(
             "simple-routing",
-            "Simple Routing: nobody moves",
+            "Simple Routing, without mobility",
             "RP16 Algorithm 1",
             "",
             {
@@ -248,7 +248,7 @@ PROTOCOLS: dict[str, Protocol] = {
         ),
         Protocol(
             "mft-pubsub-2023",
-            "the journal version",
+            "the journal version of mft-pubsub",
             "WN23 Algorithms 1–5",
             "WN23",
             _STAMPED,
@@ -260,7 +260,7 @@ PROTOCOLS: dict[str, Protocol] = {
         ),
         Protocol(
             "mft-pubsub-r",
-            "repaired: path reversal that nothing decides against, PUB with targets",
+            "repaired: path reversal, and PUB with explicit targets",
             "MFTR Algorithms 1–4",
             "",
             _REPAIRED,
@@ -284,7 +284,7 @@ KNOWN_PROTOCOLS = {
     **PROTOCOLS,
     OVERLAY: Protocol(
         OVERLAY,
-        "the overlay by messages, and nothing on top",
+        "the heartbeat overlay only, without publish/subscribe",
         "TR19 §4, RP16 §3.3",
         "",
         {},

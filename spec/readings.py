@@ -45,7 +45,7 @@ class Reading:
 
 
 REPAIRED = "mft-pubsub-r"
-HEARTBEATS = ("an overlay by messages",)
+HEARTBEATS = ("the heartbeat overlay",)
 PHOENIX = ("phoenix", "mft-pubsub")  # the protocol of PF12 and its successor
 
 
@@ -53,151 +53,151 @@ READINGS: tuple[Reading, ...] = (
     Reading(
         "queue",
         "TR19 Alg. 1 l.17–19",
-        "an event for an interface that is down is queued once per matching entry, or once per"
-        " subscriber?",
+        "is an event for a down interface queued once per matching entry, or once per subscriber?",
         ("per-entry", "per-subscriber"),
         "per-subscriber",
     ),
     Reading(
         "flush",
         "TR19 Alg. 2 l.38–40, WN23 Alg. 2 l.42–43",
-        "when the interface is down, does sendQueuedMessages return, or go round for ever?",
+        "if the interface is down, does sendQueuedMessages return or loop forever?",
         ("return", "spin"),
     ),
     Reading(
         "rep-route",
         "TR19 Alg. 2 l.44",
-        "where does a REP go whose next hop is down or absent?",
+        "what happens to a REP whose next hop is down or missing?",
         ("table-or-queue",),
     ),
     Reading(
         "mig-next-hop",
         "TR19 Alg. 1 l.30, Alg. 4 l.22",
-        "the old next hop of a migrating subscriber may be no neighbour any more",
+        "is MIG forwarded to an old next hop that is no longer a neighbour?",
         ("neighbour-only",),
     ),
     Reading(
         "mig-stop",
         "TR19 Alg. 4 l.20, Alg. 1 l.28, RP16 Alg. 2 l.24",
-        "does MIG stop at the broker that s names, or where the table ends?",
+        "does MIG stop at the previous broker that it names, or where the old route ends?",
         ("named-broker", "routing-table"),
         "routing-table",
     ),
     Reading(
         "stale-mig",
         "TR19 Alg. 4 l.13, Alg. 7 l.48",
-        "a MIG or BSUB with an older t is dropped, or answered with BSUB?",
+        "is a MIG or BSUB with an older t dropped, or answered with BSUB?",
         ("drop", "answer"),
         "answer",
     ),
     Reading(
         "guard-hop",
         "TR19 Alg. 4 l.1, 7, 13",
-        "the guard compares the message's h, or the path h + 1 that would be stored?",
+        "does the freshness guard compare the message's h, or the h + 1 that would be stored?",
         ("message", "path"),
         "path",
     ),
     Reading(
         "hop-test",
         "TR19 Alg. 6 l.24, 28",
-        "with equal t: compare the message's h, or the path h + h_j + 1, or does only the home"
-        " broker refuse?",
+        "for equal t, does BMIG compare its own h or the path length h + h_j + 1, or is it "
+        "rejected only by the home broker?",
         ("message", "path", "home"),
         "home",
     ),
     Reading(
         "newer-child",
         "TR19 Alg. 6 l.16–19",
-        "a child that j knows better: reroute it at once, or wait for the answer to BQUERY?",
+        "is a child with a newer timestamp in BMIG rerouted at once, or after the reply to BQUERY?",
         ("reroute-now", "await-answer"),
         "await-answer",
     ),
     Reading(
         "old-set",
         "TR19 Alg. 5 l.5",
-        "O is what was reached through the old parent, or what has no live next hop?",
+        "does O hold the subscribers routed through the old parent, or those without a live next "
+        "hop?",
         ("parent", "dead-hop"),
         "dead-hop",
     ),
     Reading(
         "children",
         "TR19 Alg. 5 l.8",
-        "C is all that is not in O, or not what is reached through b_n, or only what has a live"
-        " next hop?",
+        "does C hold all subscribers outside O, exclude those routed through the new parent, or "
+        "hold only those with a live next hop?",
         ("all-but-old", "neither-old-nor-new", "live"),
     ),
     Reading(
         "announce",
         "TR19 Alg. 5 l.4",
-        "BMIG names the subscribers with an entry, or all that were ever heard of?",
+        "does BMIG list the subscribers with a routing entry, or all with a timestamp?",
         ("routed", "known"),
     ),
     Reading(
         "split-horizon",
         "TR19 Alg. 7 l.59",
-        "may a broker tell z about s when its own next hop for s is z (off), or not (on)?",
+        "is the BSUB for s suppressed if its receiver is the next hop for s?",
         ("off", "on"),
         "on",
     ),
     Reading(
         "return-to",
         "TR19 §5",
-        "a PUB that comes back is for those with a matching entry through that interface now, or"
-        " for whom it was sent?",
+        "is an undelivered PUB kept for the subscribers now routed through that interface, or for"
+        " its original targets?",
         ("table", "original"),
         "original",
     ),
     Reading(
         "on-return",
         "TR19 §5",
-        "what comes back is queued, or sent again at once if a next hop is up?",
+        "is an undelivered event queued, or rerouted at once if a next hop is up?",
         ("queue", "reroute"),
         "reroute",
     ),
     Reading(
         "reroot",
         "TR19 §4, RP16 §3.3",
-        "after a merge, every broker whose next hop to the leader turns round migrates, or only the"
-        " one that joined?",
+        "after a merge, does every broker whose next hop to the leader is reversed migrate, or "
+        "only the joining broker?",
         ("every-changed-hop", "joiner-only"),
     ),
     Reading(
         "mig-argument",
         "WN23 Alg. 1 l.19",
-        "the first argument of the received MIG, printed f",
+        "what is the first argument of MIG, which is misprinted as f?",
         ("b",),
     ),
     Reading(
         "merges",
         "TR19 §4, silent",
-        "may a component merge again while an earlier merge still turns its next hops round?",
+        "may a component merge again while an earlier merge is still reversing next hops?",
         ("wait", "at-once"),
     ),
     Reading(
         "losses-left",
-        "none: a question of the model",
-        "is the environment's budget spent while the radio may still lose a message?",
+        "a modelling choice",
+        "does the environment's budget count as spent while message losses remain?",
         ("spent", "not-spent"),
     ),
     Reading(
         "acknowledged-links",
         "MFTR, a layer",
-        "are frames numbered, acknowledged and sent again on every link?",
+        "does every link number, acknowledge and retransmit its messages?",
         ("off", "on"),
         only=(REPAIRED,),
     ),
     Reading(
         "custody",
         "MFTR, a layer",
-        "does a broker keep what it has sent until it hears that the subscriber has it?",
+        "does a broker keep a sent event until the subscriber acknowledges it?",
         ("off", "on"),
         only=(REPAIRED,),
     ),
     Reading(
         "matching",
         "PF12 §4.2",
-        "does every broker match an event with its table, or only the first one, which names the"
-        " subscribers to the others?",
+        "does every broker match an event, or only the first, which lists the subscribers for the"
+        " others?",
         ("every-broker", "first-broker"),
         only=PHOENIX,
         omit_if_printed=True,
@@ -205,7 +205,7 @@ READINGS: tuple[Reading, ...] = (
     Reading(
         "replay",
         "PF12 §2.2",
-        "does a subscriber that comes back want what it has missed, where its move does not say?",
+        "by default, does a reattaching subscriber want its missed events replayed?",
         ("wanted", "unwanted"),
         only=PHOENIX,
         omit_if_printed=True,
@@ -213,8 +213,8 @@ READINGS: tuple[Reading, ...] = (
     Reading(
         "next-hop",
         "TR19 §4, silent",
-        "whom does a broker follow when several bring the round: the first, or for half a round the"
-        " one that it followed?",
+        "does a broker follow the first sender of a round, or wait half a round for its current "
+        "next hop?",
         ("first", "patient"),
         "patient",
         HEARTBEATS,
@@ -222,7 +222,7 @@ READINGS: tuple[Reading, ...] = (
     Reading(
         "broadcast",
         "TR19 §4",
-        "does a heartbeat that is sent on also go to whom it came from?",
+        "is a heartbeat also forwarded to its sender?",
         ("all", "all-but-source"),
         "all-but-source",
         HEARTBEATS,
@@ -230,7 +230,7 @@ READINGS: tuple[Reading, ...] = (
     Reading(
         "stale",
         "TR19 §4, silent",
-        "is a heartbeat taken that is older than what one waits for?",
+        "is a heartbeat accepted if it is older than the leader timeout?",
         ("taken", "refused"),
         "refused",
         HEARTBEATS,
@@ -238,8 +238,8 @@ READINGS: tuple[Reading, ...] = (
     Reading(
         "old-link",
         "TR19 §4, silent",
-        "what is under way between neighbours that part while they still hear each other: does it"
-        " fall with the link, does it arrive, or of what is no event does nobody take it?",
+        "when a tree link closes between brokers still in range, do its in-flight messages fail "
+        "with it, all arrive, or arrive with only the events handled?",
         ("falls", "drains", "numbered"),
         "numbered",
         HEARTBEATS,
@@ -247,7 +247,8 @@ READINGS: tuple[Reading, ...] = (
     Reading(
         "short-break",
         "TR19 §4, silent",
-        "the link to the next hop falls and returns before a round is missed: is that a migration?",
+        "is it a migration if the link to the next hop goes down and recovers before a round is "
+        "missed?",
         ("unnoticed", "migrates"),
         "migrates",
         HEARTBEATS,
@@ -255,22 +256,21 @@ READINGS: tuple[Reading, ...] = (
     Reading(
         "path-change",
         "TR19 §4, RP16 §3.3",
-        "when has a broker migrated: when its next hop has changed, or anything on the way to its"
-        " leader?",
+        "does a broker migrate when its next hop changes, or when any hop to its leader does?",
         ("next-hop",),
         only=HEARTBEATS,
     ),
     Reading(
         "priority",
         "TR19 §4, silent",
-        "which leader yields to the other?",
+        "which of two leaders wins: the one with the smaller name, or the older one?",
         ("name", "oldest"),
         only=HEARTBEATS,
     ),
     Reading(
         "joined",
         "TR19 §4, silent",
-        "how does a broker learn that others follow it, or do so no longer?",
+        "how does a broker learn that it has gained or lost a child?",
         ("known",),
         only=HEARTBEATS,
     ),
@@ -380,7 +380,7 @@ def check_reading(name: str, value: str) -> None:
     known = {reading.name: reading for reading in ALL_READINGS}
     if name not in known:
         current = ", ".join(reading.name for reading in READINGS)
-        raise ReadingError(f"no reading is called {name!r}; readings are {current}")
+        raise ReadingError(f"unknown reading {name!r}; expected one of {current}")
     if value not in known[name].values:
         raise ReadingError(
             f"reading {name} has no value {value!r}; values are {', '.join(known[name].values)}"
@@ -392,10 +392,10 @@ def require_applicable(protocol: str, readings: Readings, by_messages: bool) -> 
     for reading in ALL_READINGS:
         applies = reading.applies_to(protocol, by_messages)
         if not applies and readings.value(reading.name) != reading.printed:
-            other = "" if reading.only == HEARTBEATS else f", not of {protocol}"
+            other = "" if reading.only == HEARTBEATS else f", not to {protocol}"
             raise ReadingError(
-                f"reading {reading.name} is one of {' and '.join(reading.only)} alone{other};"
-                f" leave it {reading.printed}"
+                f"reading {reading.name} applies only to {' and '.join(reading.only)}{other};"
+                f" omit it or set it to {reading.printed}"
             )
 
 

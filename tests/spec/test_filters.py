@@ -161,7 +161,7 @@ def test_describe_formats_filters() -> None:
         ),
         (
             {"a": {}},
-            "a = {}: says nothing; operators are eq, ne, lt, le, gt, ge, in, prefix, exists",
+            "a = {}: expected an operator; operators are eq, ne, lt, le, gt, ge, in, prefix, exists",
         ),
         (
             {"a": {"like": 1}},
@@ -185,7 +185,7 @@ def test_describe_formats_filters() -> None:
         ),
         (
             {"a": {"lt": True}},
-            "a.lt = true: of the wrong type for lt; an order is between numbers or between strings",
+            "a.lt = true: of the wrong type for lt; only numbers and strings can be ordered",
         ),
     ],
 )
@@ -314,5 +314,5 @@ def test_filter_round_trips_through_table(tables: dict[str, dict[str, object]]) 
 
 
 def test_filter_table_rejects_repeated_operator() -> None:
-    with pytest.raises(ValueError, match="a has two constraints !=: a table has room for one"):
+    with pytest.raises(ValueError, match="a has two constraints !=; a table can hold only one"):
         filter_table(Filter((Constraint("a", "!=", 1), Constraint("a", "!=", 2))))

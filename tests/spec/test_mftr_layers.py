@@ -211,7 +211,7 @@ def test_traces_with_a_layer_are_replayed(layer: str, tmp_path: Path) -> None:
 def test_layer_is_rejected_for_other_protocols(layer: str) -> None:
     with pytest.raises(
         UsageError,
-        match=f"reading {layer} is one of mft-pubsub-r alone, not of modular; leave it off",
+        match=f"reading {layer} applies only to mft-pubsub-r, not to modular; omit it",
     ):
         ideal_config(load_scenario("free-star"), protocol="modular", reading={layer: "on"})
     assert all(

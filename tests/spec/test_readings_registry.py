@@ -79,7 +79,7 @@ def test_only_the_journal_protocol_defaults_to_flush_spin() -> None:
 
 
 def test_an_unknown_reading_or_value_is_refused_with_the_choices() -> None:
-    with pytest.raises(ReadingError, match="no reading is called 'hop'; readings are queue, flush"):
+    with pytest.raises(ReadingError, match="unknown reading 'hop'; expected one of queue, flush"):
         PRINTED.with_values({"hop": "home"})
     with pytest.raises(
         ReadingError, match="hop-test has no value 'house'; values are message, path, home"

@@ -101,7 +101,7 @@ def test_custody_and_arrow_are_rejected_for_other_protocols() -> None:
     scenario = load_scenario("free-star")
     with pytest.raises(
         UsageError,
-        match="reading custody is one of mft-pubsub-r alone, not of mft-pubsub; leave it off",
+        match="reading custody applies only to mft-pubsub-r, not to mft-pubsub; omit it",
     ):
         ideal_config(scenario, protocol="mft-pubsub", reading={"custody": "on"})
     with pytest.raises(

@@ -95,7 +95,7 @@ def _importer(copies: Mapping[str, ModuleType]) -> Callable[..., Any]:
             return copies[sibling]
         if absolute == PACKAGE or package == PACKAGE:
             raise ImportError(
-                f"an algorithm module imports its siblings as `from .{sibling} import …`"
+                f"an algorithm module must import its siblings as `from .{sibling} import …`"
             )
         return __import__(name, globals, locals, fromlist or (), level)
 

@@ -286,32 +286,32 @@ def lit(p: Lamp) -> bool:
 @pytest.mark.parametrize(
     ("net", "message"),
     [
-        (with_receive(lambda self, _, m: (self, ("b", m))), "a list of (to, message) is meant"),
+        (with_receive(lambda self, _, m: (self, ("b", m))), "expected a list of (to, message)"),
         (
             with_receive(lambda self, _, m: (self, [("b", m)], 1)),
-            "a node, or (node, sends), is meant",
+            "expected a node or (node, sends)",
         ),
-        (with_receive(lambda self, _, m: "x"), "'x', which is no Mine"),
+        (with_receive(lambda self, _, m: "x"), "'x'; expected a Mine"),
         (
             with_receive(lambda self, _, m: (self, [("c", m)])),
-            "a is never linked with anybody but b",
+            "possible neighbours: b",
         ),
-        (Network({"a": Reader([1])}), "a: field got: [1] is a list, which can change"),
+        (Network({"a": Reader([1])}), "a: field got: [1] is a list, which is mutable"),
         (
             with_receive(assigns_without_return),
-            "Mine.receive drops its answer: write `return replace(node, n=word)`",
+            "Mine.receive discards its result; write `return replace(node, n=word)`",
         ),
         (Network({"a": node(timers=lambda self: None)}), "answers None: {name: seconds} is meant"),
         (
             with_receive(lambda self, _, m: replace(self, n=[])),
-            "field n: [] is a list, which can change",
+            "field n: [] is a list, which is mutable",
         ),
-        (with_receive(lambda self, _, m: (self, [("b", {})])), "{} is a dict, which can change"),
+        (with_receive(lambda self, _, m: (self, [("b", {})])), "{} is a dict, which is mutable"),
         (
             with_receive(lambda self, _, m: SEEN.append(1) or replace(self, n=len(SEEN))),
             "state (SEEN)",
         ),
-        (with_receive(lambda self, _, m: replace(self, n=next(TICKS))), "asked again"),
+        (with_receive(lambda self, _, m: replace(self, n=next(TICKS))), "is not deterministic"),
         (Network({}), "the network has no nodes"),
         (Network({"a": 3}), "int is no node"),
         (Network({1: Reader()}), "a node is called 1: names are text"),
@@ -319,9 +319,9 @@ def lit(p: Lamp) -> bool:
         (Network({"a": Reader("hey")}), "a: got='hey' is text, and no tuple: write ('hey',)"),
         (
             with_receive(discards_result),
-            "Mine.receive drops its answer: write `return replace(node, n=word)`",
+            "Mine.receive discards its result; write `return replace(node, n=word)`",
         ),
-        (with_receive(async_receive), "write `def`, and not `async def`"),
+        (with_receive(async_receive), "write `def` instead of `async def`"),
         (Network({"a": node(recieve=lambda self, _, m: None)}), "did you mean receive?"),
         (Network({"a": Reader()}, [("a", "z")]), "there is no node 'z', only a"),
         (Network({"a": Reader()}, ["ab"]), "links are pairs of names"),
@@ -349,9 +349,12 @@ def lit(p: Lamp) -> bool:
             ),
             "a.returned sends on and on to somebody who is no neighbour",
         ),
-        (Network({"a": node(start=lambda self: LATER)}), "only receive and timeout can be put off"),
+        (
+            Network({"a": node(start=lambda self: LATER)}),
+            "only receive and timeout can be deferred",
+        ),
         (Network({"": Reader()}), "a node has no name"),
-        (with_receive(lambda self, who, m: (self, [(who, m)])), "answers the outside"),
+        (with_receive(lambda self, who, m: (self, [(who, m)])), "cannot send to None"),
     ],
 )
 def test_invalid_model_raises_a_one_line_error(net: Network, message: str) -> None:

@@ -77,8 +77,8 @@ def test_copies_see_extra_builtins() -> None:
     ("line", "message"),
     [
         ("from .returns import on_return", "returns is imported by a module that comes before it"),
-        ("from . import returns", "imports its siblings as"),
-        ("import roamcheck.spec.algorithms.returns", "imports its siblings as"),
+        ("from . import returns", "must import its siblings as"),
+        ("import roamcheck.spec.algorithms.returns", "must import its siblings as"),
     ],
 )
 def test_import_of_an_original_algorithm_module_is_rejected(line: str, message: str) -> None:

@@ -87,7 +87,7 @@ def test_scenario_file_parses_and_validates_replay_flag() -> None:
     assert [move.replay for move in parsed.moves if move.do == "attach"] == [False]
     assert parse_scenario(to_toml(parsed), where="again") == parsed
     for wrong, message in (
-        (text.replace(back, back + 'replay = "no"\n'), 'replay = "no": not a truth value'),
+        (text.replace(back, back + 'replay = "no"\n'), 'replay = "no": not a boolean'),
         (text.replace('do = "detach"\n', 'do = "detach"\nreplay = false\n'), "unknown key"),
     ):
         with pytest.raises(ScenarioError, match=message):

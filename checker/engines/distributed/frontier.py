@@ -20,6 +20,7 @@ from uuid import uuid4
 import numpy as np
 
 from roamcheck.checker.engines.compiled.estimate import estimate_total_states
+from roamcheck.checker.engines.compiled.kernels.arrays import StateVectors
 from roamcheck.checker.engines.compiled.manifest import CheckpointError
 from roamcheck.checker.engines.compiled.search import StopSearch
 from roamcheck.checker.engines.compiled.store import StoreError
@@ -161,7 +162,9 @@ class DistributedSearch:
                 self.initial.append(i)
                 violations += self.initial_violations(len(rows) - 1, initial)
         self.record_violations(violations, ())
-        table = np.array(rows, np.uint16 if len(tables.values) < 1 << 16 else np.uint32)
+        table: StateVectors = np.array(
+            rows, np.uint16 if len(tables.values) < 1 << 16 else np.uint32
+        )
         fingerprints, labels = (
             np.bitwise_xor.reduce(tables.key.array[table, 0], axis=1),
             np.arange(len(rows), dtype=np.uint64),

@@ -259,7 +259,7 @@ def parse_error(text: str, where: str = "t.jsonl") -> str:
         (
             1,
             lambda d: d["scenario"]["network"].update(leaders=["b9"]),
-            'scenario: [network] leaders = ["b9"]: b9 is no broker',
+            'scenario: [network] leaders = ["b9"]: b9 is not a broker',
         ),
         (1, lambda d: d["scenario"].update(readings={"queue": "sometimes"}), "scenario: "),
         (1, lambda d: d.update(scenario=3), "scenario: 3: not a table"),

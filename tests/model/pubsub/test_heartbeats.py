@@ -307,9 +307,9 @@ def test_enumeration_covers_all_radio_graphs() -> None:
 @pytest.mark.parametrize(
     ("change", "message"),
     [
-        (('"b2", "b3"], ["b1"', '"b2", "b9"], ["b1"'), "b9 is no broker"),
+        (('"b2", "b3"], ["b1"', '"b2", "b9"], ["b1"'), "b9 is not a broker"),
         (('radio = [["b1", "b2"], ', "radio = ["), "b1 and b2 have a link"),
-        (('leaders = ["b1"]', 'leaders = ["b2"]'), "b1 leads"),
+        (('leaders = ["b1"]', 'leaders = ["b2"]'), "make b1 the leader"),
         (('["b1"]\nlinks = [["b1", "b2"], ', '["b1", "b2"]\nlinks = ['), "but not by links"),
         (('kind = "heartbeat"', 'kind = "gossip"'), "abstract, heartbeat"),
         (('"heartbeat"', '"heartbeat"\nmisses = 0'), "must be at least 1"),

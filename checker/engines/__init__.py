@@ -1,6 +1,10 @@
-"""One engine per file, each a thin loop over the same expansion of a model; only the frontier and
-the store of visited states differ.
+"""Explicit-state model checking by breadth-first search.
 
-`reference` is the definition, and every other engine must agree with its counts and verdicts.
-What a guide proposes is a candidate until the pure steps have replayed it.
+* `reference`: exact states and no optimizations. All others must match its counts and verdicts.
+* `memoized`: the same search in pure Python, with interned values and memoized steps.
+* `compiled`: Numba kernels, hash compaction, partial-order reduction and checkpoints.
+* `distributed`: the compiled kernels on Spark.
+
+`auto` starts with the memoized engine and switches to the compiled one for large models. `dispatch`
+selects an engine by name.
 """

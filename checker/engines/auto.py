@@ -1,7 +1,6 @@
-"""The engine that is asked where nothing is said: by look-up, in plain Python as long as there are
-few states, and by compiled loops beyond.
+"""The default engine: memoized search for small models, the compiled engine for large ones.
 
-Its answers are those of the reference explorer, whenever it changes over.
+Its results match the reference explorer's wherever the switch happens.
 """
 
 from __future__ import annotations
@@ -21,9 +20,7 @@ from .growth import fastest_growing, with_growth_note
 if TYPE_CHECKING:
     from .compiled.checkpoint import Checkpoint
 
-COMPILE_THRESHOLD = (
-    10_000  # states: in plain Python they take less time than the compiled loops take to load
-)
+COMPILE_THRESHOLD = 10_000  # Python explores this many states faster than the kernels load
 
 
 def explore(
@@ -40,43 +37,42 @@ def explore(
     checkpoint: Checkpoint | None = None,
     debug: bool = False,
 ) -> Exploration:
-    """Explore `model` and give a verdict on each of its properties, as
-    `roamcheck.checker.engines.reference.explore` does.
+    """Explore `model` and return a verdict for each property, like `reference.explore`.
 
-    The options are those of `roamcheck.checker.engines.compiled.engine.explore`.  What is small is
-    explored whole, whatever may be reduced. With a limit of memory, a checkpoint or `debug` the
-    compiled loops do all of it.  Raises EngineSetupError.
+    The options are those of `compiled.engine.explore`. Small models are never reduced.
+    `max_memory`, `checkpoint` and `debug` select the compiled engine from the start. Raises
+    EngineSetupError.
     """
-    began, grows, known = monotonic(), "", 0
-    found: Exploration | None = None
+    began, growth, discovered = monotonic(), "", 0
+    result: Exploration | None = None
     search: memoized.MemoizedSearch | None
     may_diverge = not model.declares_quiescence
-    # the compiled loops do not know what comes again and again
-    only_plain = any(of.kind in RECURRENCE_KINDS for of in model.properties)
-    if (max_memory is None and checkpoint is None and not debug) or only_plain:
+    # The compiled engine does not check recurrence properties.
+    needs_python = any(prop.kind in RECURRENCE_KINDS for prop in model.properties)
+    if (max_memory is None and checkpoint is None and not debug) or needs_python:
         search = memoized.MemoizedSearch(model, max_states, max_depth, first)
-        if not only_plain and (max_states is None or max_states > COMPILE_THRESHOLD):
-            search.hand_over(COMPILE_THRESHOLD)
+        if not needs_python and (max_states is None or max_states > COMPILE_THRESHOLD):
+            search.stop_for_compiled_engine(COMPILE_THRESHOLD)
         if may_diverge:
             observe = with_growth_note(
-                observe, lambda: fastest_growing(search) if search else grows
+                observe, lambda: fastest_growing(search) if search else growth
             )
-        found = search.explore(observe)
-        grows = fastest_growing(search) if may_diverge and not found.complete else ""
+        result = search.explore(observe)
+        growth = fastest_growing(search) if may_diverge and not result.complete else ""
         if (
-            found.interrupted
-            or not search.full
+            result.interrupted
+            or not search.hit_state_limit
             or len(search.states) == max_states
             or search.liveness.counterexamples
         ):
-            return with_diagnosis(found, grows) if may_diverge else found
-        known = len(search.states)
+            return with_diagnosis(result, growth) if may_diverge else result
+        discovered = len(search.states)
         search = None  # frees its states
     try:
         with defer_interrupts():  # an interrupted import would leave numba half loaded
             from .compiled import engine as compiled  # slow to import
 
-        found = compiled.explore(
+        result = compiled.explore(
             model,
             max_states=max_states,
             max_depth=max_depth,
@@ -88,14 +84,14 @@ def explore(
             max_memory=max_memory,
             checkpoint=checkpoint,
             debug=debug,
-            reduction_threshold=COMPILE_THRESHOLD if known < COMPILE_THRESHOLD else 0,
+            reduction_threshold=COMPILE_THRESHOLD if discovered < COMPILE_THRESHOLD else 0,
         )
     except KeyboardInterrupt:  # outside the compiled search loop, which handles its own
-        if found is None:
+        if result is None:
             raise
-        found = replace(found, interrupted=True)
-    found = with_diagnosis(found, grows) if may_diverge else found
-    return replace(found, seconds=monotonic() - began)
+        result = replace(result, interrupted=True)
+    result = with_diagnosis(result, growth) if may_diverge else result
+    return replace(result, seconds=monotonic() - began)
 
 
 def with_diagnosis(exploration: Exploration, growth: str) -> Exploration:

@@ -12,29 +12,29 @@ from typing import Any
 from roamcheck.checker.verdict import Progress
 from roamcheck.model.compiler.budget import NetworkBudget
 
-from .memo_tables import Rows
+from .memo_tables import MemoTables
 
 LOG = logging.getLogger("roamcheck")
 SECONDS_BEFORE_NOTE = 10
 MAX_VALUE_WIDTH = 60
 
 
-def fastest_growing(rows: Rows) -> str:
+def fastest_growing(tables: MemoTables) -> str:
     """Name the slot or node field with the most recently seen values, with three examples."""
-    recent = len(rows.values) // 2  # values are numbered in the order of discovery
+    recent = len(tables.values) // 2  # values are numbered in the order of discovery
     best, description = (-1, -1), ""
-    for spec, interned in zip(rows.model.layout.slots, rows.numbers, strict=True):
+    for spec, interned in zip(tables.model.layout.slots, tables.value_ids, strict=True):
         parts: dict[str, dict[Any, int]] = {}
-        for number in interned.values():
-            value = rows.values[number]
+        for value_id in interned.values():
+            value = tables.values[value_id]
             if is_dataclass(node := getattr(value, "node", None)):
                 for field in filter(lambda field: field.compare, fields(node)):
                     values = parts.setdefault(f"field {field.name} of {spec.name}", {})
-                    values.setdefault(getattr(node, field.name), number)
+                    values.setdefault(getattr(node, field.name), value_id)
             elif not isinstance(value, NetworkBudget):
-                parts.setdefault(spec.name, {})[value] = number
+                parts.setdefault(spec.name, {})[value] = value_id
         for name, values in parts.items():
-            growth = sum(number > recent for number in values.values()), len(values)
+            growth = sum(value_id > recent for value_id in values.values()), len(values)
             if growth > best:
                 examples = ", ".join(abbreviate(str(value)) for value in islice(values, 3))
                 best, description = (

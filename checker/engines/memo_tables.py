@@ -1,12 +1,12 @@
-"""States as rows of numbers: each pure function is asked once for each distinct combination of what
-it sees.
+"""Interned values and memoized steps, in pure Python.
 
-The values of all slots are numbered as they are met.  It is plain Python and loads nothing.
+A state is a *row* of value ids. Each step and predicate is evaluated once per distinct combination
+of the values that it reads.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import Any, NamedTuple
@@ -23,240 +23,281 @@ from roamcheck.model.interface import (
 )
 from roamcheck.spec.identity import ExactTuple, identity
 
-Row = tuple[Any, ...]  # by slot, the number of its value
-NO_WORD = 0  # the number of the word that a step takes which takes none
+Row = tuple[Any, ...]  # the id of each slot's value
+NO_MESSAGE = 0  # the message id for a step that receives nothing
 
 
 class Reaction(NamedTuple):
-    """What a step does where it sees the same."""
+    """The memoized effect of a step on one combination of inputs."""
 
     changes: tuple[tuple[Slot, int], ...]  # slots, and their new values
-    # slots and words, and what becomes of each value by these words
+    # The slot, the appended messages, and a cache from old to new value ids.
     appends: tuple[tuple[Slot, tuple[SlotItem, ...], dict[int, int]], ...]
 
 
 @dataclass(frozen=True, slots=True)
-class Move:
+class StepCase:
     """A step with one of its footprints."""
 
     footprint: Footprint
     takes: Slot | None
-    seen: Callable[[Row], Any]  # what it reads
-    # by the word that it takes, and by what it reads; None: disabled
-    reactions: dict[tuple[int, Any], Reaction | None] = field(default_factory=dict)
+    project: Callable[[Row], Hashable]  # extracts the slots that it reads
+    # Keyed by the received message and the values read; None means disabled.
+    reactions: dict[tuple[int, Hashable], Reaction | None] = field(default_factory=dict)
 
 
-class Known(NamedTuple):
-    """What is known of a step."""
+class StepTable(NamedTuple):
+    """The memo tables of one step."""
 
-    number: int
-    waits: frozenset[Slot] | None  # for silence, but in these slots
-    purse: Slot | None  # where it claims something
-    claimed: dict[int, int | None]  # what is left there; None: not enough
-    selector: Slot | None  # what selects its footprint
-    chosen: dict[int, Move | None]  # and how it moves then
-    always: Move | None  # how it moves if nothing does
+    step_index: int
+    may_be_busy: frozenset[Slot] | None  # if set, all other slots must be idle
+    budget_slot: Slot | None
+    remaining_by_budget: dict[int, int | None]  # None: the budget is too small
+    selector: Slot | None  # the slot whose value selects the footprint
+    cases: dict[int, StepCase | None]  # by the selector's value
+    fixed_case: StepCase | None  # if there is no selector
 
 
 @dataclass(frozen=True, slots=True)
-class Question:
-    """A function of some slots, and what it has answered."""
+class MemoizedFunction:
+    """A function of some slots, with its cached results."""
 
     reads: tuple[Slot, ...]
-    ask: Callable[[tuple[Value, ...]], Any]
-    seen: Callable[[Row], Any]
-    answers: dict[Any, Any] = field(default_factory=dict)
+    function: Callable[[tuple[Value, ...]], Any]
+    project: Callable[[Row], Hashable]
+    results: dict[Hashable, Any] = field(default_factory=dict)
 
 
-def seen(slots: tuple[Slot, ...]) -> Callable[[Row], Any]:
-    """What a row has in some slots."""
+def projection(slots: tuple[Slot, ...]) -> Callable[[Row], Hashable]:
+    """Return a function that extracts a hashable key for `slots` from a row."""
     return itemgetter(*slots) if slots else lambda row: None
 
 
-def to_move(footprint: Footprint) -> Move:
-    """Nothing is known of it yet."""
-    return Move(footprint, footprint.takes, seen(footprint.reads))
+def make_case(footprint: Footprint) -> StepCase:
+    return StepCase(footprint, footprint.takes, projection(footprint.reads))
 
 
-def question(reads: tuple[Slot, ...], ask: Callable[[tuple[Value, ...]], Any]) -> Question:
-    """Nothing has been answered yet."""
-    return Question(reads, ask, seen(reads))
+def memoize(
+    reads: tuple[Slot, ...], function: Callable[[tuple[Value, ...]], Any]
+) -> MemoizedFunction:
+    """Return an empty cache for a function of the slots `reads`."""
+    return MemoizedFunction(reads, function, projection(reads))
 
 
-class Rows:
-    """What is known of a model's values and steps."""
+class MemoTables:
+    """A model's interned values and memoized transitions."""
 
     def __init__(self, model: Model) -> None:
         self.model = model
         self.values: list[Value] = []
-        self.numbers: list[dict[str, int]] = [{} for _ in model.layout.slots]  # by identity
+        self.value_ids: list[dict[str, int]] = [{} for _ in model.layout.slots]  # by identity
         self.is_busy: list[bool] = []  # by value
-        self.words: dict[str, int] = {}
-        # by value of a channel: its first word, and what is left without it
+        self.message_ids: dict[str, int] = {}
+        # By channel value: the ids of its head and tail.
         self.channels: dict[int, tuple[int, int] | None] = {}
-        # what becomes of each value by words that are appended
-        self.longer: dict[tuple[Slot, str], dict[int, int]] = {}
+        # By slot and appended messages: a cache from old to new value ids.
+        self.append_results: dict[tuple[Slot, str], dict[int, int]] = {}
         self.evaluated = [0] * len(model.steps)
-        narrower = model.hints.dynamic_footprints
-        chosen = [narrower.get((step.action, step.arguments)) for step in model.steps]
+        dynamic = model.hints.dynamic_footprints
+        selectors = [dynamic.get((step.action, step.arguments)) for step in model.steps]
         self.steps = [
-            Known(
-                number,
+            StepTable(
+                index,
                 frozenset({step.serves} - {None}) if step.only_when_quiescent else None,  # type: ignore[arg-type]
                 None if step.cost is None else step.cost[0],
                 {},
-                None if of is None else of[0],
+                None if selector is None else selector[0],
                 {},
-                to_move(step.footprint) if of is None else None,
+                make_case(step.footprint) if selector is None else None,
             )
-            for number, (step, of) in enumerate(zip(model.steps, chosen, strict=True))
+            for index, (step, selector) in enumerate(zip(model.steps, selectors, strict=True))
         ]
-        self.over = question(model.budget, model.spent)
-        self.firing = 0  # the step that is asked
+        self.budget_spent = memoize(model.budget, model.spent)
+        self.current_step = 0  # identifies the step if `transitions` raises
 
-    def known_as(self, state: State) -> Row:
-        """Its row."""
-        return tuple([self.number_of(slot, value) for slot, value in enumerate(state)])
+    def encode(self, state: State) -> Row:
+        """Return a state's row, interning its values."""
+        return tuple([self.intern(slot, value) for slot, value in enumerate(state)])
 
     def state(self, row: Row) -> State:
-        """The state that a row stands for."""
-        return ExactTuple([self.values[number] for number in row])
+        """Decode a row into a state."""
+        return ExactTuple([self.values[value_id] for value_id in row])
 
-    def number_of(self, slot: Slot, value: Value) -> int:
-        """The number of a slot's value; no other slot has a value of that number."""
+    def intern(self, slot: Slot, value: Value) -> int:
+        """Return the id of a slot's value. Ids are unique across all slots."""
         key = identity(value)
-        found = self.numbers[slot].get(key)
-        if found is None:
-            self.met(slot, value)
-            found = self.numbers[slot][key] = len(self.values)
+        value_id = self.value_ids[slot].get(key)
+        if value_id is None:
+            self.record_busy(slot, value)
+            value_id = self.value_ids[slot][key] = len(self.values)
             self.values.append(value)
-        return found
+        return value_id
 
-    def met(self, slot: Slot, value: Value) -> None:
-        """A value is new."""
+    def record_busy(self, slot: Slot, value: Value) -> None:
+        """Record whether a newly interned value makes its slot busy."""
         self.is_busy.append(self.model.declares_quiescence and not self.model.idle(slot, value))
 
     def is_quiescent(self, row: Row) -> bool:
-        """No slot is busy."""
+        """Return whether all slots are idle."""
         return not any(map(self.is_busy.__getitem__, row))
 
-    def busy_in(self, row: Row) -> frozenset[Slot]:
-        """The slots that are not idle."""
+    def busy_slots(self, row: Row) -> frozenset[Slot]:
+        """Return the slots that are not idle."""
         return frozenset(slot for slot, value in enumerate(row) if self.is_busy[value])
 
-    def answer(self, question: Question, row: Row) -> Any:
-        """What a function says of a state."""
-        key = question.seen(row)
-        if key not in question.answers:
-            values = tuple([self.values[row[slot]] for slot in question.reads])
-            question.answers[key] = question.ask(values)
-        return question.answers[key]
+    def call(self, memoized: MemoizedFunction, row: Row) -> Any:
+        """Return a memoized function's result for `row`, evaluating it on a cache miss."""
+        key = memoized.project(row)
+        if key not in memoized.results:
+            values = tuple([self.values[row[slot]] for slot in memoized.reads])
+            memoized.results[key] = memoized.function(values)
+        return memoized.results[key]
 
     # ---- steps -----------------------------------------------------------------------------------
 
-    def onward(self, row: Row, quiescent: bool) -> Iterator[tuple[int, Row]]:
-        """Each step that is enabled, and where it leads.  Raises what a step raises."""
+    def transitions(self, row: Row, quiescent: bool) -> Iterator[tuple[int, Row]]:
+        """Yield the index and successor of each enabled step. A step's exception propagates."""
         channels = self.channels
-        for number, waits, purse, claimed, selector, chosen, move in self.steps:
-            if waits is not None and not quiescent and not self.busy_in(row) <= waits:
+        for (
+            index,
+            may_be_busy,
+            budget_slot,
+            remaining_by_budget,
+            selector,
+            cases,
+            step_case,
+        ) in self.steps:
+            if (
+                may_be_busy is not None
+                and not quiescent
+                and not self.busy_slots(row) <= may_be_busy
+            ):
                 continue
-            self.firing = number
-            if purse is not None:
-                value = row[purse]
-                left = claimed[value] if value in claimed else self.claim(number, row, claimed)
-                if left is None:
+            self.current_step = index
+            if budget_slot is not None:
+                value = row[budget_slot]
+                remaining = (
+                    remaining_by_budget[value]
+                    if value in remaining_by_budget
+                    else self.memoize_cost(index, row, remaining_by_budget)
+                )
+                if remaining is None:
                     continue
             if selector is not None:
                 value = row[selector]
-                move = chosen[value] if value in chosen else self.select(number, chosen, value)
-            if move is None:
+                step_case = (
+                    cases[value] if value in cases else self.memoize_case(index, cases, value)
+                )
+            if step_case is None:
                 continue
-            takes, seen, reactions = move.takes, move.seen, move.reactions
-            word = rest = NO_WORD
+            takes, project, reactions = step_case.takes, step_case.project, step_case.reactions
+            message = tail = NO_MESSAGE
             if takes is not None:
                 channel = row[takes]
-                taken = channels[channel] if channel in channels else self.take(takes, channel)
+                taken = (
+                    channels[channel]
+                    if channel in channels
+                    else self.memoize_receive(takes, channel)
+                )
                 if taken is None:
                     continue
-                word, rest = taken
-            key = word, seen(row)
-            reaction = reactions[key] if key in reactions else self.react(number, move, row, key)
+                message, tail = taken
+            key = message, project(row)
+            reaction = (
+                reactions[key]
+                if key in reactions
+                else self.memoize_reaction(index, step_case, row, key)
+            )
             if reaction is None:
                 continue
             after = list(row)
-            if purse is not None:
-                after[purse] = left
+            if budget_slot is not None:
+                after[budget_slot] = remaining
             if takes is not None:
-                after[takes] = rest
+                after[takes] = tail
             for slot, value in reaction.changes:
                 after[slot] = value
-            for slot, words, longer in reaction.appends:
+            for slot, messages, appended in reaction.appends:
                 value = after[slot]
                 after[slot] = (
-                    longer[value] if value in longer else self.append(slot, words, longer, value)
+                    appended[value]
+                    if value in appended
+                    else self.memoize_append(slot, messages, appended, value)
                 )
-            yield number, tuple(after)
+            yield index, tuple(after)
 
-    def claim(self, number: int, row: Row, claimed: dict[int, int | None]) -> int | None:
-        """What is left of what a step claims; None where that is not enough."""
-        claims = self.model.steps[number].cost
-        assert claims is not None
-        slot, claim = claims
-        left = claim(self.values[row[slot]])
-        claimed[row[slot]] = None if isinstance(left, Disabled) else self.number_of(slot, left)
-        return claimed[row[slot]]
+    def memoize_cost(
+        self, index: int, row: Row, remaining_by_budget: dict[int, int | None]
+    ) -> int | None:
+        """Cache and return the id of the budget left after a step, or None if it is too small."""
+        cost = self.model.steps[index].cost
+        assert cost is not None
+        slot, charge = cost
+        remaining = charge(self.values[row[slot]])
+        remaining_by_budget[row[slot]] = (
+            None if isinstance(remaining, Disabled) else self.intern(slot, remaining)
+        )
+        return remaining_by_budget[row[slot]]
 
-    def select(self, number: int, chosen: dict[int, Move | None], value: int) -> Move | None:
-        """The step with the footprint that a value selects."""
-        step = self.model.steps[number]
+    def memoize_case(
+        self, index: int, cases: dict[int, StepCase | None], value: int
+    ) -> StepCase | None:
+        """Cache and return the case that a selector value picks, or None if it disables the
+        step.
+        """
+        step = self.model.steps[index]
         footprint = self.model.hints.dynamic_footprints[step.action, step.arguments][1](
             self.values[value]
         )
-        chosen[value] = None if isinstance(footprint, Disabled) else to_move(footprint)
-        return chosen[value]
+        cases[value] = None if isinstance(footprint, Disabled) else make_case(footprint)
+        return cases[value]
 
-    def take(self, slot: Slot, value: int) -> tuple[int, int] | None:
-        """The first word of a channel, and what is left without it; None of an empty one."""
+    def memoize_receive(self, slot: Slot, value: int) -> tuple[int, int] | None:
+        """Cache and return the ids of a channel's head and tail, or None if it is empty."""
         channel = self.values[value]
         assert isinstance(channel, tuple)
-        word = (
-            self.words.setdefault(identity(channel[0]), 1 + len(self.words)) if channel else NO_WORD
+        message = (
+            self.message_ids.setdefault(identity(channel[0]), 1 + len(self.message_ids))
+            if channel
+            else NO_MESSAGE
         )
-        self.channels[value] = (word, self.number_of(slot, channel[1:])) if channel else None
+        self.channels[value] = (message, self.intern(slot, channel[1:])) if channel else None
         return self.channels[value]
 
-    def react(self, number: int, move: Move, row: Row, key: Any) -> Reaction | None:
-        """Ask the step.  Raises what it raises."""
-        step, footprint = self.model.steps[number], move.footprint
-        self.evaluated[number] += 1
+    def memoize_reaction(
+        self, index: int, step_case: StepCase, row: Row, key: tuple[int, Hashable]
+    ) -> Reaction | None:
+        """Evaluate a step, then cache and return its effect, or None if it is disabled."""
+        step, footprint = self.model.steps[index], step_case.footprint
+        self.evaluated[index] += 1
         head = None if footprint.takes is None else self.values[row[footprint.takes]][0]  # type: ignore[index]  # a channel
         values = (self.values[row[slot]] for slot in footprint.reads)
-        at = evaluate_step(step, footprint, head, values)
-        if isinstance(at, Disabled):
-            move.reactions[key] = None
+        context = evaluate_step(step, footprint, head, values)
+        if isinstance(context, Disabled):
+            step_case.reactions[key] = None
             return None
-        numbers = [(slot, self.number_of(slot, value)) for slot, value in at.items()]
+        written = [(slot, self.intern(slot, value)) for slot, value in context.items()]
         changes = tuple(
             [
-                (slot, number)
-                for slot, number in numbers
-                if number != row[slot] or slot == footprint.takes
+                (slot, value_id)
+                for slot, value_id in written
+                if value_id != row[slot] or slot == footprint.takes
             ]
         )
         appends = tuple(
             [
-                (slot, words, self.longer.setdefault((slot, identity(words)), {}))
-                for slot, words in at.sent.items()
+                (slot, messages, self.append_results.setdefault((slot, identity(messages)), {}))
+                for slot, messages in context.sent.items()
             ]
         )
-        move.reactions[key] = Reaction(changes, appends)
-        return move.reactions[key]
+        step_case.reactions[key] = Reaction(changes, appends)
+        return step_case.reactions[key]
 
-    def append(
-        self, slot: Slot, words: tuple[SlotItem, ...], longer: dict[int, int], value: int
+    def memoize_append(
+        self, slot: Slot, messages: tuple[SlotItem, ...], appended: dict[int, int], value: int
     ) -> int:
-        """The value that a slot has with some words more."""
-        longer[value] = self.number_of(
-            slot, self.model.layout.slots[slot].append(self.values[value], words)
+        """Cache and return the id of a slot's value after appending `messages`."""
+        appended[value] = self.intern(
+            slot, self.model.layout.slots[slot].append(self.values[value], messages)
         )
-        return longer[value]
+        return appended[value]

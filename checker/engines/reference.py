@@ -1,10 +1,8 @@
-"""The reference explorer: breadth first over exact states, so that the first breach it meets is a
-shortest one.
+"""The reference explorer: breadth-first search over exact states, without optimizations.
 
-It is the definition that the other engines are held to, and takes no short cut: states are
-compared and never fingerprinted, every step is fired in every state by
-`roamcheck.model.interface.fire` in the order of the model's steps, and every property is asked when
-a state is found.
+It defines the results that every other engine must reproduce. States are never fingerprinted,
+`roamcheck.model.interface.fire` runs every step in every state in model order, and invariants are
+checked on discovery, so the first counterexample is a shortest one.
 """
 
 from __future__ import annotations
@@ -47,10 +45,10 @@ from roamcheck.model.interface import (
 )
 from roamcheck.spec.violation import Violation
 
-from .system_memory import LITTLE, OUT_OF_MEMORY, available
+from .system_memory import OUT_OF_MEMORY, RESERVED_BYTES, available
 
-EVERYWHERE = {PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY}
-OFTEN = 0.1  # seconds between two reports of progress
+PER_STATE_KINDS = {PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY}
+PROGRESS_INTERVAL = 0.1  # seconds
 
 
 def explore(
@@ -61,94 +59,92 @@ def explore(
     first: bool = False,
     observe: Callable[[Progress], None] | None = None,
 ) -> Exploration:
-    """Explore `model` and give a verdict on each of its properties.
+    """Explore `model` and return a verdict for each property.
 
-    The search ends early when a state beyond the first `max_states` is found, when all states
-    less than `max_depth` steps away have been explored and there are more, with `first` at the
-    first breach of a decisive property, and at an interrupt from the keyboard. What was found then
-    stands; nothing else is claimed beyond it.  So it is when a step raises: the result says where.
+    The search stops early beyond `max_states` or `max_depth`, on Ctrl-C, when a step raises, and
+    with `first` at the first violation of a required property. Counterexamples found until then are
+    reported, and nothing is claimed about unexplored states.
     """
     return ReferenceSearch(model, max_states, max_depth, first).explore(observe)
 
 
 class StopSearch(Exception):
-    """The search was told to stop here."""
+    """A limit, a violation or a failed step ends the search early."""
 
 
 class ReferenceSearch:
-    """The graph as far as it is known.
-
-    States bear numbers in the order in which they were found.
-    """
+    """A breadth-first search that identifies states by their order of discovery."""
 
     def __init__(
         self, model: Model, max_states: int | None, max_depth: int | None, first: bool
     ) -> None:
         self.model, self.max_states, self.max_depth = model, max_states, max_depth
         self.first, self.began = first, monotonic()
-        self.number: dict[State, int] = {}
+        self.ids: dict[State, int] = {}
         self.states: list[State] = []
         self.quiescent = bytearray()
-        # the state that it was found from; -1 - i for model.initial_states[i]
+        # Each state's BFS parent, or -1 - i for model.initial_states[i].
         self.origin = array("q")
-        self.arrival = array("I")  # the step that it was found by
+        self.arrival = array("I")  # each state's incoming step
         self.levels = [0]  # the first state of each depth
         self.fired = [0] * len(model.steps)
         self.graph = Adjacency(array("Q", [0]))
-        self.declared = model.declares_quiescence
-        self.keeps_edges = self.declared or any(p.kind in LIVENESS_KINDS for p in model.properties)
+        self.declares_quiescence = model.declares_quiescence
+        self.keeps_edges = self.declares_quiescence or any(
+            p.kind in LIVENESS_KINDS for p in model.properties
+        )
         self.is_node_step = [step.kind.is_node_step for step in model.steps]
-        self.is_owed = [step.kind.is_fair for step in model.steps]
+        self.is_fair = [step.kind.is_fair for step in model.steps]
         self.needs_effect = [step.needs_effect for step in model.steps]
         self.pruned: set[State] = set()  # by the state constraint
         self.liveness = LivenessResult()
         self.unfair_cycles = self.waiting_cycles = 0
-        self.full = False  # there are more states than were asked for
-        self.found: dict[str, Counterexample] = {}
+        self.hit_state_limit = False
+        self.counterexamples: dict[str, Counterexample] = {}
 
     def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
-        """As the function of that name."""
+        """Run the search and return its result, also if it stops early."""
         try:
             try:
                 self.run(observe)
             except StopSearch:
-                if not self.declared and self.is_at_limit():
+                if not self.declares_quiescence and self.is_at_limit():
                     self.check_liveness(range(len(self.graph.out) - 1))
                 return self.result(complete=False, interrupted=False)
         except KeyboardInterrupt:
             return self.result(complete=False, interrupted=True)
         except MemoryError:
-            self.number.clear()  # so that there is some for the result
+            self.ids.clear()  # free memory for building the result
             return replace(self.result(False, False), stopped=OUT_OF_MEMORY)
         except StepFailed as failed:
             return self.result(complete=False, interrupted=False, failed=failed)
         return self.result(complete=True, interrupted=False)
 
     def run(self, observe: Callable[[Progress], None] | None) -> None:
-        """Find all states, level by level; then the cycles."""
-        for i, initial in enumerate(map(self.known_as, self.model.initial_states)):
-            if initial not in self.number and self.admits(initial):
+        """Expand all states level by level, then check the cycles."""
+        for i, initial in enumerate(map(self.encode, self.model.initial_states)):
+            if initial not in self.ids and self.admits(initial):
                 self.add(initial, -1 - i, 0)
-        due = self.began
+        next_report = self.began
         while self.levels[-1] < len(self.states):
             if self.max_depth is not None and len(self.levels) > self.max_depth:
                 raise StopSearch
             self.levels.append(len(self.states))
             for i in range(self.levels[-2], self.levels[-1]):
-                if (now := monotonic()) >= due:
-                    # the system would kill the process; what is small needs none
-                    if now - self.began > OFTEN and available() < LITTLE:
+                if (now := monotonic()) >= next_report:
+                    # Stop before the system kills the process. Short searches skip the test.
+                    if now - self.began > PROGRESS_INTERVAL and available() < RESERVED_BYTES:
                         raise MemoryError
-                    known, fired = len(self.states), sum(self.fired)
+                    count, fired = len(self.states), sum(self.fired)
                     if observe is not None:
-                        observe(Progress(known, fired, known - i, self.depth(i), now - self.began))
-                    due = monotonic() + OFTEN
+                        observe(Progress(count, fired, count - i, self.depth(i), now - self.began))
+                    next_report = monotonic() + PROGRESS_INTERVAL
                 self.expand(i)
-        self.judge_cycles()
+        self.check_cycles()
 
     def is_at_limit(self) -> bool:
         """Return whether a limit stopped the search, so that its states are all there will be."""
-        return not (self.first and self.found)
+        return not (self.first and self.counterexamples)
 
     def admits(self, state: State) -> bool:
         """Return whether a new state satisfies the state constraint."""
@@ -160,14 +156,14 @@ class ReferenceSearch:
         return False
 
     def state(self, row: State, /) -> State:
-        """Return the state vector; the inverse of `known_as`."""
+        """Return the state vector; the inverse of `encode`."""
         return row
 
     def evaluate(self, predicate: Predicate, row: State, /) -> Violation | None:
         return predicate.check(tuple(row[slot] for slot in predicate.reads))
 
-    def known_as(self, state: State) -> State:
-        """What stands for a state in this search."""
+    def encode(self, state: State) -> State:
+        """Return this search's representation of a state."""
         return state
 
     def expand(self, i: int) -> None:
@@ -175,7 +171,7 @@ class ReferenceSearch:
         steps, targets = [], []
         for step, state in self.successors(i):
             self.fired[step] += 1
-            target = self.number.get(state, PRUNED)
+            target = self.ids.get(state, PRUNED)
             if target == PRUNED and (not self.model.constraints or self.admits(state)):
                 target = len(self.states)
                 self.add(state, i, step)
@@ -186,97 +182,95 @@ class ReferenceSearch:
             self.graph.steps.extend(steps)
             self.graph.targets.extend(targets)
             self.graph.out.append(len(self.graph.steps))
-        if not self.declared:
+        if not self.declares_quiescence:
             self.quiescent[i] = not any(map(self.is_node_step.__getitem__, steps))
             if self.quiescent[i]:
-                self.ask_of(i, {PropertyKind.QUIESCENT})
-                if not any(map(self.is_owed.__getitem__, steps)):
-                    self.ask_of(i, {PropertyKind.RUN})
+                self.check_kinds(i, {PropertyKind.QUIESCENT})
+                if not any(map(self.is_fair.__getitem__, steps)):
+                    self.check_kinds(i, {PropertyKind.RUN})
 
     def successors(self, i: int) -> Iterator[tuple[int, State]]:
-        """Each step that is enabled in state i, and where it leads."""
+        """Yield the index and successor of each step enabled in state i. Raises StepFailed."""
         try:
-            for number, step in enumerate(self.model.steps):
+            for index, step in enumerate(self.model.steps):
                 after = fire(self.model, step, self.states[i])
                 if not isinstance(after, Disabled):
-                    yield number, after
+                    yield index, after
         except MemoryError:
             raise
         except Exception as cause:
-            raise StepFailed(step, number, *self.path(i), cause) from cause
+            raise StepFailed(step, index, *self.path(i), cause) from cause
 
     def add(self, state: State, origin: int, arrival: int) -> None:
-        """Number a new state and ask there what its properties ask."""
+        """Record a new state with its parent and incoming step, and check it."""
         if len(self.states) == self.max_states:
-            self.full = True
+            self.hit_state_limit = True
             raise StopSearch
-        i = self.number[state] = len(self.states)
+        i = self.ids[state] = len(self.states)
         self.states.append(state)
         self.origin.append(origin)
         self.arrival.append(arrival)
-        self.quiescent.append(self.declared and self.is_quiescent(state))
-        self.ask(i)
+        self.quiescent.append(self.declares_quiescence and self.is_quiescent(state))
+        self.check_state(i)
 
-    def ask(self, i: int) -> None:
-        """Ask of state i what the properties ask there."""
-        asked = {*EVERYWHERE}
+    def check_state(self, i: int) -> None:
+        """Check the safety and reachability properties that apply to the new state i."""
+        kinds = {*PER_STATE_KINDS}
         if self.quiescent[i]:
-            asked |= (
+            kinds |= (
                 {PropertyKind.QUIESCENT, PropertyKind.RUN}
-                if self.spent(i)
+                if self.is_budget_spent(i)
                 else {PropertyKind.QUIESCENT}
             )
-        self.ask_of(i, asked)
+        self.check_kinds(i, kinds)
 
-    def ask_of(self, i: int, asked: set[PropertyKind]) -> None:
-        """Ask of state i the properties of these scopes."""
-        for of in self.model.properties:
-            breach = (
-                self.breach(of, self.states[i])
-                if of.kind in asked and of.name not in self.found
+    def check_kinds(self, i: int, kinds: set[PropertyKind]) -> None:
+        """Check the properties of the given kinds in state i, recording first violations."""
+        for prop in self.model.properties:
+            violation = (
+                self.first_violation(prop, self.states[i])
+                if prop.kind in kinds and prop.name not in self.counterexamples
                 else None
             )
-            if breach is not None:
-                self.found[of.name] = Counterexample(*self.path(i), None, breach)
-                if self.first and of.required:
+            if violation is not None:
+                self.counterexamples[prop.name] = Counterexample(*self.path(i), None, violation)
+                if self.first and prop.required:
                     raise StopSearch
 
-    def breach(self, of: Property, state: State) -> Violation | None:
-        """What the first of the property's predicates that fails in a state says."""
-        answers = (self.evaluate(predicate, state) for predicate in of.predicates)
-        return next((breach for breach in answers if breach is not None), None)
+    def first_violation(self, prop: Property, state: State) -> Violation | None:
+        results = (self.evaluate(predicate, state) for predicate in prop.predicates)
+        return next((violation for violation in results if violation is not None), None)
 
     def is_quiescent(self, state: State) -> bool:
-        """No protocol step is owed in a state."""
         return self.model.quiescent(state)
 
-    def spent(self, i: int) -> bool:
-        """The environment's budget is spent in state i."""
+    def is_budget_spent(self, i: int) -> bool:
         return self.model.spent(tuple(self.states[i][slot] for slot in self.model.budget))
 
     def busy(self, i: int) -> frozenset[int]:
-        """The slots that are not idle in state i."""
+        """Return the slots that are not idle in state i."""
         return frozenset(
             slot for slot, value in enumerate(self.states[i]) if not self.model.idle(slot, value)
         )
 
     def depth(self, i: int) -> int:
-        """How many steps state i is away."""
         return bisect_right(self.levels, i) - 1
 
     def path(self, i: int) -> tuple[int, tuple[int, ...]]:
-        """A shortest run to state i: the number of an initial state, and steps."""
+        """Return a shortest path to state i: an initial state's index, and steps."""
         steps = []
         while self.origin[i] >= 0:
             steps.append(self.arrival[i])
             i = self.origin[i]
         return -1 - self.origin[i], tuple(reversed(steps))
 
-    def judge_cycles(self) -> None:
+    def check_cycles(self) -> None:
         """Check the liveness and recurrence properties on the complete graph."""
-        self.check_liveness(self.count_cycles() if self.declared else range(len(self.states)))
-        if self.declared:
-            self.found |= check_recurrence(self)
+        self.check_liveness(
+            self.count_cycles() if self.declares_quiescence else range(len(self.states))
+        )
+        if self.declares_quiescence:
+            self.counterexamples |= check_recurrence(self)
 
     def check_liveness(self, states: Collection[int]) -> None:
         if states and any(prop.kind in LIVENESS for prop in self.model.properties):
@@ -285,7 +279,7 @@ class ReferenceSearch:
     def count_cycles(self) -> list[int]:
         """Count the protocol's cycles for `Counts`; return their states where no move remains."""
         edges, steps, is_protocol = self.graph.edges, self.model.steps, self.is_node_step
-        spent, result = [*map(self.spent, range(len(self.states)))], list[int]()
+        spent, result = [*map(self.is_budget_spent, range(len(self.states)))], list[int]()
 
         def successors(i: int) -> list[int]:
             return [
@@ -310,7 +304,7 @@ class ReferenceSearch:
     def result(
         self, complete: bool, interrupted: bool, failed: StepFailed | None = None
     ) -> Exploration:
-        """What is known now."""
+        """Return the counts and verdicts so far."""
         states, depth = len(self.states), max(0, self.depth(len(self.states) - 1))
         counts = Counts(
             states,
@@ -321,13 +315,15 @@ class ReferenceSearch:
             self.waiting_cycles,
         )
         by_action = count_by_action(self.model, self.fired)
-        liveness, longer = self.liveness, self.liveness.merge_into(self.found)
+        liveness, not_shortest = self.liveness, self.liveness.merge_into(self.counterexamples)
         supports = (
-            BASIC_KINDS.union(RECURRENCE_KINDS, EVERYWHERE) if self.declared else NETWORK_KINDS
+            BASIC_KINDS.union(RECURRENCE_KINDS, PER_STATE_KINDS)
+            if self.declares_quiescence
+            else NETWORK_KINDS
         )
         verdicts = decide_verdicts(
             self.model,
-            self.found,
+            self.counterexamples,
             counts,
             complete,
             failed,
@@ -341,4 +337,4 @@ class ReferenceSearch:
         result = Exploration(
             counts, verdicts, complete, interrupted, seconds, by_action, unfired, failed
         )
-        return replace(result, not_shortest=longer, bounded=bool(self.pruned))
+        return replace(result, not_shortest=not_shortest, bounded=bool(self.pruned))

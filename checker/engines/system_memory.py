@@ -12,7 +12,7 @@ from math import inf
 from pathlib import Path
 
 DEFAULT_SHARE = 0.75  # of the machine's or container's memory
-LITTLE = 1 << 26  # bytes that are reserved for reporting the result
+RESERVED_BYTES = 1 << 26  # for reporting the result
 OUT_OF_MEMORY = f"no memory is left (a search uses at most {DEFAULT_SHARE:.0%} of the total)"
 CGROUP = Path("/sys/fs/cgroup")
 

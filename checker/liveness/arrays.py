@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cache
-from typing import Any, TypeAlias
 
 import numpy as np
-from numpy.typing import NDArray
 
-from roamcheck.checker.engines.compiled import scc as trimming
+from roamcheck.checker.engines.compiled import scc
+from roamcheck.checker.engines.compiled.kernels.arrays import Integers, Mask
 from roamcheck.checker.engines.compiled.predicates import failing_rows, group_rows
-from roamcheck.model.interface import Model, Predicate, step_input
+from roamcheck.model.interface import Model, Predicate, Value, step_input
 
 from .fairness import Fairness
 from .lasso import Edge, FairRegion
 from .properties import ExploredGraph, Path
-
-Mask: TypeAlias = NDArray[np.bool_]
-Integers: TypeAlias = NDArray[np.integer[Any]]
 
 
 class ArrayGraph(ExploredGraph):
@@ -30,7 +26,7 @@ class ArrayGraph(ExploredGraph):
     def __init__(
         self,
         model: Model,
-        values: list[Any],
+        values: list[Value],
         rows: Integers,
         edges: Sequence[Integers],
         depth: Callable[[int], int],
@@ -75,13 +71,13 @@ class ArrayGraph(ExploredGraph):
         for step, slots in self.fairness.dynamic.items():
             chosen = edges[steps == step]
             rows = self.rows[self.source[chosen]]
-            first, which = group_rows(rows, [*slots])
+            first, group = group_rows(rows, [*slots])
             vectors = (tuple(self.values[n] for n in row) for row in rows[first].tolist())
             classes = [
                 self.fairness.dynamic_class(step, step_input(self.model.steps[step], v))
                 for v in vectors
             ]
-            self.classes[chosen] = np.array(classes, np.int32)[which]
+            self.classes[chosen] = np.array(classes, np.int32)[group]
 
     def fair_region(self, among: Mask, wanted: Mask, internal: bool = False) -> FairRegion:
         source, target, count = self.source, self.target, len(self.rows)
@@ -90,33 +86,37 @@ class ArrayGraph(ExploredGraph):
         if internal:
             inside &= self.by_edge(self.fairness.is_internal)
         while True:
-            scc = trimming.components(source[inside], target[inside], count)
-            inside[inside] = scc[source[inside]] == scc[target[inside]]
-            inside &= self.mask(scc[wanted])[scc][source]
+            scc_ids = scc.components(source[inside], target[inside], count)
+            inside[inside] = scc_ids[source[inside]] == scc_ids[target[inside]]
+            inside &= self.mask(scc_ids[wanted])[scc_ids][source]
             cyclic = self.mask(source[inside])
             self.label_edges(cyclic)
             width = int(self.classes.max(initial=0)) + 1  # pairs are coded as first * width + class
             chosen = inside & is_fair
-            taken = scc[source[chosen]] * width + self.classes[chosen]
+            taken = scc_ids[source[chosen]] * width + self.classes[chosen]
             chosen = cyclic[source] & is_fair
-            enabled, _ = run_lengths(source[chosen].astype(np.int64) * width + self.classes[chosen])
-            pairs, times = run_lengths(scc[enabled // width] * width + enabled % width)
-            always = pairs[times == np.bincount(scc)[pairs // width]]
-            inside &= ~self.mask(always[~np.isin(always, taken)] // width)[scc][source]
+            enabled, _ = value_counts(
+                source[chosen].astype(np.int64) * width + self.classes[chosen]
+            )
+            pairs, times = value_counts(scc_ids[enabled // width] * width + enabled % width)
+            always = pairs[times == np.bincount(scc_ids)[pairs // width]]
+            inside &= ~self.mask(always[~np.isin(always, taken)] // width)[scc_ids][source]
             losses = np.flatnonzero(inside & is_loss)
-            unmatched = losses[~np.isin(scc[source[losses]] * width + self.classes[losses], taken)]
+            unmatched = losses[
+                ~np.isin(scc_ids[source[losses]] * width + self.classes[losses], taken)
+            ]
             if not len(unmatched):
-                return self.region(scc, inside)
+                return self.region(scc_ids, inside)
             inside[unmatched] = False  # losses of messages that their SCC never delivers
 
-    def region(self, scc: Integers, inside: Mask) -> FairRegion:
+    def region(self, scc_ids: Integers, inside: Mask) -> FairRegion:
         """Return the SCCs of the edges `inside`, converting states to Python on demand."""
         fairness, sccs = self.fairness, dict[int, list[int]]()
         states = np.flatnonzero(self.mask(self.source[inside]))
-        for state, label in zip(states.tolist(), scc[states].tolist(), strict=True):
+        for state, label in zip(states.tolist(), scc_ids[states].tolist(), strict=True):
             sccs.setdefault(label, []).append(state)
 
-        def columns(state: int) -> Any:
+        def columns(state: int) -> Iterator[tuple[int, int, int, bool]]:
             span = slice(self.out[state], self.out[state + 1])
             arrays = (self.step, self.target, self.classes, inside)
             return zip(*(array[span].tolist() for array in arrays), strict=True)
@@ -124,17 +124,19 @@ class ArrayGraph(ExploredGraph):
         @cache
         def edges(state: int) -> list[Edge]:
             return [
-                fairness.edge(step, to, number) for step, to, number, kept in columns(state) if kept
+                fairness.edge(step, to, class_id)
+                for step, to, class_id, kept in columns(state)
+                if kept
             ]
 
         def pending(state: int) -> frozenset[int]:
             return frozenset(
-                number for step, _, number, _ in columns(state) if fairness.is_fair[step]
+                class_id for step, _, class_id, _ in columns(state) if fairness.is_fair[step]
             )
 
         return FairRegion([*sccs.values()], edges, pending)
 
 
-def run_lengths(values: Integers) -> tuple[Integers, Integers]:
+def value_counts(values: Integers) -> tuple[Integers, Integers]:
     """Return the distinct values and how often each occurs."""
     return np.unique(values, return_counts=True)

@@ -32,7 +32,7 @@ class Fairness:
             self.is_internal = [
                 step.kind not in (StepKind.ENVIRONMENT, StepKind.MAY) for step in steps
             ]
-        self.is_fair = [number != NO_CLASS for number in self.static]
+        self.is_fair = [class_id != NO_CLASS for class_id in self.static]
         # The steps whose class depends on the state, with the slots that decide it.
         self.dynamic = {
             i: (
@@ -44,19 +44,19 @@ class Fairness:
             and not model.declares_quiescence
             and (self.is_fair[i] or self.is_loss[i])
         }
-        self.numbers: dict[Hashable, int] = {}
+        self.class_ids: dict[Hashable, int] = {}
 
     def dynamic_class(self, index: int, context: StepContext) -> int:
         """Return the class of an enabled step of `dynamic`. A loss has that of the delivery."""
-        due = self.model.steps[index].fairness_class
-        assert due is not None
-        return self.numbers.setdefault(due(context), len(self.static) + len(self.numbers))
+        classify = self.model.steps[index].fairness_class
+        assert classify is not None
+        return self.class_ids.setdefault(classify(context), len(self.static) + len(self.class_ids))
 
-    def edge(self, step: int, target: int, number: int) -> Edge:
-        """Return the edge for a step whose class is `number`."""
+    def edge(self, step: int, target: int, class_id: int) -> Edge:
+        """Return the edge for a step in the given fairness class."""
         return Edge(
             step,
             target,
-            number if self.is_fair[step] else None,
-            number if self.is_loss[step] else None,
+            class_id if self.is_fair[step] else None,
+            class_id if self.is_loss[step] else None,
         )

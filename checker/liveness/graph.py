@@ -98,9 +98,9 @@ class ListGraph(ExploredGraph):
         self.search, self.model, self.fairness = search, search.model, Fairness(search.model)
         self.depth, self.path, self.edges = search.depth, search.path, search.graph.edges
         self.states = frozenset(states)
-        is_owed = [step.kind.is_fair for step in self.model.steps]
+        is_fair = [step.kind.is_fair for step in self.model.steps]
         self.terminal = frozenset(
-            s for s in states if not any(is_owed[step] for step, _ in self.edges(s))
+            s for s in states if not any(is_fair[step] for step, _ in self.edges(s))
         )
         self.classes: dict[Hashable, int] = {}
         self.labelled = cache(self.label_edges)
@@ -122,14 +122,14 @@ class ListGraph(ExploredGraph):
         """Return all edges of a state with their fairness classes."""
         fairness, row, edges = self.fairness, self.search.states[state], []
         for step, target in self.edges(state):
-            number = fairness.static[step]
+            class_id = fairness.static[step]
             if step in fairness.dynamic:
                 key = ExactTuple((step, *(row[slot] for slot in fairness.dynamic[step])))
                 if key not in self.classes:
                     context = step_input(self.model.steps[step], self.search.state(row))
                     self.classes[key] = fairness.dynamic_class(step, context)
-                number = self.classes[key]
-            edges.append(fairness.edge(step, target, number))
+                class_id = self.classes[key]
+            edges.append(fairness.edge(step, target, class_id))
         return edges
 
     def pending(self, state: int) -> frozenset[int]:

@@ -67,12 +67,14 @@ class LivenessResult:
     vacuous: set[str] = field(default_factory=set)  # `leads_to` whose premise never holds
     has_fair_execution: bool = True
 
-    def merge_into(self, found: dict[str, Counterexample]) -> frozenset[str]:
+    def merge_into(self, counterexamples: dict[str, Counterexample]) -> frozenset[str]:
         """Add the new or shorter counterexamples; return the names of those not proved shortest."""
         for name, path in self.counterexamples.items():
-            if name not in found or path.length < found[name].length:
-                found[name] = path
-        return frozenset(n for n in self.counterexamples if self.lower_bounds[n] < found[n].length)
+            if name not in counterexamples or path.length < counterexamples[name].length:
+                counterexamples[name] = path
+        return frozenset(
+            n for n in self.counterexamples if self.lower_bounds[n] < counterexamples[n].length
+        )
 
 
 def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> LivenessResult:

@@ -23,7 +23,7 @@ from typing import Any, NamedTuple, get_args
 
 from roamcheck.checker.engines.memo_tables import Row
 from roamcheck.checker.engines.memoized import MemoizedSearch
-from roamcheck.checker.engines.reference import OFTEN
+from roamcheck.checker.engines.reference import PROGRESS_INTERVAL
 from roamcheck.checker.liveness.graph import Adjacency, cyclic_sccs
 from roamcheck.checker.verdict import Progress
 from roamcheck.model.interface import Slot, State, Step, fire
@@ -124,8 +124,8 @@ class CausalGraph:
             if observe is not None and (now := monotonic()) >= next_report:
                 remaining, elapsed = len(search.states) - i, now - search.began
                 observe(Progress(i, len(self.weights), remaining, search.depth(i), elapsed))
-                next_report = now + OFTEN
-            for step_index, after in search.onward(row, bool(search.quiescent[i])):
+                next_report = now + PROGRESS_INTERVAL
+            for step_index, after in search.transitions(row, bool(search.quiescent[i])):
                 target_offset = offsets[search.number[after]]
                 for source, target, weight in self.step_edges(
                     step_index, state, after, target_offset

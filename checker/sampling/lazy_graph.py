@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from roamcheck.checker.engines.memo_tables import Question, Row, Rows, question
+from roamcheck.checker.engines.memo_tables import MemoizedFunction, MemoTables, Row, memoize
 from roamcheck.checker.failures import is_handler_failure
 from roamcheck.checker.traces.violations import ReferenceSpace, StateSpace
 from roamcheck.model.interface import Measure, Model, Predicate, Property, PropertyKind, Slot, State
@@ -49,9 +49,9 @@ class LazyGraph(StateSpace[StateNode]):
 
     def __init__(self, model: Model, measures: tuple[Measure, ...] = ()) -> None:
         super().__init__(model)
-        self.rows = Rows(model)
-        self.measures = [question(measure.reads, measure.value) for measure in measures]
-        self._memoized: dict[int, Question] = {}  # by id() of the predicate
+        self.rows = MemoTables(model)
+        self.measures = [memoize(measure.reads, measure.value) for measure in measures]
+        self._memoized: dict[int, MemoizedFunction] = {}  # by id() of the predicate
         self._affected: dict[tuple[int, tuple[Slot, ...]], tuple[Predicate, ...]] = {}
         self.nodes: dict[Row, StateNode] = {}
 
@@ -63,7 +63,7 @@ class LazyGraph(StateSpace[StateNode]):
 
     def node_of(self, state: State) -> StateNode:
         """Return the node of a decoded state."""
-        return self.node(self.rows.known_as(state))
+        return self.node(self.rows.encode(state))
 
     def state(self, node: StateNode) -> State:
         """Decode a node's state vector."""
@@ -73,23 +73,23 @@ class LazyGraph(StateSpace[StateNode]):
         """Return the node of a state vector, creating it if necessary."""
         node = self.nodes.get(row)
         if node is None:
-            is_budget_spent = bool(self.rows.answer(self.rows.over, row))
+            is_budget_spent = bool(self.rows.call(self.rows.budget_spent, row))
             node = self.nodes[row] = StateNode(row, self.rows.is_quiescent(row), is_budget_spent)
         return node
 
     def busy_slots(self, node: StateNode) -> frozenset[Slot]:
         """Return the slots that are not idle."""
-        return self.rows.busy_in(node.row)
+        return self.rows.busy_slots(node.row)
 
     def successors(self, node: StateNode) -> list[tuple[int, StateNode]]:
         """Return (step index, target) for each enabled step, in order. Raises HandlerRaised."""
         if node.successors is None:
             try:
-                transitions = list(self.rows.onward(node.row, node.quiescent))
+                transitions = list(self.rows.transitions(node.row, node.quiescent))
             except Exception as cause:
                 if not is_handler_failure(self.model, cause):
                     raise
-                raise HandlerRaised(self.rows.firing, cause) from cause
+                raise HandlerRaised(self.rows.current_step, cause) from cause
             node.successors = [(step, self.node(after)) for step, after in transitions]
         return node.successors
 
@@ -148,7 +148,7 @@ class LazyGraph(StateSpace[StateNode]):
         """Return the value of each measure in this state."""
         if node.measure_values is None:
             node.measure_values = [
-                float(self.rows.answer(measure, node.row)) for measure in self.measures
+                float(self.rows.call(measure, node.row)) for measure in self.measures
             ]
         return node.measure_values
 
@@ -197,9 +197,9 @@ class LazyGraph(StateSpace[StateNode]):
         for predicate in predicates:
             memoized = self._memoized.get(id(predicate))
             if memoized is None:
-                memoized = question(predicate.reads, predicate.check)
+                memoized = memoize(predicate.reads, predicate.check)
                 self._memoized[id(predicate)] = memoized
-            violation: Violation | None = self.rows.answer(memoized, row)
+            violation: Violation | None = self.rows.call(memoized, row)
             if violation is not None:
                 return violation
         return None

@@ -107,7 +107,7 @@ def test_default_memory_limit_is_relative_to_the_container_limit(tmp_path, monke
 
 @pytest.mark.parametrize("options", [{}, {"engine": "reference"}, {"debug": True}], ids=str)
 def test_search_stops_at_the_default_memory_limit(options, monkeypatch):
-    monkeypatch.setattr(reference, "OFTEN", 0)
+    monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
     monkeypatch.setattr(system_memory, "resident", lambda: 0.76 * system_memory.total())
     stats = roamcheck.check(counter(), max_states=100, **options).stats
     assert not stats.complete

@@ -140,7 +140,7 @@ def test_page_cache_counts_as_free_container_memory(tmp_path):
 @pytest.mark.parametrize("engine", [reference, auto])
 def test_python_engines_return_partial_results_when_out_of_memory(engine, monkeypatch):
     free_bytes = iter([1e12, 0])
-    monkeypatch.setattr(reference, "OFTEN", 0)
+    monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
     monkeypatch.setattr(reference, "available", lambda: next(free_bytes))
     result = engine.explore(ideal_config(load_scenario("client-migration")).model())
     assert (result.stopped, result.complete) == (system_memory.OUT_OF_MEMORY, False)

@@ -1,7 +1,4 @@
-"""Searches that are too simple to be wrong: the definition, word by word, over `fire`.
-
-For models of a few hundred states.
-"""
+"""Naive test oracles that apply the definitions directly, for models of a few hundred states."""
 
 from __future__ import annotations
 
@@ -19,10 +16,8 @@ from roamcheck.model.interface import (
 
 
 @dataclass
-class Naive:
-    """What there is to find: counts, and for each property the steps to the
-    nearest state that breaches a predicate of it.
-    """
+class NaiveGraph:
+    """A full state graph. `nearest` is the depth of each property's first violation."""
 
     depth: dict[State, int] = field(default_factory=dict)
     # source, step, target: in any order
@@ -31,95 +26,97 @@ class Naive:
     nearest: dict[str, int] = field(default_factory=dict)
 
 
-def explore(model: Model) -> Naive:
-    """Breadth first over `fire`; every predicate is asked in every state that its scope names."""
-    seen, frontier = (
-        Naive(dict.fromkeys(model.initial_states, 0)),
+def explore(model: Model) -> NaiveGraph:
+    """Search breadth first with `fire`, evaluating every predicate wherever it applies."""
+    graph, frontier = (
+        NaiveGraph(dict.fromkeys(model.initial_states, 0)),
         list(dict.fromkeys(model.initial_states)),
     )
     for state in frontier:  # grows
         quiescent = model.quiescent(state)
-        seen.quiescent += quiescent
+        graph.quiescent += quiescent
         final = quiescent and is_spent(model, state)
-        for of in model.properties:
-            asked = {
+        for prop in model.properties:
+            applies = {
                 PropertyKind.EVERY_STATE: True,
                 PropertyKind.QUIESCENT: quiescent,
                 PropertyKind.RUN: final,
-            }[of.kind]
-            if asked and any(breached(predicate, state) for predicate in of.predicates):
-                seen.nearest.setdefault(of.name, seen.depth[state])
+            }[prop.kind]
+            if applies and any(is_violated(predicate, state) for predicate in prop.predicates):
+                graph.nearest.setdefault(prop.name, graph.depth[state])
         for number, step in enumerate(model.steps):
             after = fire(model, step, state)
             if not isinstance(after, Disabled):
-                seen.edges.append((state, number, after))
-                if after not in seen.depth:
-                    seen.depth[after] = seen.depth[state] + 1
+                graph.edges.append((state, number, after))
+                if after not in graph.depth:
+                    graph.depth[after] = graph.depth[state] + 1
                     frontier.append(after)
-    return seen
+    return graph
 
 
-def breached(predicate: Predicate, state: State) -> bool:
-    """The predicate says that something is wrong in this state."""
+def is_violated(predicate: Predicate, state: State) -> bool:
     return predicate.check(tuple(state[slot] for slot in predicate.reads)) is not None
 
 
 # ---- runs ----
 
-# where it is, the states it saw, the steps it took
+# The current state, the states visited and the steps taken.
 Walk = tuple[State, frozenset[State], frozenset[int]]
 
 
-def cycles(model: Model, seen: Naive) -> tuple[int, int, int]:
-    """How many components are fair and how many unfair with the budget spent,
-    and how many fair ones wait for silence.
-    """
+def cycles(model: Model, graph: NaiveGraph) -> tuple[int, int, int]:
+    """Count the fair and unfair SCCs with the budget spent, and those awaiting quiescence."""
     is_fair = is_unfair = waiting = 0
-    for component in components(model, seen):
+    for component in components(model, graph):
         spent = is_spent(model, next(iter(component)))
         steps = frozenset(
-            step for source, step, target in owed(model, seen) if {source, target} <= component
+            step
+            for source, step, target in protocol_edges(model, graph)
+            if {source, target} <= component
         )
-        stays = serves_busy_slots(model, component, steps)
-        stirred = any(
+        serves_all = serves_busy_slots(model, component, steps)
+        environment_enabled = any(
             source in component and model.steps[step].kind is StepKind.ENVIRONMENT
-            for source, step, _ in seen.edges
+            for source, step, _ in graph.edges
         )
-        is_fair += spent and is_weakly_fair(model, seen, component, steps)
-        is_unfair += spent and not stays
-        waiting += not spent and stays and not stirred
+        is_fair += spent and is_weakly_fair(model, graph, component, steps)
+        is_unfair += spent and not serves_all
+        waiting += not spent and serves_all and not environment_enabled
     return is_fair, is_unfair, waiting
 
 
-def shortest_lasso(model: Model, seen: Naive) -> int | None:
-    """Steps of the shortest stem with a fair turn.
+def shortest_lasso(model: Model, graph: NaiveGraph) -> int | None:
+    """Return the length of the shortest fair lasso, or None.
 
-    Exponential: walks are told apart by all that they saw and did, and judged at their end.
+    Takes exponential time: walks are distinguished by their sets of states and steps.
     """
-    edges = [edge for edge in owed(model, seen) if is_spent(model, edge[0])]
+    edges = [edge for edge in protocol_edges(model, graph) if is_spent(model, edge[0])]
     lengths = []
-    for start, length in seen.depth.items():
+    for start, length in graph.depth.items():
         old: set[Walk] = set()
         walks: set[Walk] = {(start, frozenset([start]), frozenset())}
         while walks := walks - old:
             old |= walks
             walks = {
-                (target, saw | {target}, did | {step})
-                for at, saw, did in walks
+                (target, visited | {target}, taken | {step})
+                for current, visited, taken in walks
                 for source, step, target in edges
-                if source == at
+                if source == current
             }
             length += 1
-            if any(at == start and is_weakly_fair(model, seen, saw, did) for at, saw, did in walks):
+            if any(
+                current == start and is_weakly_fair(model, graph, visited, taken)
+                for current, visited, taken in walks
+            ):
                 lengths.append(length)
                 break
     return min(lengths, default=None)
 
 
-def components(model: Model, seen: Naive) -> set[frozenset[State]]:
-    """Strongly connected by protocol steps, with an edge inside."""
-    reach: dict[State, set[State]] = {state: set() for state in seen.depth}
-    for source, _, target in owed(model, seen):
+def components(model: Model, graph: NaiveGraph) -> set[frozenset[State]]:
+    """Return the SCCs of protocol steps that contain a cycle, by transitive closure."""
+    reach: dict[State, set[State]] = {state: set() for state in graph.depth}
+    for source, _, target in protocol_edges(model, graph):
         reach[source].add(target)
     for middle in reach:
         for state in reach:
@@ -132,9 +129,9 @@ def components(model: Model, seen: Naive) -> set[frozenset[State]]:
     }
 
 
-def owed(model: Model, seen: Naive) -> list[tuple[State, int, State]]:
-    """The protocol steps that do not change whether the budget is spent."""
-    protocol = [edge for edge in seen.edges if model.steps[edge[1]].kind is StepKind.PROTOCOL]
+def protocol_edges(model: Model, graph: NaiveGraph) -> list[tuple[State, int, State]]:
+    """Return the protocol steps that do not change whether the budget is spent."""
+    protocol = [edge for edge in graph.edges if model.steps[edge[1]].kind is StepKind.PROTOCOL]
     return [
         (source, step, target)
         for source, step, target in protocol
@@ -143,27 +140,25 @@ def owed(model: Model, seen: Naive) -> list[tuple[State, int, State]]:
 
 
 def is_spent(model: Model, state: State) -> bool:
-    """The environment's budget is used up."""
+    """Return whether the environment's budget is spent."""
     return model.spent(tuple(state[slot] for slot in model.budget))
 
 
-def is_weakly_fair(model, seen, states, steps):
+def is_weakly_fair(model, graph, states, steps):
     """Return whether `steps` serve every slot that has an enabled step in all `states`."""
     enabled = {state: set() for state in states}
-    for source, step, _ in seen.edges:
+    for source, step, _ in graph.edges:
         if source in states and model.steps[step].kind is StepKind.PROTOCOL:
             enabled[source].add(model.steps[step].serves)
-    required = set.intersection(*enabled.values()) - {None, *model.patient}
+    required = set.intersection(*enabled.values()) - {None, *model.unfair_slots}
     return required <= {model.steps[step].serves for step in steps}
 
 
 def serves_busy_slots(model: Model, states: frozenset[State], steps: frozenset[int]) -> bool:
-    """Every slot that is busy in all of the states, and may not stay so
-    for ever, is served by one of the steps.
-    """
+    """Return whether `steps` serve every fair slot that is busy in all `states`."""
     served = {model.steps[step].serves for step in steps}
-    impatient = [slot for slot in range(len(model.layout.slots)) if slot not in model.unfair_slots]
+    fair_slots = [slot for slot in range(len(model.layout.slots)) if slot not in model.unfair_slots]
     return all(
         slot in served or any(model.idle(slot, state[slot]) for state in states)
-        for slot in impatient
+        for slot in fair_slots
     )

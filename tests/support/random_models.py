@@ -1,4 +1,4 @@
-"""Hypothesis strategies: small models that make no sense, and use all that the narrow waist has."""
+"""Hypothesis strategies for small, arbitrary models that exercise the `Model` interface."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from roamcheck.spec.violation import Violation
 from support.toys import Edge, digraph
 
 CELLS = (0, 1)  # slots that hold 0, 1 or 2
-CHANNELS = (2, 3)  # slots that hold up to CAPACITY words, each 0 or 1
+CHANNELS = (2, 3)  # slots that hold up to CAPACITY messages, each 0 or 1
 SLOTS = CELLS + CHANNELS
 CAPACITY = 2
 
@@ -35,24 +35,24 @@ CAPACITY = 2
 Changes = tuple[tuple[int, ...], tuple[tuple[Slot, tuple[SlotItem, ...]], ...]]
 
 
-Chosen = Callable[[int], Footprint | Disabled]  # by the first cell
+FootprintSelector = Callable[[int], Footprint | Disabled]  # by the first cell
 
 
-def bounded(channel: Value, words: tuple[SlotItem, ...]) -> Value:
-    """Append as long as there is room."""
+def bounded_append(channel: Value, messages: tuple[SlotItem, ...]) -> Value:
+    """Append messages, dropping those beyond CAPACITY."""
     assert isinstance(channel, tuple)
-    return (*channel, *words)[:CAPACITY]
+    return (*channel, *messages)[:CAPACITY]
 
 
 def code(value: Value) -> int:
-    """A number for each value of a cell, a channel or a head."""
+    """Map a cell value, channel or message to an integer."""
     if isinstance(value, tuple):
-        return sum((code(word) + 1) * 3**place for place, word in enumerate(value))
+        return sum((code(message) + 1) * 3**position for position, message in enumerate(value))
     return value if isinstance(value, int) else 7
 
 
 def replacement(old: Value, seed: int) -> Value:
-    """A value of the same kind: the old one, or a new one."""
+    """Return a value of the same type as `old`, chosen by `seed`."""
     if isinstance(old, tuple):
         return (old, (), (0,), (1, 0))[seed % 4]
     assert isinstance(old, int)
@@ -60,23 +60,23 @@ def replacement(old: Value, seed: int) -> Value:
 
 
 def reaction(
-    outcomes: list[Changes | None], chosen: Chosen
+    outcomes: list[Changes | None], selector: FootprintSelector
 ) -> Callable[[StepContext], Disabled | None]:
-    """Head and values choose one of the outcomes."""
+    """Return a step function that picks an outcome from the message and the values it reads."""
 
-    def act(at: StepContext) -> Disabled | None:
-        footprint = chosen(at[CELLS[0]])
+    def act(context: StepContext) -> Disabled | None:
+        footprint = selector(context[CELLS[0]])
         if isinstance(footprint, Disabled):
             return footprint
-        values = [at[slot] for slot in footprint.reads]
-        total = sum(code(value) * place for place, value in enumerate(values, 2))
-        outcome = outcomes[(code(at.head) + total) % len(outcomes)]
+        values = [context[slot] for slot in footprint.reads]
+        total = sum(code(value) * position for position, value in enumerate(values, 2))
+        outcome = outcomes[(code(context.head) + total) % len(outcomes)]
         if outcome is None:
             return Disabled("this outcome")
         for slot, value, seed in zip(footprint.reads, values, outcome[0], strict=False):
-            at[slot] = replacement(value, seed)
-        for slot, words in outcome[1]:
-            at.send(slot, *words)
+            context[slot] = replacement(value, seed)
+        for slot, messages in outcome[1]:
+            context.send(slot, *messages)
         return None
 
     return act
@@ -88,14 +88,14 @@ seeds = st.tuples(*[st.integers(0, 5)] * 3)
 
 
 @st.composite
-def steps(draw: st.DrawFn, number: int) -> tuple[Step, Chosen | None]:
-    """Of any kind.  The first cell may tell what it touches, which is promised then."""
+def steps(draw: st.DrawFn, number: int) -> tuple[Step, FootprintSelector | None]:
+    """Draw a step whose footprint depends on the first cell, and optionally a hint saying so."""
     takes = draw(st.sampled_from((None, None, *CHANNELS)))
     others = [slot for slot in SLOTS if slot not in (CELLS[0], takes)]
     appends = tuple(draw(st.lists(st.sampled_from(CHANNELS), max_size=2, unique=True)))
-    words = st.lists(st.integers(0, 1), max_size=2).map(tuple)
-    one = st.tuples(st.sampled_from(appends), words) if appends else None
-    appended = st.just(()) if one is None else st.lists(one, max_size=2).map(tuple)
+    messages = st.lists(st.integers(0, 1), max_size=2).map(tuple)
+    append = st.tuples(st.sampled_from(appends), messages) if appends else None
+    appended = st.just(()) if append is None else st.lists(append, max_size=2).map(tuple)
     outcomes = draw(st.lists(st.tuples(seeds, appended), min_size=2, max_size=4))
     outcomes += draw(st.lists(st.none(), max_size=1))
     reads = st.lists(st.sampled_from(others), max_size=2, unique=True)
@@ -118,7 +118,7 @@ def steps(draw: st.DrawFn, number: int) -> tuple[Step, Chosen | None]:
 
 @st.composite
 def predicates(draw: st.DrawFn, reads: tuple[Slot, ...] = ()) -> Predicate:
-    """Refuses some values of these slots, or of up to three, and not that all are 0 or empty."""
+    """Draw a predicate on `reads` or up to three slots, which holds if all are 0 or empty."""
     reads = reads or tuple(draw(st.lists(st.sampled_from(SLOTS), min_size=1, max_size=3)))
     modulus = draw(st.integers(2, 13))
     bad = draw(st.integers(1, modulus - 1))
@@ -135,43 +135,43 @@ def predicates(draw: st.DrawFn, reads: tuple[Slot, ...] = ()) -> Predicate:
 
 @st.composite
 def models(draw: st.DrawFn) -> Model:
-    """Up to a few hundred states."""
+    """Draw a model of at most a few hundred states."""
     properties = tuple(
-        Property(scope.value, scope, tuple(draw(st.lists(predicates(), max_size=2))))
-        for scope in (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN)
+        Property(kind.value, kind, tuple(draw(st.lists(predicates(), max_size=2))))
+        for kind in (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN)
     )
-    # looks at the same slots as another
-    again = tuple(draw(predicates(predicate.reads)) for predicate in properties[0].predicates)
-    restless = draw(st.booleans())  # the second cell is idle only at 0
+    # A second invariant on the same slots exercises check bundles.
+    same_reads = tuple(draw(predicates(predicate.reads)) for predicate in properties[0].predicates)
+    cell_can_be_busy = draw(st.booleans())  # the second cell is idle only at 0
     unspent = draw(st.frozensets(st.integers(0, 2), max_size=2))
 
     drawn = [draw(steps(number)) for number in range(draw(st.integers(3, 7)))]
-    narrower = {
-        (step.action, step.arguments): (CELLS[0], chosen) for step, chosen in drawn if chosen
+    dynamic_footprints = {
+        (step.action, step.arguments): (CELLS[0], selector) for step, selector in drawn if selector
     }
 
     def idle(slot: Slot, value: Value) -> bool:
-        return not value if slot in CHANNELS or (slot == CELLS[1] and restless) else True
+        return not value if slot in CHANNELS or (slot == CELLS[1] and cell_can_be_busy) else True
 
     return Model(
         "random",
         Layout(
             (
                 *(SlotSpec(f"cell{slot}") for slot in CELLS),
-                *(SlotSpec(f"channel{slot}", bounded) for slot in CHANNELS),
+                *(SlotSpec(f"channel{slot}", bounded_append) for slot in CHANNELS),
             )
         ),
         ((0, 0, (), ()), *draw(st.lists(states, max_size=2))),
         tuple(step for step, _ in drawn),
         (
             *properties,
-            Property("every state again", properties[0].kind, again),
+            Property("every state again", properties[0].kind, same_reads),
             Property("no endless run", PropertyKind.RUN, ()),
         ),
         idle,
         draw(st.sampled_from(((CELLS[0],), (CELLS[0], CHANNELS[0])))),
         lambda values: values[0] not in unspent,
-        ReductionHints(narrower),
+        ReductionHints(dynamic_footprints),
         unfair_slots=draw(
             st.sampled_from((frozenset[Slot](), frozenset(CELLS[1:]), frozenset(CHANNELS)))
         ),
@@ -180,7 +180,7 @@ def models(draw: st.DrawFn) -> Model:
 
 @st.composite
 def digraphs(draw: st.DrawFn) -> Model:
-    """Four nodes with two flags: a path, which may close, and a few edges more."""
+    """Draw a four-node graph with two flags: a path or ring plus a few random edges."""
     nodes = st.integers(0, 3)
     kinds = st.sampled_from(
         (StepKind.PROTOCOL, StepKind.PROTOCOL, StepKind.PROTOCOL, StepKind.ENVIRONMENT)

@@ -1,7 +1,4 @@
-"""Small models through the narrow waist, none of which knows of publish/subscribe.
-
-Each is a function that closes a protocol into a `Model`; what can be varied is an argument.
-"""
+"""Small models written directly against the `Model` interface, for testing the engines."""
 
 from __future__ import annotations
 
@@ -34,19 +31,19 @@ def never(
     name: str,
     slot: Slot,
     bad: Callable[[Any], bool],
-    scope: PropertyKind = PropertyKind.EVERY_STATE,
-    decisive: bool = True,
+    kind: PropertyKind = PropertyKind.EVERY_STATE,
+    required: bool = True,
 ) -> Property:
-    """No value of the slot is bad."""
+    """Return a property that fails when `bad` is true of the slot's value."""
 
     def check(values: tuple[Value, ...]) -> Violation | None:
         return Violation("bad", (("value", str(values[0])),)) if bad(values[0]) else None
 
-    return Property(name, scope, (Predicate((slot,), check),), decisive)
+    return Property(name, kind, (Predicate((slot,), check),), required)
 
 
 def always_idle(slot: Slot, value: Value) -> bool:
-    """Nothing is ever owed: every state is quiescent."""
+    """Treat every slot as idle, so that every state is quiescent."""
     return True
 
 
@@ -70,10 +67,10 @@ class Tm(Enum):
     ABORTED = "aborted"
 
 
-def union(messages: Value, words: tuple[SlotItem, ...]) -> Value:
+def union(messages: Value, added: tuple[SlotItem, ...]) -> Value:
     """Add to a set of messages from which nothing is removed."""
     assert isinstance(messages, frozenset)
-    return messages | set(words)
+    return messages | set(added)
 
 
 @dataclass(frozen=True)
@@ -95,13 +92,13 @@ class TwoPhase:
         return self.rms + 2
 
     def model(self, *properties: Property) -> Model:
-        """`TCConsistent` is always asked: no resource manager has
-        aborted while another has committed.
-        """
+        """Return the model with `TCConsistent`: no manager aborts while another has committed."""
         names = [f"rm{rm}" for rm in range(self.rms)] + ["tm", "prepared"]
         start = ((Rm.WORKING,) * self.rms) + (Tm.INIT, frozenset(), frozenset())
         layout = Layout((*map(SlotSpec, names), SlotSpec("msgs", union)))
-        steps = tuple(step for rm in range(self.rms) for step in self._of_rm(rm)) + self._of_tm()
+        steps = (
+            tuple(step for rm in range(self.rms) for step in self._rm_steps(rm)) + self._tm_steps()
+        )
         pairs = [(a, b) for a in range(self.rms) for b in range(self.rms) if a != b]
         consistent = Property(
             "consistent",
@@ -117,20 +114,20 @@ class TwoPhase:
             always_idle,
         )
 
-    def _of_tm(self) -> tuple[Step, ...]:
-        def commit(at: StepContext) -> Disabled | None:
-            if at[self.tm] is not Tm.INIT:
+    def _tm_steps(self) -> tuple[Step, ...]:
+        def commit(context: StepContext) -> Disabled | None:
+            if context[self.tm] is not Tm.INIT:
                 return Disabled('tmState = "init"')
-            if at[self.prepared] != frozenset(range(self.rms)):
+            if context[self.prepared] != frozenset(range(self.rms)):
                 return Disabled("tmPrepared = RM")
-            at[self.tm] = Tm.COMMITTED
-            return at.send(self.msgs, "commit")
+            context[self.tm] = Tm.COMMITTED
+            return context.send(self.msgs, "commit")
 
-        def abort(at: StepContext) -> Disabled | None:
-            if at[self.tm] is not Tm.INIT:
+        def abort(context: StepContext) -> Disabled | None:
+            if context[self.tm] is not Tm.INIT:
                 return Disabled('tmState = "init"')
-            at[self.tm] = Tm.ABORTED
-            return at.send(self.msgs, "abort")
+            context[self.tm] = Tm.ABORTED
+            return context.send(self.msgs, "abort")
 
         both = Footprint(reads=(self.tm, self.prepared), appends=(self.msgs,))
         one = Footprint(reads=(self.tm,), appends=(self.msgs,))
@@ -139,51 +136,53 @@ class TwoPhase:
             Step("tm-abort", (), StepKind.PROTOCOL, abort, one),
         )
 
-    def _of_rm(self, rm: int) -> tuple[Step, ...]:
-        def tm_receives(at: StepContext) -> Disabled | None:
-            if at[self.tm] is not Tm.INIT:
+    def _rm_steps(self, rm: int) -> tuple[Step, ...]:
+        def tm_receives(context: StepContext) -> Disabled | None:
+            if context[self.tm] is not Tm.INIT:
                 return Disabled('tmState = "init"')
-            if ("prepared", rm) not in at[self.msgs]:
+            if ("prepared", rm) not in context[self.msgs]:
                 return Disabled("Prepared(rm) in msgs")
-            at[self.prepared] |= {rm}
+            context[self.prepared] |= {rm}
             return None
 
-        def prepare(at: StepContext) -> Disabled | None:
-            if at[rm] is not Rm.WORKING:
+        def prepare(context: StepContext) -> Disabled | None:
+            if context[rm] is not Rm.WORKING:
                 return Disabled('rmState[rm] = "working"')
-            at[rm] = Rm.PREPARED
-            return at.send(self.msgs, ("prepared", rm))
+            context[rm] = Rm.PREPARED
+            return context.send(self.msgs, ("prepared", rm))
 
-        def choose_to_abort(at: StepContext) -> Disabled | None:
-            if at[rm] is not Rm.WORKING:
+        def choose_to_abort(context: StepContext) -> Disabled | None:
+            if context[rm] is not Rm.WORKING:
                 return Disabled('rmState[rm] = "working"')
-            at[rm] = Rm.ABORTED
+            context[rm] = Rm.ABORTED
             return None
 
-        def hear(word: str, state: Rm) -> Callable[[StepContext], Disabled | None]:
-            def act(at: StepContext) -> Disabled | None:
-                if word not in at[self.msgs]:
-                    return Disabled(f"{word} in msgs")
-                at[rm] = state
+        def hear(message: str, state: Rm) -> Callable[[StepContext], Disabled | None]:
+            def act(context: StepContext) -> Disabled | None:
+                if message not in context[self.msgs]:
+                    return Disabled(f"{message} in msgs")
+                context[rm] = state
                 return None
 
             return act
 
-        who, hears = (("rm", f"rm{rm}"),), Footprint(reads=(rm, self.msgs))
+        arguments, receives = (("rm", f"rm{rm}"),), Footprint(reads=(rm, self.msgs))
         every = Footprint(reads=(self.tm, self.prepared, self.msgs))
-        says = Footprint(reads=(rm,), appends=(self.msgs,))
+        sends = Footprint(reads=(rm,), appends=(self.msgs,))
         return (
-            Step("tm-receives", who, StepKind.PROTOCOL, tm_receives, every),
-            Step("prepare", who, StepKind.PROTOCOL, prepare, says),
+            Step("tm-receives", arguments, StepKind.PROTOCOL, tm_receives, every),
+            Step("prepare", arguments, StepKind.PROTOCOL, prepare, sends),
             Step(
                 "choose-to-abort",
-                who,
+                arguments,
                 StepKind.ENVIRONMENT,
                 choose_to_abort,
                 Footprint(reads=(rm,)),
             ),
-            Step("hear-commit", who, StepKind.PROTOCOL, hear("commit", Rm.COMMITTED), hears),
-            Step("hear-abort", who, StepKind.PROTOCOL, hear("abort", Rm.ABORTED), hears),
+            Step(
+                "hear-commit", arguments, StepKind.PROTOCOL, hear("commit", Rm.COMMITTED), receives
+            ),
+            Step("hear-abort", arguments, StepKind.PROTOCOL, hear("abort", Rm.ABORTED), receives),
         )
 
 
@@ -211,10 +210,10 @@ def digraph(
     raised: Mapping[int, frozenset[int]] | None = None,
     unspent: frozenset[int] = frozenset(),
 ) -> Model:
-    """Slot 0 holds the node; the slots 1, 2, … are flags, busy in the nodes whose set in `raised`
-    has them.
+    """Return a model that walks a graph.
 
-    The budget is spent in all nodes but the `unspent` ones.
+    Slot 0 holds the current node. Slots 1, 2, … are flags, of which raised[node] are busy. The
+    budget is spent except in the `unspent` nodes.
     """
     raised = raised or {}
     flags = range(1, 1 + max((flag for flags in raised.values() for flag in flags), default=0))
@@ -224,10 +223,10 @@ def digraph(
         return (node, *(flag in raised.get(node, ()) for flag in flags))
 
     def step(number: int, edge: Edge) -> Step:
-        def act(at: StepContext) -> Disabled | None:
-            if at[0] != edge.source:
+        def act(context: StepContext) -> Disabled | None:
+            if context[0] != edge.source:
                 return Disabled(f"at {edge.source}")
-            return at.update(enumerate(state(edge.target)))
+            return context.update(enumerate(state(edge.target)))
 
         arguments = (("edge", str(number)), ("from", str(edge.source)), ("to", str(edge.target)))
         return Step("go", arguments, edge.kind, act, Footprint(reads=slots), serves=edge.serves)
@@ -254,17 +253,15 @@ def digraph(
 
 
 def counter(limit: int, *properties: Property, fails_at: int | None = None) -> Model:
-    """Counts to `limit` in steps of one and of two; raises when a
-    step of one is to leave `fails_at`.
-    """
+    """Return a model that counts to `limit` by one or two. Adding one to `fails_at` raises."""
 
     def add(amount: int) -> Callable[[StepContext], Disabled | None]:
-        def act(at: StepContext) -> Disabled | None:
-            if amount == 1 and at[0] == fails_at:
+        def act(context: StepContext) -> Disabled | None:
+            if amount == 1 and context[0] == fails_at:
                 raise ZeroDivisionError("a defect of the model")
-            if at[0] + amount > limit:
+            if context[0] + amount > limit:
                 return Disabled("below the limit")
-            at[0] += amount
+            context[0] += amount
             return None
 
         return act
@@ -291,21 +288,20 @@ def counter(limit: int, *properties: Property, fails_at: int | None = None) -> M
 
 
 def ping_pong(*properties: Property, whistle: bool = False, closing: bool = False) -> Model:
-    """A ball goes to and fro over two channels for ever: a fair cycle.
+    """Return a model in which a ball bounces between two channels forever: a fair cycle.
 
-    With `whistle`, a message waits in a third channel, and once it is heard a ball that arrives
-    is kept: the cycle is left unfair. With `closing`, the environment's one step waits for silence,
-    and so for ever.
+    With `whistle`, delivering a message from a third channel stops the game, which makes the cycle
+    unfair. With `closing`, the environment has one step, which waits for quiescence.
     """
     ab, ba, mail, over, left = range(5)
 
     def hit(target: Slot) -> Callable[[StepContext], Disabled | None]:
-        return lambda at: None if at[over] else at.send(target, at.head)
+        return lambda context: None if context[over] else context.send(target, context.head)
 
-    def close(at: StepContext) -> Disabled | None:
-        if not at[left]:
+    def close(context: StepContext) -> Disabled | None:
+        if not context[left]:
             return Disabled("open")
-        at[left] = 0
+        context[left] = 0
         return None
 
     steps = [
@@ -329,7 +325,7 @@ def ping_pong(*properties: Property, whistle: bool = False, closing: bool = Fals
             "hear",
             (),
             StepKind.PROTOCOL,
-            lambda at: at.update({over: True}),
+            lambda context: context.update({over: True}),
             Footprint(mail, (over,)),
             serves=mail,
         ),
@@ -356,28 +352,28 @@ def ping_pong(*properties: Property, whistle: bool = False, closing: bool = Fals
     )
 
 
-def lossy_channel(words: int, losses: int, *properties: Property) -> Model:
+def lossy_channel(messages: int, losses: int, *properties: Property) -> Model:
     """The environment sends the numbers 0, 1, … over a channel; up to `losses` of them are lost.
 
     Slots: channel, received, sent, lost.
     """
     channel, received, sent, lost = range(4)
 
-    def send(at: StepContext) -> Disabled | None:
-        if at[sent] == words:
-            return Disabled("words are left")
-        at.send(channel, at[sent])
-        at[sent] += 1
+    def send(context: StepContext) -> Disabled | None:
+        if context[sent] == messages:
+            return Disabled("messages are left")
+        context.send(channel, context[sent])
+        context[sent] += 1
         return None
 
-    def lose(at: StepContext) -> Disabled | None:
-        if at[lost] == losses:
+    def lose(context: StepContext) -> Disabled | None:
+        if context[lost] == losses:
             return Disabled("losses are left")
-        at[lost] += 1
+        context[lost] += 1
         return None
 
-    def receive(at: StepContext) -> None:
-        at.send(received, at.head)
+    def receive(context: StepContext) -> None:
+        context.send(received, context.head)
 
     steps = (
         Step(
@@ -393,7 +389,7 @@ def lossy_channel(words: int, losses: int, *properties: Property) -> Model:
     )
     layout = Layout(tuple(map(SlotSpec, ("channel", "received", "sent", "lost"))))
     start = ((), (), 0, 0)
-    budget = (words, losses)
+    budget = (messages, losses)
     return Model(
         "lossy",
         layout,
@@ -406,8 +402,8 @@ def lossy_channel(words: int, losses: int, *properties: Property) -> Model:
     )
 
 
-def arrived(words: int, scope: PropertyKind, decisive: bool = True) -> Property:
-    """Of a lossy channel: all that was sent has arrived."""
+def arrived(messages: int, kind: PropertyKind, required: bool = True) -> Property:
+    """Return the property that everything sent over `lossy_channel` has arrived."""
 
     def check(values: tuple[Value, ...]) -> Violation | None:
         received, sent = values
@@ -420,33 +416,39 @@ def arrived(words: int, scope: PropertyKind, decisive: bool = True) -> Property:
             )
         )
 
-    return Property("arrived", scope, (Predicate((1, 2), check),), decisive)
+    return Property("arrived", kind, (Predicate((1, 2), check),), required)
 
 
 def crane(*properties: Property) -> Model:
-    """Loads go from two piles to a heap, by a crane that stands over the first, the
-    second, or neither: its place tells which step can happen, and that is promised.
-    """
+    """Return a model with dynamic footprints: a crane lifts only from the pile beneath it."""
     place, heap = 2, 3
 
     def lift(pile: Slot) -> Step:
-        def act(at: StepContext) -> Disabled | None:
-            return at.send(heap, at.head) if at[place] == pile else Disabled("over the pile")
+        def act(context: StepContext) -> Disabled | None:
+            return (
+                context.send(heap, context.head)
+                if context[place] == pile
+                else Disabled("over the pile")
+            )
 
-        touches = Footprint(pile, (place,), (heap,))
-        return Step("lift", (("pile", str(pile)),), StepKind.PROTOCOL, act, touches)
+        footprint = Footprint(pile, (place,), (heap,))
+        return Step("lift", (("pile", str(pile)),), StepKind.PROTOCOL, act, footprint)
 
-    def turn(at: StepContext) -> Disabled | None:
-        return at.update({place: at[place] + 1}) if at[place] < 2 else Disabled("not at the end")
+    def turn(context: StepContext) -> Disabled | None:
+        return (
+            context.update({place: context[place] + 1})
+            if context[place] < 2
+            else Disabled("not at the end")
+        )
 
-    def narrower(step: Step) -> Callable[[Value], Footprint | Disabled]:
+    def selector(step: Step) -> Callable[[Value], Footprint | Disabled]:
         return lambda value: (
             step.footprint if value == step.footprint.takes else Disabled("over it")
         )
 
     lifts = tuple(map(lift, (0, 1)))
-    promises = ReductionHints(
-        {(one.action, one.arguments): (place, narrower(one)) for one in lifts}
+    hints = ReductionHints(
+        {(lifter.action, lifter.arguments): (place, selector(lifter)) for lifter in lifts}
     )
     return Model(
         "crane",
@@ -457,5 +459,5 @@ def crane(*properties: Property) -> Model:
         lambda slot, value: slot > 1 or not value,
         (place,),
         lambda v: v[0] == 2,
-        promises,
+        hints,
     )

@@ -7,7 +7,13 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from roamcheck.checker.engines.system_memory import LITTLE, OUT_OF_MEMORY, available, free, resident
+from roamcheck.checker.engines.system_memory import (
+    OUT_OF_MEMORY,
+    RESERVED_BYTES,
+    available,
+    free,
+    resident,
+)
 from roamcheck.spec.errors import (
     EngineSetupError,
 )
@@ -72,7 +78,7 @@ class MemoryManager:
         )
         return (self.limit or 0) - reserved
 
-    def require_available(self, needed: int = LITTLE) -> None:
+    def require_available(self, needed: int = RESERVED_BYTES) -> None:
         """Raise StoreError if the search must stop, because moving data to files cannot help."""
         if self.limit is None:
             if available() < needed:

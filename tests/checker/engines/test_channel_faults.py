@@ -1,4 +1,4 @@
-"""Whatever may happen to what is under way, all engines say the same."""
+"""All engines agree on networks that reorder, duplicate and lose messages."""
 
 from __future__ import annotations
 
@@ -24,32 +24,32 @@ from roamcheck.spec.node import LATER
 
 @dataclass(frozen=True)
 class Talker:
-    """Takes some words, puts others off, and may answer."""
+    """Accepts some messages, defers others, and may reply."""
 
     other: str
-    got: tuple[int, ...] = ()
-    back: int = 0
+    received: tuple[int, ...] = ()
+    returned_sum: int = 0
 
-    def receive(self, sender: str | None, word: int) -> Any:
+    def receive(self, sender: str | None, message: int) -> Any:
         if sender is None:
-            return self, [(self.other, word), (self.other, word + 1)]
-        return LATER if word > 3 and not self.got else self.answers(word)
+            return self, [(self.other, message), (self.other, message + 1)]
+        return LATER if message > 3 and not self.received else self.outcomes(message)
 
-    def answers(self, word: int) -> Any:
-        yield replace(self, got=tuple(sorted({*self.got, word})))
-        if word == 2:
+    def outcomes(self, message: int) -> Any:
+        yield replace(self, received=tuple(sorted({*self.received, message})))
+        if message == 2:
             yield self, [(self.other, 5)]
 
-    def returned(self, other: str, word: int) -> Any:
-        return replace(self, back=min(self.back + word, 9))
+    def returned(self, other: str, message: int) -> Any:
+        return replace(self, returned_sum=min(self.returned_sum + message, 9))
 
 
-def few(one: Talker) -> bool:
-    return len(one.got) < 3
+def received_fewer_than_three(node: Talker) -> bool:
+    return len(node.received) < 3
 
 
-def quiet(one: Talker) -> bool:
-    return one.got != (1,)
+def received_not_only_one(node: Talker) -> bool:
+    return node.received != (1,)
 
 
 WALKS = [Tell("a", 1), Tell("a", 2), Walk("a", leaves="b", joins="c")]
@@ -61,29 +61,43 @@ CRASHES = [Tell("a", 1), Tell("a", 2), Crash("b"), Restart("b")]
     ("order", "duplicates", "losses"), [*product(("any", "fifo"), (0, 1), (0, 1)), ("any", ALL, 0)]
 )
 @pytest.mark.integration
-def test_engines_agree(order: str, duplicates: float, losses: float, moves: list[Any]) -> None:
-    how: Any = {"order": order, "duplicates": duplicates, "losses": losses, "loss_told": losses > 0}
-    told = answers(talk(moves, **how), max_depth=6)
-    assert told[0] == told[1] == told[2]
-    assert told[0][0].states > 20
+def test_engines_agree_under_channel_faults(
+    order: str, duplicates: float, losses: float, moves: list[Any]
+) -> None:
+    faults: Any = {
+        "order": order,
+        "duplicates": duplicates,
+        "losses": losses,
+        "loss_told": losses > 0,
+    }
+    results = results_by_engine(make_network(moves, **faults), max_depth=6)
+    assert results[0] == results[1] == results[2]
+    assert results[0][0].states > 20
 
 
 @pytest.mark.parametrize("states", [40, 100, 200, 333])
-def test_they_agree_on_what_a_search_has_seen_that_ends_early(states: int) -> None:
-    """The last batch of states was not asked what is asked at rest, and it held."""
-    told = answers(talk(CRASHES, order="any", losses=1), max_states=states)
-    assert told[0] == told[1] == told[2]
-    assert (told[0][1][1] is None) == (states < 100)
+def test_engines_agree_when_stopped_by_the_state_limit(states: int) -> None:
+    """Quiescent states in the last, truncated batch must still be checked."""
+    results = results_by_engine(make_network(CRASHES, order="any", losses=1), max_states=states)
+    assert results[0] == results[1] == results[2]
+    assert (results[0][1][1] is None) == (states < 100)
 
 
-def talk(moves: list[Any], **how: Any) -> Network:
+def make_network(moves: list[Any], **faults: Any) -> Network:
     nodes = {"a": Talker("b"), "b": Talker("a"), "c": Talker("a")}
     links = [("a", "b"), ("a", "c")]
-    return Network(nodes, links, moves, **how, always=[few], at_rest=[quiet])
+    return Network(
+        nodes,
+        links,
+        moves,
+        **faults,
+        always=[received_fewer_than_three],
+        at_rest=[received_not_only_one],
+    )
 
 
-def answers(net: Network, **limits: Any) -> list[tuple[Any, list[int | None]]]:
-    """Of each engine the counts, and how long each property's run is."""
+def results_by_engine(net: Network, **limits: Any) -> list[tuple[Any, list[int | None]]]:
+    """Return each engine's counts and counterexample lengths."""
 
     def explore(engine: Any, model: Model) -> Exploration:
         exploration = engine(model, **limits)
@@ -91,17 +105,17 @@ def answers(net: Network, **limits: Any) -> list[tuple[Any, list[int | None]]]:
             raise exploration.failed.cause  # with_model retries after a RebuildModel
         return exploration
 
-    told = []
+    results = []
     for engine in (reference.explore, auto.explore, compiled.explore):
         found = load(net).with_model(partial(explore, engine))
-        runs = map(path_of, found.verdicts.values())
-        told.append((found.counts, [None if run is None else run.length for run in runs]))
-    return told
+        paths = map(path_of, found.verdicts.values())
+        results.append((found.counts, [None if path is None else path.length for path in paths]))
+    return results
 
 
 @dataclass(frozen=True)
-class Forgetful:
-    """Its author has forgotten a `return`."""
+class MissingReturn:
+    """A node whose `timers` method lacks a return value."""
 
     def timers(self) -> Any:
         return None
@@ -111,25 +125,24 @@ class Forgetful:
 
 
 @pytest.mark.parametrize("engine", ["reference", "tabled"])
-def test_timers_that_are_none_are_a_mistake(engine: str) -> None:
-    """One engine took them for no timers, and all held."""
+def test_timers_returning_none_is_a_model_error(engine: str) -> None:
+    """Treating None as "no timers" would let every property hold."""
     with pytest.raises(ModelError, match="answers None"):
-        check(Network({"a": Forgetful()}, []), engine=engine)
+        check(Network({"a": MissingReturn()}, []), engine=engine)
 
 
 @dataclass(frozen=True)
 class Diary:
-    """Has as many values as there are states."""
+    """A node with a different value in every state."""
 
-    got: tuple[int, ...] = ()
+    received: tuple[int, ...] = ()
 
-    def receive(self, sender: str | None, word: int) -> Diary:
-        return Diary((*self.got, word))
+    def receive(self, sender: str | None, message: int) -> Diary:
+        return Diary((*self.received, message))
 
 
-def test_what_is_new_in_each_state_is_asked_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Look-up tables would only get in the way."""
+def test_search_with_frequent_cache_misses_stays_in_python(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 20)
     monkeypatch.setattr(compiled, "explore", None)
-    net = Network({"diary": Diary()}, [], [Tell("diary", word) for word in range(5)])
-    assert check(net).stats.states == sum(perm(5, known) for known in range(6))
+    net = Network({"diary": Diary()}, [], [Tell("diary", message) for message in range(5)])
+    assert check(net).stats.states == sum(perm(5, length) for length in range(6))

@@ -1,6 +1,4 @@
-"""The engine that is asked by default, plain Python first and compiled loops then, is
-held to the reference explorer, whenever it changes over.
-"""
+"""The default engine matches the reference explorer wherever it switches to the kernels."""
 
 from __future__ import annotations
 
@@ -21,29 +19,30 @@ from support.profiles import examples
 from support.toys import TwoPhase, arrived, counter, crane, lossy_channel, never, ping_pong
 
 
-def told(found: Exploration) -> tuple[Any, ...]:
-    """All of an exploration but its time and what only one engine knows."""
+def summary(result: Exploration) -> tuple[Any, ...]:
+    """Return the parts of a result that do not depend on timing or the engine."""
     failed = (
         None
-        if found.failed is None
-        else (found.failed.index, found.failed.initial, found.failed.steps, str(found.failed))
+        if result.failed is None
+        else (result.failed.index, result.failed.initial, result.failed.steps, str(result.failed))
     )
     return (
-        found.counts,
-        found.verdicts,
-        found.complete,
-        found.steps_by_action,
-        found.unfired,
+        result.counts,
+        result.verdicts,
+        result.complete,
+        result.steps_by_action,
+        result.unfired,
         failed,
     )
 
 
-def agree(model: Model, few: int, reduce: bool = False, **options: Any) -> None:
-    """The same comes out where the change is after so many states."""
+def assert_matches_reference(
+    model: Model, threshold: int, reduce: bool = False, **options: Any
+) -> None:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(auto, "COMPILE_THRESHOLD", few)
-        found = auto.explore(model, reduce=reduce, **options)
-    assert told(found) == told(reference.explore(model, **options))
+        patch.setattr(auto, "COMPILE_THRESHOLD", threshold)
+        result = auto.explore(model, reduce=reduce, **options)
+    assert summary(result) == summary(reference.explore(model, **options))
 
 
 TOYS = {
@@ -61,8 +60,8 @@ TOYS = {
 @pytest.mark.parametrize(
     "options", [{}, {"first": True}, {"max_states": 7}, {"max_depth": 3}], ids=str
 )
-def test_toys(name: str, options: dict[str, Any]) -> None:
-    agree(TOYS[name], 10**9, **options)
+def test_toy_models_match_reference(name: str, options: dict[str, Any]) -> None:
+    assert_matches_reference(TOYS[name], 10**9, **options)
 
 
 @examples(200)
@@ -73,36 +72,38 @@ def test_toys(name: str, options: dict[str, Any]) -> None:
     st.none() | st.integers(1, 40),
     st.none() | st.integers(0, 6),
 )
-def test_random_models(
-    model: Model, few: int, first: bool, max_states: int | None, max_depth: int | None
+def test_random_models_match_reference(
+    model: Model, threshold: int, first: bool, max_states: int | None, max_depth: int | None
 ) -> None:
-    agree(model, few, first=first, max_states=max_states, max_depth=max_depth)
+    assert_matches_reference(
+        model, threshold, first=first, max_states=max_states, max_depth=max_depth
+    )
 
 
 @given(random_models.models(), st.integers(1, 40), st.none() | st.integers(1, 40))
 @pytest.mark.integration
-def test_what_is_small_is_never_reduced_and_a_reduction_that_does_not_pay_loses_nothing(
-    model: Model, few: int, max_states: int | None
+def test_small_models_skip_reduction_and_a_rejected_trial_changes_nothing(
+    model: Model, threshold: int, max_states: int | None
 ) -> None:
-    small = reference.explore(model).counts.states < few
+    small = reference.explore(model).counts.states < threshold
 
-    def pays(_: Any) -> bool:
+    def never_worthwhile(_: Any) -> bool:
         assert not small
         return False
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(compiled, "is_reduction_worthwhile", pays)
-        agree(model, few, True, max_states=max_states)
+        patch.setattr(compiled, "is_reduction_worthwhile", never_worthwhile)
+        assert_matches_reference(model, threshold, True, max_states=max_states)
 
 
 @given(st.integers(1, 9), st.data())
-def test_components_are_those_of_networkx(size: int, data: st.DataObject) -> None:
+def test_cyclic_sccs_match_networkx(size: int, data: st.DataObject) -> None:
     states = st.integers(0, size - 1)
     edges = sorted(data.draw(st.sets(st.tuples(states, states))))
-    inside = nx.DiGraph(edges)
+    graph = nx.DiGraph(edges)
     expected = [
-        frozenset(some)
-        for some in nx.strongly_connected_components(inside)
-        if len(some) > 1 or inside.has_edge(*2 * [*some])
+        frozenset(scc)
+        for scc in nx.strongly_connected_components(graph)
+        if len(scc) > 1 or graph.has_edge(*2 * [*scc])
     ]
-    assert cyclic_sccs(inside, lambda state: [*inside[state]]) == sorted(expected, key=min)
+    assert cyclic_sccs(graph, lambda state: [*graph[state]]) == sorted(expected, key=min)

@@ -1,6 +1,4 @@
-"""The reference engine: counts, shortest runs, verdicts of each scope, cycles,
-early ends; on toy models, and against a naive search.
-"""
+"""The reference explorer on toy models, and compared with a naive search."""
 
 import os
 import subprocess
@@ -58,11 +56,11 @@ from support.toys import (
     ping_pong,
 )
 
-ENDLESS = Property("no endless run", PropertyKind.RUN, ())
+TERMINATES = Property("no endless run", PropertyKind.RUN, ())
 
 
-def follow(model: Model, initial: int, taken: tuple[int, ...]) -> list[State]:
-    """The states of a run, by the definition of a step."""
+def replay(model: Model, initial: int, taken: tuple[int, ...]) -> list[State]:
+    """Return the states along a path, computed with `fire`."""
     run = [model.initial_states[initial]]
     for step in taken:
         after = fire(model, model.steps[step], run[-1])
@@ -71,26 +69,28 @@ def follow(model: Model, initial: int, taken: tuple[int, ...]) -> list[State]:
     return run
 
 
-def violation(model: Model, name: str, exploration: Exploration | None = None) -> Counterexample:
-    """The counterexample of a property, after seeing that it is one."""
+def verified_counterexample(
+    model: Model, name: str, exploration: Exploration | None = None
+) -> Counterexample:
+    """Return a property's counterexample after replaying and validating it."""
     verdict = (exploration or explore(model)).verdicts[name]
     assert isinstance(verdict, Violated), verdict
-    found = verdict.counterexample
-    run = follow(model, found.initial, found.steps)
-    if found.loop is not None:
-        assert run[found.loop] == run[-1]
-        assert found.loop < found.length
+    path = verdict.counterexample
+    run = replay(model, path.initial, path.steps)
+    if path.loop is not None:
+        assert run[path.loop] == run[-1]
+        assert path.loop < path.length
         assert naive.is_weakly_fair(
-            model, naive.explore(model), run[found.loop :], found.steps[found.loop :]
+            model, naive.explore(model), run[path.loop :], path.steps[path.loop :]
         )
     else:
-        (asked,) = (of for of in model.properties if of.name == name)
-        breaches = [
+        (checked,) = (prop for prop in model.properties if prop.name == name)
+        violations = [
             predicate.check(tuple(run[-1][slot] for slot in predicate.reads))
-            for predicate in asked.predicates
+            for predicate in checked.predicates
         ]
-        assert next(filter(None, breaches)) == found.violation
-    return found
+        assert next(filter(None, violations)) == path.violation
+    return path
 
 
 # ---- counts ----
@@ -117,7 +117,7 @@ def test_two_phase_commit_has_its_published_counts(
     )
 
 
-def test_steps_that_change_nothing_or_lead_to_the_same_state_are_transitions() -> None:
+def test_self_loops_and_parallel_edges_count_as_transitions() -> None:
     exploration = explore(digraph([(0, 0), (0, 1), (0, 1), (2, 0)]))
     assert (
         exploration.counts.states,
@@ -136,7 +136,7 @@ def test_quiescent_states_are_those_with_all_slots_idle() -> None:
     assert explore(model).counts.quiescent == naive.explore(model).quiescent == 6
 
 
-def test_equal_initial_states_are_one_and_no_initial_state_is_no_state() -> None:
+def test_initial_states_are_deduplicated_and_may_be_empty() -> None:
     assert explore(digraph([], initial=(4, 4, 5))).counts.states == 2
     assert explore(replace(counter(3), initial_states=())).counts == verdicts.Counts(0, 0, 0, 0)
 
@@ -144,66 +144,71 @@ def test_equal_initial_states_are_one_and_no_initial_state_is_no_state() -> None
 # ---- properties of states ----
 
 
-def test_a_property_of_every_state_is_violated_by_a_shortest_run() -> None:
+def test_invariant_counterexample_is_shortest() -> None:
     two_phase = TwoPhase(3)
     no_commit = never("no commit", two_phase.tm, lambda tm: tm is Tm.COMMITTED)
     model = two_phase.model(no_commit, never("no prepare", 1, lambda rm: rm is Rm.PREPARED))
     exploration = explore(model)
     # each manager prepares and is received, then the commit
-    assert violation(model, "no commit", exploration).length == 7
-    assert violation(model, "no prepare", exploration).steps == (6,)
+    assert verified_counterexample(model, "no commit", exploration).length == 7
+    assert verified_counterexample(model, "no prepare", exploration).steps == (6,)
     assert list(exploration.verdicts) == ["consistent", "no commit", "no prepare"]
 
 
-def test_what_is_left_of_a_channel_is_asked_too() -> None:
-    assert violation(
+def test_invariant_is_checked_on_a_channel_after_a_receive() -> None:
+    assert verified_counterexample(
         crane(never("b on top", 0, lambda pile: pile[:1] == ("b",))), "b on top"
     ).steps == (0,)
 
 
-def test_a_breach_in_an_initial_state_has_length_zero_and_names_the_state() -> None:
+def test_violation_in_an_initial_state_has_length_zero() -> None:
     model = digraph(
         [(0, 1), (0, 3)], never("not three", 0, lambda node: node == 3), initial=(0, 0, 3)
     )
-    assert violation(model, "not three") == Counterexample(
+    assert verified_counterexample(model, "not three") == Counterexample(
         2, (), None, Violation("bad", (("value", "3"),))
     )
 
 
-def test_a_property_of_quiescent_states_is_asked_in_these_alone() -> None:
-    always, silent = (
-        replace(arrived(2, scope), name=scope.value)
-        for scope in (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT)
+def test_quiescent_property_is_checked_only_in_quiescent_states() -> None:
+    always, quiescent = (
+        replace(arrived(2, kind), name=kind.value)
+        for kind in (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT)
     )
-    lossless = lossy_channel(2, 0, always, silent)
-    assert violation(lossless, PropertyKind.EVERY_STATE.value).steps == (1,)
+    lossless = lossy_channel(2, 0, always, quiescent)
+    assert verified_counterexample(lossless, PropertyKind.EVERY_STATE.value).steps == (1,)
     assert explore(lossless).verdicts[PropertyKind.QUIESCENT.value] == Holds()
-    assert violation(lossy_channel(2, 1, silent), PropertyKind.QUIESCENT.value).steps == (1, 2)
+    assert verified_counterexample(
+        lossy_channel(2, 1, quiescent), PropertyKind.QUIESCENT.value
+    ).steps == (1, 2)
 
 
-def test_a_property_of_runs_is_asked_in_quiescent_states_with_the_budget_spent() -> None:
+def test_run_property_is_checked_when_quiescent_with_the_budget_spent() -> None:
     # send, lose, send, deliver: nothing is left then
-    assert violation(lossy_channel(2, 1, arrived(2, PropertyKind.RUN)), "arrived").length == 4
+    assert (
+        verified_counterexample(lossy_channel(2, 1, arrived(2, PropertyKind.RUN)), "arrived").length
+        == 4
+    )
     assert explore(lossy_channel(2, 0, arrived(2, PropertyKind.RUN))).verdicts == {
         "arrived": Holds()
     }
 
 
-def test_the_breach_is_that_of_the_first_predicate() -> None:
+def test_first_failing_predicate_supplies_the_violation() -> None:
     one, other = (
         Predicate(
-            (0,), partial(lambda word, values: Violation(word) if values[0] == 2 else None, word)
+            (0,), partial(lambda text, values: Violation(text) if values[0] == 2 else None, text)
         )
-        for word in ("one", "other")
+        for text in ("one", "other")
     )
     model = counter(3, Property("p", PropertyKind.EVERY_STATE, (one, other)))
-    assert violation(model, "p") == Counterexample(0, (1,), None, Violation("one"))
+    assert verified_counterexample(model, "p") == Counterexample(0, (1,), None, Violation("one"))
 
 
 # ---- footprints ----
 
 
-def test_what_is_taken_depends_on_where_the_crane_is() -> None:
+def test_dynamic_footprint_selects_the_enabled_receive() -> None:
     heap = 3
     mixed, late = (
         never("mixed", heap, lambda load: load == ("a", "c")),
@@ -211,15 +216,15 @@ def test_what_is_taken_depends_on_where_the_crane_is() -> None:
     )
     model = crane(mixed, late)
     exploration = explore(model)
-    assert violation(model, "mixed", exploration).steps == (0, 2, 1)
+    assert verified_counterexample(model, "mixed", exploration).steps == (0, 2, 1)
     assert exploration.verdicts["late"] == Holds()
     assert exploration.counts.states == len(naive.explore(model).depth)
 
 
-def test_a_step_that_waits_for_silence_fires_in_quiescent_states_alone() -> None:
+def test_only_when_quiescent_step_is_disabled_in_busy_states() -> None:
     closed = never("open", 4, lambda left: left == 0)
     model = ping_pong(closed, whistle=True, closing=True)
-    assert violation(model, "open").length == 3  # hear, hit (the ball is kept), close
+    assert verified_counterexample(model, "open").length == 3  # hear, hit (the ball is kept), close
     assert explore(ping_pong(closed, closing=True)).verdicts == {"open": Holds()}
 
 
@@ -229,22 +234,22 @@ def test_a_step_that_waits_for_silence_fires_in_quiescent_states_alone() -> None
 @pytest.mark.parametrize(
     ("model", "steps", "loop"),
     [
-        pytest.param(ping_pong(ENDLESS), (0, 1), 0, id="to and fro"),
+        pytest.param(ping_pong(TERMINATES), (0, 1), 0, id="two-state cycle"),
         pytest.param(
-            digraph([(0, 0)], ENDLESS, raised={0: frozenset({1})}),
+            digraph([(0, 0)], TERMINATES, raised={0: frozenset({1})}),
             (0,),
             0,
             id="pending work whose step is disabled",
         ),
-        pytest.param(digraph([(0, 1), (1, 1)], ENDLESS), (0, 1), 1, id="a step to the same state"),
+        pytest.param(digraph([(0, 1), (1, 1)], TERMINATES), (0, 1), 1, id="self-loop"),
         pytest.param(
-            digraph([(0, 1), Edge(1, 1, serves=1)], ENDLESS, raised={1: frozenset({1})}),
+            digraph([(0, 1), Edge(1, 1, serves=1)], TERMINATES, raised={1: frozenset({1})}),
             (0, 1),
             1,
             id="served",
         ),
         pytest.param(
-            digraph([(0, 1), (1, 0)], ENDLESS, raised={1: frozenset({1})}),
+            digraph([(0, 1), (1, 0)], TERMINATES, raised={1: frozenset({1})}),
             (0, 1),
             0,
             id="idle once",
@@ -252,64 +257,66 @@ def test_a_step_that_waits_for_silence_fires_in_quiescent_states_alone() -> None
         pytest.param(
             digraph(
                 [(0, 1), (1, 0), (1, 2), Edge(2, 0, serves=1), Edge(0, 3, 1), Edge(1, 3, 1)],
-                ENDLESS,
+                TERMINATES,
                 raised=dict.fromkeys(range(3), frozenset({1})),
             ),
             (0, 2, 3),
             0,
-            id="the shorter turn serves nothing",
+            id="shorter cycle is unfair",
         ),
         pytest.param(
             digraph(
                 [Edge(0, 1, 1), (1, 0), Edge(0, 2, 2), (2, 0), Edge(1, 3, 2), Edge(2, 3, 1)],
-                ENDLESS,
+                TERMINATES,
                 raised=dict.fromkeys(range(3), frozenset({1, 2})),
             ),
             (0, 1, 2, 3),
             0,
-            id="two loops make one turn",
+            id="fair cycle needs two loops",
         ),
         pytest.param(
-            digraph([(0, 1), (1, 2), (2, 3), (3, 0), (1, 4), (4, 5), (5, 4)], ENDLESS),
+            digraph([(0, 1), (1, 2), (2, 3), (3, 0), (1, 4), (4, 5), (5, 4)], TERMINATES),
             (0, 1, 2, 3),
             0,
-            id="equal: the first found",
+            id="tie goes to the nearest start",
         ),
         pytest.param(
-            digraph([(0, 1), (1, 0), (0, 2), (2, 3), (3, 0)], ENDLESS, unspent=frozenset({1})),
+            digraph([(0, 1), (1, 0), (0, 2), (2, 3), (3, 0)], TERMINATES, unspent=frozenset({1})),
             (2, 3, 4),
             0,
-            id="not by way of a budget",
+            id="avoids states with unspent budget",
         ),
         pytest.param(
             digraph(
-                [(0, 1), (1, 0), (0, 2), (2, 3), (3, 2), (3, 1)], ENDLESS, unspent=frozenset({0, 1})
+                [(0, 1), (1, 0), (0, 2), (2, 3), (3, 2), (3, 1)],
+                TERMINATES,
+                unspent=frozenset({0, 1}),
             ),
             (2, 3, 4),
             1,
-            id="by budgets",
+            id="stem passes states with unspent budget",
         ),
         pytest.param(
-            digraph([(0, 1), (1, 2), (2, 3), (3, 0), (2, 4), (4, 4)], ENDLESS, initial=(6, 0)),
+            digraph([(0, 1), (1, 2), (2, 3), (3, 0), (2, 4), (4, 4)], TERMINATES, initial=(6, 0)),
             (0, 1, 2, 3),
             0,
-            id="another start",
+            id="second initial state",
         ),
         pytest.param(
-            digraph([(0, 1), (1, 2), (2, 3), (3, 0), (1, 4), (4, 4)], ENDLESS),
+            digraph([(0, 1), (1, 2), (2, 3), (3, 0), (1, 4), (4, 4)], TERMINATES),
             (0, 4, 5),
             2,
-            id="longer way, shorter turn",
+            id="longer stem, shorter cycle",
         ),
     ],
 )
-def test_a_fair_cycle_violates_with_the_shortest_stem_and_turn(
+def test_fair_cycle_is_reported_as_the_shortest_lasso(
     model: Model, steps: tuple[int, ...], loop: int
 ) -> None:
-    found = violation(model, ENDLESS.name)
-    assert (found.steps, found.loop) == (steps, loop)
-    assert found.violation.conjunct == "a run goes on for ever"
-    assert dict(found.violation.values)["turn"] == ", ".join(
+    path = verified_counterexample(model, TERMINATES.name)
+    assert (path.steps, path.loop) == (steps, loop)
+    assert path.violation.conjunct == "a run goes on for ever"
+    assert dict(path.violation.values)["turn"] == ", ".join(
         str(model.steps[step]) for step in steps[loop:]
     )
 
@@ -317,80 +324,86 @@ def test_a_fair_cycle_violates_with_the_shortest_stem_and_turn(
 @pytest.mark.parametrize(
     ("model", "unfair", "waiting"),
     [
-        pytest.param(ping_pong(ENDLESS, whistle=True), 1, 0, id="the whistle must be heard"),
         pytest.param(
-            digraph([(0, 1), (1, 1), Edge(1, 2, 1)], ENDLESS, raised={1: frozenset({1})}),
-            1,
-            0,
-            id="a step to the same state",
+            ping_pong(TERMINATES, whistle=True), 1, 0, id="pending message must be delivered"
         ),
         pytest.param(
-            digraph([(0, 0), Edge(0, 1, serves=1)], ENDLESS, raised={0: frozenset({1})}),
+            digraph([(0, 1), (1, 1), Edge(1, 2, 1)], TERMINATES, raised={1: frozenset({1})}),
+            1,
+            0,
+            id="self-loop",
+        ),
+        pytest.param(
+            digraph([(0, 0), Edge(0, 1, serves=1)], TERMINATES, raised={0: frozenset({1})}),
             1,
             0,
             id="served by leaving",
         ),
         pytest.param(
-            digraph([(0, 1), Edge(1, 0, kind=StepKind.ENVIRONMENT)], ENDLESS),
+            digraph([(0, 1), Edge(1, 0, kind=StepKind.ENVIRONMENT)], TERMINATES),
             0,
             0,
             id="closed by the environment",
         ),
         pytest.param(
-            digraph([(0, 1), (1, 0)], ENDLESS, unspent=frozenset({1})),
+            digraph([(0, 1), (1, 0)], TERMINATES, unspent=frozenset({1})),
             0,
             0,
             id="in and out of the budget",
         ),
-        pytest.param(ping_pong(ENDLESS, closing=True), 0, 1, id="waits for silence"),
+        pytest.param(ping_pong(TERMINATES, closing=True), 0, 1, id="waits for quiescence"),
         pytest.param(
-            digraph([(0, 0)], ENDLESS, unspent=frozenset({0}), raised={0: frozenset({1})}),
+            digraph([(0, 0)], TERMINATES, unspent=frozenset({0}), raised={0: frozenset({1})}),
             0,
             0,
             id="waits, unfair",
         ),
         pytest.param(
             digraph(
-                [(0, 0), Edge(0, 1, kind=StepKind.ENVIRONMENT)], ENDLESS, unspent=frozenset({0})
+                [(0, 0), Edge(0, 1, kind=StepKind.ENVIRONMENT)], TERMINATES, unspent=frozenset({0})
             ),
             0,
             0,
             id="the environment may end it",
         ),
         pytest.param(
-            digraph([(0, 0), Edge(0, 1, kind=StepKind.LOSS)], ENDLESS, unspent=frozenset({0})),
+            digraph([(0, 0), Edge(0, 1, kind=StepKind.LOSS)], TERMINATES, unspent=frozenset({0})),
             0,
             1,
-            id="a loss may not come",
+            id="loss is not fair",
         ),
-        pytest.param(digraph([(0, 1), (0, 2), (1, 3), (2, 3)], ENDLESS), 0, 0, id="acyclic"),
+        pytest.param(digraph([(0, 1), (0, 2), (1, 3), (2, 3)], TERMINATES), 0, 0, id="acyclic"),
     ],
 )
-def test_other_cycles_are_counted_and_violate_nothing(
+def test_unfair_and_waiting_cycles_are_counted_but_not_violations(
     model: Model, unfair: int, waiting: int
 ) -> None:
     exploration = explore(model)
-    assert exploration.verdicts == {ENDLESS.name: Holds()}
+    assert exploration.verdicts == {TERMINATES.name: Holds()}
     assert (exploration.counts.unfair_cycles, exploration.counts.waiting_cycles) == (
         unfair,
         waiting,
     )
 
 
-def test_the_shorter_of_a_breach_at_the_end_and_an_endless_run_is_reported() -> None:
+def test_shorter_of_finite_counterexample_and_lasso_is_reported() -> None:
     edges = [(0, 1), (1, 2), (2, 1)]
     late, tied, early = (
         never(str(node), 0, partial(eq, node), PropertyKind.RUN) for node in (4, 3, 2)
     )
-    model = digraph([*edges, (2, 3), (3, 4)], ENDLESS, late, tied, early)
+    model = digraph([*edges, (2, 3), (3, 4)], TERMINATES, late, tied, early)
     exploration = explore(model)
-    assert [violation(model, of.name, exploration).loop for of in model.properties] == [
+    assert [
+        verified_counterexample(model, prop.name, exploration).loop for prop in model.properties
+    ] == [
         1,
         1,
         None,
         None,
     ]
-    assert [violation(model, of.name, exploration).length for of in model.properties] == [
+    assert [
+        verified_counterexample(model, prop.name, exploration).length for prop in model.properties
+    ] == [
         3,
         3,
         3,
@@ -404,15 +417,15 @@ FAR = never("not seven", 0, lambda n: n == 7)
 NEAR = never("not two", 0, lambda n: n == 2)
 
 
-def rest(exploration: Exploration, *names: str) -> list[Verdict]:
-    """The verdicts of these properties, of a search that did not finish."""
+def partial_verdicts(exploration: Exploration, *names: str) -> list[Verdict]:
+    """Assert that the search is incomplete, and return the named verdicts."""
     assert not exploration.complete
     return [exploration.verdicts[name] for name in names]
 
 
-def test_a_bound_on_states_claims_no_more_than_was_seen() -> None:
+def test_state_limit_gives_only_bounded_verdicts() -> None:
     model = counter(
-        10, NEAR, FAR, replace(FAR, name="at rest", kind=PropertyKind.QUIESCENT), ENDLESS
+        10, NEAR, FAR, replace(FAR, name="at rest", kind=PropertyKind.QUIESCENT), TERMINATES
     )
     exploration = explore(model, max_states=4)
     within = HoldsWithin("the first 4 states, depth 2")
@@ -421,18 +434,18 @@ def test_a_bound_on_states_claims_no_more_than_was_seen() -> None:
         2,
         False,
     )
-    assert rest(exploration, "not seven", "at rest", ENDLESS.name) == [
+    assert partial_verdicts(exploration, "not seven", "at rest", TERMINATES.name) == [
         within,
         within,
         Unknown("the search did not finish"),
     ]
-    assert violation(model, "not two", exploration).length == 1
+    assert verified_counterexample(model, "not two", exploration).length == 1
 
 
 @pytest.mark.parametrize(
     ("bound", "states", "complete"), [(0, 1, False), (2, 5, False), (5, 11, False), (6, 11, True)]
 )
-def test_a_bound_on_depth_explores_what_is_nearer(bound: int, states: int, complete: bool) -> None:
+def test_depth_limit_expands_only_shallower_states(bound: int, states: int, complete: bool) -> None:
     exploration = explore(counter(10), max_depth=bound)
     assert (exploration.counts.states, exploration.counts.depth, exploration.complete) == (
         states,
@@ -449,21 +462,23 @@ def test_a_bound_that_is_not_reached_changes_nothing() -> None:
     )
 
 
-def test_no_cycle_is_sought_on_a_truncated_graph() -> None:
-    model = digraph([(0, 0), (0, 1), (1, 2)], ENDLESS)
-    assert rest(explore(model, max_states=2), ENDLESS.name) == [
+def test_termination_is_unknown_on_a_truncated_graph() -> None:
+    model = digraph([(0, 0), (0, 1), (1, 2)], TERMINATES)
+    assert partial_verdicts(explore(model, max_states=2), TERMINATES.name) == [
         Unknown("the search did not finish")
     ]
-    assert violation(model, ENDLESS.name).steps == (0,)
+    assert verified_counterexample(model, TERMINATES.name).steps == (0,)
 
 
-def test_first_stops_at_the_first_breach_that_decides() -> None:
-    aside = replace(NEAR, name="aside", required=False)
-    model = counter(10, aside, FAR, never("not ten", 0, lambda n: n == 10))
+def test_first_stops_at_the_first_required_violation() -> None:
+    optional = replace(NEAR, name="aside", required=False)
+    model = counter(10, optional, FAR, never("not ten", 0, lambda n: n == 10))
     exploration = explore(model, first=True)
-    assert [violation(model, name, exploration).length for name in ("aside", "not seven")] == [1, 4]
-    assert rest(exploration, "not ten") == [HoldsWithin("the first 8 states, depth 4")]
-    assert explore(counter(10, aside), first=True).complete
+    assert [
+        verified_counterexample(model, name, exploration).length for name in ("aside", "not seven")
+    ] == [1, 4]
+    assert partial_verdicts(exploration, "not ten") == [HoldsWithin("the first 8 states, depth 4")]
+    assert explore(counter(10, optional), first=True).complete
 
 
 @pytest.fixture
@@ -491,40 +506,40 @@ def test_progress_is_reported_ten_times_a_second_at_most() -> None:
 
 
 @pytest.mark.usefixtures("clock")
-def test_an_interrupt_returns_what_was_found() -> None:
+def test_interrupt_returns_partial_results() -> None:
     def interrupt(progress: Progress) -> None:
         if progress.states > 5:
             raise KeyboardInterrupt
 
-    model = counter(30, NEAR, FAR, never("not thirty", 0, lambda n: n == 30), ENDLESS)
+    model = counter(30, NEAR, FAR, never("not thirty", 0, lambda n: n == 30), TERMINATES)
     exploration = explore(model, observe=interrupt)
     assert exploration.interrupted
     assert 5 < exploration.counts.states < 30
-    assert violation(model, "not two", exploration).length == 1
-    assert isinstance(rest(exploration, "not thirty")[0], HoldsWithin)
-    assert isinstance(rest(exploration, ENDLESS.name)[0], Unknown)
+    assert verified_counterexample(model, "not two", exploration).length == 1
+    assert isinstance(partial_verdicts(exploration, "not thirty")[0], HoldsWithin)
+    assert isinstance(partial_verdicts(exploration, TERMINATES.name)[0], Unknown)
 
 
-def test_an_interrupt_among_the_cycles_claims_nothing_of_runs(
+def test_interrupt_during_cycle_detection_leaves_liveness_unknown(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
     monkeypatch.setattr(reference, "cyclic_sccs", interrupt)
-    exploration = explore(counter(3, ENDLESS))
+    exploration = explore(counter(3, TERMINATES))
     assert exploration.interrupted
-    assert isinstance(rest(exploration, ENDLESS.name)[0], Unknown)
+    assert isinstance(partial_verdicts(exploration, TERMINATES.name)[0], Unknown)
 
 
-def test_a_step_that_raises_is_named_with_the_shortest_run_to_it() -> None:
+def test_failed_step_is_reported_with_a_shortest_path() -> None:
     model = counter(5, fails_at=3)
     exploration = explore(model)
     failed = exploration.failed
     assert failed is not None
     assert not exploration.complete
     assert str(failed) == "add(1) raised ZeroDivisionError after 2 steps: a defect of the model"
-    assert follow(model, failed.initial, failed.steps) == [(0,), (1,), (3,)]
+    assert replay(model, failed.initial, failed.steps) == [(0,), (1,), (3,)]
     assert (failed.index, failed.step) == (0, model.steps[0])
     assert isinstance(failed.cause, ZeroDivisionError)
 
@@ -532,9 +547,9 @@ def test_a_step_that_raises_is_named_with_the_shortest_run_to_it() -> None:
 @pytest.mark.parametrize(
     "act",
     [lambda at: at.update({0: ()}), lambda at: at.send(1, "word")],
-    ids=["a value", "a word"],
+    ids=["write", "append"],
 )
-def test_a_step_that_touches_what_it_does_not_declare_is_refused(act: Any) -> None:
+def test_access_outside_the_footprint_is_rejected(act: Any) -> None:
     model = ping_pong()
     broken = replace(model.steps[0], act=act, footprint=Footprint(0, (3,), ()))
     with pytest.raises(FootprintError) as defined:
@@ -550,48 +565,53 @@ def test_a_step_that_touches_what_it_does_not_declare_is_refused(act: Any) -> No
 
 @examples(100)
 @given(random_models.models())
-def test_it_agrees_with_a_naive_search_over_fire(model: Model) -> None:
-    exploration, seen = explore(model), naive.explore(model)
-    fair, unfair, waiting = naive.cycles(model, seen)
+def test_reference_matches_naive_search(model: Model) -> None:
+    exploration, graph = explore(model), naive.explore(model)
+    fair, unfair, waiting = naive.cycles(model, graph)
     assert exploration.complete
     assert exploration.counts == verdicts.Counts(
-        len(seen.depth), len(seen.edges), max(seen.depth.values()), seen.quiescent, unfair, waiting
+        len(graph.depth),
+        len(graph.edges),
+        max(graph.depth.values()),
+        graph.quiescent,
+        unfair,
+        waiting,
     )
     assert exploration.unfired == tuple(
-        sorted(set(range(len(model.steps))) - {step for _, step, _ in seen.edges})
+        sorted(set(range(len(model.steps))) - {step for _, step, _ in graph.edges})
     )
-    for of in model.properties:
-        nearest = seen.nearest.get(of.name)
-        if nearest is None and not (fair and of.kind is PropertyKind.RUN):
-            assert exploration.verdicts[of.name] == Holds()
+    for prop in model.properties:
+        nearest = graph.nearest.get(prop.name)
+        if nearest is None and not (fair and prop.kind is PropertyKind.RUN):
+            assert exploration.verdicts[prop.name] == Holds()
             continue
-        found = violation(model, of.name, exploration)
-        if found.loop is None:
-            assert found.length == nearest
+        path = verified_counterexample(model, prop.name, exploration)
+        if path.loop is None:
+            assert path.length == nearest
         else:
-            assert of.kind is PropertyKind.RUN
+            assert prop.kind is PropertyKind.RUN
             assert fair
-            assert nearest is None or found.length < nearest
+            assert nearest is None or path.length < nearest
 
 
 @examples(150)
 @given(random_models.digraphs())
-def test_its_endless_runs_are_shortest(model: Model) -> None:
-    exploration, seen = explore(model), naive.explore(model)
-    fair, unfair, waiting = naive.cycles(model, seen)
+def test_lasso_length_matches_naive_shortest_lasso(model: Model) -> None:
+    exploration, graph = explore(model), naive.explore(model)
+    fair, unfair, waiting = naive.cycles(model, graph)
     assert (exploration.counts.unfair_cycles, exploration.counts.waiting_cycles) == (
         unfair,
         waiting,
     )
-    length = naive.shortest_lasso(model, seen)
+    length = naive.shortest_lasso(model, graph)
     assert (length is None) == (fair == 0)
     if length is None:
-        assert exploration.verdicts == {ENDLESS.name: Holds()}
+        assert exploration.verdicts == {TERMINATES.name: Holds()}
     else:
-        assert violation(model, ENDLESS.name, exploration).length == length
+        assert verified_counterexample(model, TERMINATES.name, exploration).length == length
 
 
-SAME = """
+EXPLORE_SCRIPT = """
 from dataclasses import replace
 from roamcheck.checker.engines.reference import explore
 from support.toys import TwoPhase, never
@@ -601,24 +621,26 @@ print(replace(explore(two_phase.model(no_commit)), seconds=0))
 """
 
 
-def test_a_turn_of_thousands_of_steps_is_found_by_looking_at_each_state_once() -> None:
-    size, looked = 20_000, []
+def test_long_cycle_is_found_with_linear_work() -> None:
+    size, visited = 20_000, []
 
-    def busy(state: int) -> frozenset[int]:
-        looked.append(state)
+    def pending(state: int) -> frozenset[int]:
+        visited.append(state)
         return frozenset()
 
-    ring = lasso.FairRegion([range(size)], lambda state: [lasso.Edge(0, (state + 1) % size)], busy)
-    found = lasso.shortest_lasso(ring, lambda state: state)
-    assert (found.start, len(found.cycle), found.lower_bound) == (0, size, size)
-    assert len(looked) < 5 * size
+    ring = lasso.FairRegion(
+        [range(size)], lambda state: [lasso.Edge(0, (state + 1) % size)], pending
+    )
+    path = lasso.shortest_lasso(ring, lambda state: state)
+    assert (path.start, len(path.cycle), path.lower_bound) == (0, size, size)
+    assert len(visited) < 5 * size
 
 
-def test_the_answer_does_not_depend_on_how_python_hashes() -> None:
+def test_result_does_not_depend_on_the_hash_seed() -> None:
     environment = os.environ | {"PYTHONPATH": str(Path(__file__).parents[2])}
-    answers = {
+    outputs = {
         subprocess.run(
-            [sys.executable, "-c", SAME],
+            [sys.executable, "-c", EXPLORE_SCRIPT],
             env=environment | {"PYTHONHASHSEED": seed},
             capture_output=True,
             text=True,
@@ -626,9 +648,9 @@ def test_the_answer_does_not_depend_on_how_python_hashes() -> None:
         ).stdout
         for seed in ("1", "2", "3")
     }
-    assert len(answers) == 1
-    assert "Violated" in answers.pop()
+    assert len(outputs) == 1
+    assert "Violated" in outputs.pop()
 
 
-def test_it_stays_small() -> None:
+def test_reference_explorer_stays_short_enough_to_audit() -> None:
     assert len(Path(reference.__file__).read_text(encoding="utf-8").splitlines()) < 330

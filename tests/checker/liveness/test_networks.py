@@ -51,7 +51,7 @@ def test_timer_that_changes_nothing_is_a_step(check):
     result.assert_violated("finished", "rests", within=1)
 
 
-def test_message_that_a_node_keeps_sending_to_itself_never_rests(check):
+def test_endless_messages_to_self_violate_termination(check):
     @dataclass(frozen=True)
     class Echo:
         def receive(self, sender, message):

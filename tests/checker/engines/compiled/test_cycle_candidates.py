@@ -1,4 +1,4 @@
-"""What lies on cycles is told from the tables, and is what is found edge by edge."""
+"""Cycle detection from the memo tables agrees with a search of all edges."""
 
 from __future__ import annotations
 
@@ -33,29 +33,29 @@ from support.ideal_world import ideal_config
 from support.profiles import examples
 from support.toys import never, ping_pong
 
-ENDLESS = replace(never("endless", 0, lambda value: False, PropertyKind.RUN), predicates=())
+TERMINATES = replace(never("endless", 0, lambda value: False, PropertyKind.RUN), predicates=())
 
 
-def explored(model: Model, reduce: bool = False, workers: int = 1) -> CompiledSearch:
-    """A search at its end, or where it was stopped."""
+def finished_search(model: Model, reduce: bool = False, workers: int = 1) -> CompiledSearch:
+    """Return a search that has run until it was exhausted or stopped."""
     search = CompiledSearch(model, None, None, False, workers, reduce=reduce)
     with suppress(StopSearch):
         run_to_completion(search, None)
     return search
 
 
-def same_cycles(search: CompiledSearch, alive: np.ndarray) -> None:
-    """Both ways lead to the same states and components."""
+def assert_same_cycles(search: CompiledSearch, alive: np.ndarray) -> None:
+    """Assert that the candidate edges and the full graph yield the same SCCs."""
     assert cycle_candidates.candidate_edges(search) is not None
-    known, found = (
+    filtered, unfiltered = (
         cycle_candidates.cyclic_states(search, alive.copy()),
         scc.on_cycles(search.graph(), alive.copy()),
     )
-    assert known.states.tolist() == found.states.tolist()
+    assert filtered.states.tolist() == unfiltered.states.tolist()
     assert (
-        len({*zip(known.component.tolist(), found.component.tolist(), strict=True)})
-        == len({*known.component})
-        == len({*found.component})
+        len({*zip(filtered.component.tolist(), unfiltered.component.tolist(), strict=True)})
+        == len({*filtered.component})
+        == len({*unfiltered.component})
     )
 
 
@@ -65,96 +65,96 @@ def same_cycles(search: CompiledSearch, alive: np.ndarray) -> None:
     st.booleans(),
     st.randoms(use_true_random=False),
 )
-def test_random_models(model: Model, reduce: bool, chance: object) -> None:
-    search = explored(model, reduce)
+def test_candidate_edges_preserve_cycles_of_random_models(
+    model: Model, reduce: bool, rng: object
+) -> None:
+    search = finished_search(model, reduce)
     alive = np.ones(len(search.degree), np.uint8)
-    same_cycles(search, alive)
-    alive[:: chance.randint(2, 5)] = 0  # type: ignore[attr-defined]
-    same_cycles(search, alive)
+    assert_same_cycles(search, alive)
+    alive[:: rng.randint(2, 5)] = 0  # type: ignore[attr-defined]
+    assert_same_cycles(search, alive)
 
 
 @pytest.mark.parametrize("workers", [1, 2])
-def test_hardly_an_edge_of_a_real_network_has_to_be_looked_at(workers: int) -> None:
-    search = explored(ideal_config(load_scenario("peers-b")).model(), workers=workers)
-    known = cycle_candidates.candidate_edges(search)
-    assert known is not None
-    assert 0 < 20 * len(known.source) < len(search.edges)
-    same_cycles(search, np.ones(len(search.degree), np.uint8))
+def test_few_edges_of_a_real_scenario_are_candidates(workers: int) -> None:
+    search = finished_search(ideal_config(load_scenario("peers-b")).model(), workers=workers)
+    filtered = cycle_candidates.candidate_edges(search)
+    assert filtered is not None
+    assert 0 < 20 * len(filtered.source) < len(search.edges)
+    assert_same_cycles(search, np.ones(len(search.degree), np.uint8))
 
 
-def test_where_no_slot_comes_back_no_edge_has_to_be_looked_at(
+def test_no_edges_are_scanned_if_no_reaction_is_reversible(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    search = explored(ideal_config(load_scenario("hot-and-cold")).model())
+    search = finished_search(ideal_config(load_scenario("hot-and-cold")).model())
     monkeypatch.setattr(cycle_candidates, "select_edges", None)
-    known = cycle_candidates.candidate_edges(search)
-    assert known is not None
-    assert not len(known.source)
+    filtered = cycle_candidates.candidate_edges(search)
+    assert filtered is not None
+    assert not len(filtered.source)
     assert len(search.edges)
 
 
 def carousel(written: bool) -> Model:
-    """Words go round: each is taken and put to the end, by an append or
-    as part of what is left of the channel.
-    """
+    """Return a model that rotates a channel, by overwriting it or by appending its head."""
 
-    def turn(at: StepContext) -> None:
+    def rotate(context: StepContext) -> None:
         if written:
-            at[0] = (*at[0][1:], at.head)
+            context[0] = (*context[0][1:], context.head)
         else:
-            at.send(0, at.head)
+            context.send(0, context.head)
 
     footprint = Footprint(takes=0, reads=(0,)) if written else Footprint(takes=0, appends=(0,))
-    step = Step("turn", (), StepKind.PROTOCOL, turn, footprint, serves=0)
+    step = Step("turn", (), StepKind.PROTOCOL, rotate, footprint, serves=0)
     return Model(
         "carousel",
         Layout((SlotSpec("ring"),)),
         ((("a", "b", "c"),),),
         (step,),
-        (ENDLESS,),
+        (TERMINATES,),
         lambda slot, value: not value,
     )
 
 
 @pytest.mark.parametrize("written", [False, True])
-def test_what_a_step_takes_and_puts_back_comes_round(written: bool) -> None:
+def test_rotating_a_channel_forms_a_cycle(written: bool) -> None:
     model = carousel(written)
-    assert told(compiled.explore(model)) == told(reference.explore(model))
-    search = explored(model)
-    same_cycles(search, np.ones(3, np.uint8))
+    assert summary(compiled.explore(model)) == summary(reference.explore(model))
+    search = finished_search(model)
+    assert_same_cycles(search, np.ones(3, np.uint8))
     assert cycle_candidates.cyclic_states(search, np.ones(3, np.uint8)).states.tolist() == [0, 1, 2]
 
 
-def told(found: Exploration) -> tuple[object, ...]:
-    return found.counts, found.verdicts, found.complete
+def summary(result: Exploration) -> tuple[object, ...]:
+    return result.counts, result.verdicts, result.complete
 
 
 @pytest.mark.parametrize("name", ["ping-pong", "whistle", "peers-b"])
-def test_too_many_edges_are_trimmed_instead(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_too_many_candidate_edges_fall_back_to_trimming(
+    name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     model = (
         ideal_config(load_scenario(name)).model()
         if name == "peers-b"
-        else ping_pong(ENDLESS, whistle=name == "whistle")
+        else ping_pong(TERMINATES, whistle=name == "whistle")
     )
-    expected = told(compiled.explore(model))
+    expected = summary(compiled.explore(model))
     monkeypatch.setattr(cycle_candidates, "MAX_EDGES", 0)
-    assert told(compiled.explore(model)) == expected
+    assert summary(compiled.explore(model)) == expected
 
 
 def squares(side: int) -> Model:
-    """Two counters that each step sees; at the end, both stay where
-    they are, and a light goes on and off.
-    """
+    """Return a model of two counters that toggles a light once both reach `side`."""
 
-    def move(which: int) -> Step:
-        def act(at: StepContext) -> None:
-            if at[0] == at[1] == side:
-                at[2] = 1 - at[2]
-            at[which] = min(at[which] + 1, side)
+    def move(axis: int) -> Step:
+        def act(context: StepContext) -> None:
+            if context[0] == context[1] == side:
+                context[2] = 1 - context[2]
+            context[axis] = min(context[axis] + 1, side)
 
         return Step(
             "move",
-            (("which", str(which)),),
+            (("which", str(axis)),),
             StepKind.PROTOCOL,
             act,
             Footprint(reads=(0, 1, 2)),
@@ -167,23 +167,23 @@ def squares(side: int) -> Model:
         slots,
         ((0, 0, 0),),
         (move(0), move(1)),
-        (ENDLESS,),
+        (TERMINATES,),
         lambda slot, value: slot != 2,
     )
 
 
 @pytest.mark.slow
-def test_reactions_whose_numbers_are_too_large_to_be_kept() -> None:
+def test_cycles_are_found_with_reaction_ids_beyond_16_bits() -> None:
     model = squares(200)
-    assert told(compiled.explore(model)) == told(reference.explore(model))
-    search = explored(model)
+    assert summary(compiled.explore(model)) == summary(reference.explore(model))
+    search = finished_search(model)
     assert len(search.tables.reactions.items) > cycle_candidates.UNKNOWN_REACTION
-    same_cycles(search, np.ones(len(search.degree), np.uint8))
+    assert_same_cycles(search, np.ones(len(search.degree), np.uint8))
 
 
 @given(st.lists(st.integers(0, 60)))
-def test_distinct_values_are_numbered_in_their_order(values: list[int]) -> None:
-    """By a table where they are small, or by sorting."""
+def test_dense_ranks_follow_value_order(values: list[int]) -> None:
+    """Covers both the lookup table for small values and the sorting fallback."""
     order = sorted({*values})
     assert dense_ranks(np.array(values, np.int64)).tolist() == [
         order.index(value) for value in values

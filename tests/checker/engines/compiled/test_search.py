@@ -1,6 +1,4 @@
-"""The tabled engine is held to the reference explorer: the same graph, the
-same verdicts and the same counterexamples.
-"""
+"""The compiled engine matches the reference explorer's counts, verdicts and counterexamples."""
 
 from __future__ import annotations
 
@@ -43,42 +41,43 @@ from support.ideal_world import ideal_config
 from support.profiles import examples
 from support.toys import TwoPhase, arrived, counter, crane, lossy_channel, never, ping_pong
 
-ENDLESS = replace(never("endless", 0, lambda value: False, PropertyKind.RUN), predicates=())
+TERMINATES = replace(never("endless", 0, lambda value: False, PropertyKind.RUN), predicates=())
 
 
-def told(found: Exploration) -> tuple[Any, ...]:
-    """All of an exploration but its time and what only one engine knows."""
+def summary(result: Exploration) -> tuple[Any, ...]:
+    """Return the parts of a result that do not depend on timing or the engine."""
     failed = (
         None
-        if found.failed is None
-        else (found.failed.index, found.failed.initial, found.failed.steps, str(found.failed))
+        if result.failed is None
+        else (result.failed.index, result.failed.initial, result.failed.steps, str(result.failed))
     )
     return (
-        found.counts,
-        found.verdicts,
-        found.complete,
-        found.steps_by_action,
-        found.unfired,
+        result.counts,
+        result.verdicts,
+        result.complete,
+        result.steps_by_action,
+        result.unfired,
         failed,
     )
 
 
-def agree(model: Model, **options: Any) -> None:
-    """Both engines say the same."""
+def assert_matches_reference(model: Model, **options: Any) -> None:
     limits = {name: value for name, value in options.items() if name not in ("workers", "wide")}
-    assert told(compiled.explore(model, **options)) == told(reference.explore(model, **limits))
+    assert summary(compiled.explore(model, **options)) == summary(
+        reference.explore(model, **limits)
+    )
 
 
 TOYS = {
     "two-phase": TwoPhase(4).model(
         never("uncommitted", 4, lambda value: value.value == "committed")
     ),
-    "counter": counter(30, never("below", 0, lambda value: value > 7), ENDLESS),
+    "counter": counter(30, never("below", 0, lambda value: value > 7), TERMINATES),
     "failing": counter(30, never("below", 0, lambda value: value > 2), fails_at=9),
-    "ping-pong": ping_pong(ENDLESS),
-    "whistle": ping_pong(ENDLESS, whistle=True),
-    "closing": ping_pong(ENDLESS, whistle=True, closing=True),
-    "lossy": lossy_channel(4, 2, arrived(4, PropertyKind.QUIESCENT), ENDLESS),
+    "ping-pong": ping_pong(TERMINATES),
+    "whistle": ping_pong(TERMINATES, whistle=True),
+    "closing": ping_pong(TERMINATES, whistle=True, closing=True),
+    "lossy": lossy_channel(4, 2, arrived(4, PropertyKind.QUIESCENT), TERMINATES),
     "crane": crane(never("heap", 3, lambda value: len(value) > 2)),
 }
 
@@ -95,8 +94,8 @@ FAILING = replace(
     [{}, {"wide": True}, {"workers": 2}, {"first": True}, {"max_states": 7}, {"max_depth": 3}],
     ids=str,
 )
-def test_toys(name: str, options: dict[str, Any]) -> None:
-    agree(TOYS[name], **options)
+def test_toy_models_match_reference(name: str, options: dict[str, Any]) -> None:
+    assert_matches_reference(TOYS[name], **options)
 
 
 @examples(80)
@@ -106,20 +105,20 @@ def test_toys(name: str, options: dict[str, Any]) -> None:
     st.none() | st.integers(1, 40),
     st.none() | st.integers(0, 6),
 )
-def test_random_models(
+def test_random_models_match_reference(
     model: Model, first: bool, max_states: int | None, max_depth: int | None
 ) -> None:
-    agree(model, first=first, max_states=max_states, max_depth=max_depth)
+    assert_matches_reference(model, first=first, max_states=max_states, max_depth=max_depth)
 
 
-def test_a_scenario_that_fills_several_batches() -> None:
+def test_multi_batch_scenario_matches_reference() -> None:
     model = ideal_config(load_scenario("hunt-child-above-parent")).model()
-    defined = told(reference.explore(model))
+    expected = summary(reference.explore(model))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(memory, "BATCH_ROWS", 1 << 7)
         patch.setattr(workers, "MIN_PARALLEL_ROWS", 1 << 5)
         for threads in (1, 2, 3):
-            assert told(compiled.explore(model, workers=threads)) == defined
+            assert summary(compiled.explore(model, workers=threads)) == expected
 
 
 @examples(80)
@@ -133,19 +132,21 @@ def test_a_scenario_that_fills_several_batches() -> None:
     st.none() | st.integers(0, 6),
 )
 @pytest.mark.integration
-def test_batches_that_overlap(
+def test_pipelined_batches_match_reference(
     model: Model,
     threads: int,
     batch: int,
-    few: int,
+    min_rows: int,
     first: bool,
     max_states: int | None,
     max_depth: int | None,
 ) -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(memory, "BATCH_ROWS", batch)
-        patch.setattr(workers, "MIN_PARALLEL_ROWS", few)
-        agree(model, workers=threads, first=first, max_states=max_states, max_depth=max_depth)
+        patch.setattr(workers, "MIN_PARALLEL_ROWS", min_rows)
+        assert_matches_reference(
+            model, workers=threads, first=first, max_states=max_states, max_depth=max_depth
+        )
 
 
 @examples(80)
@@ -153,16 +154,14 @@ def test_batches_that_overlap(
 @example(FAILING, 1, False, None)
 @example(FAILING, 2, False, None)
 @pytest.mark.integration
-def test_there_is_room_for_all_edges_that_are_written(
+def test_edge_buffers_have_exactly_the_required_size(
     model: Model, threads: int, first: bool, max_states: int | None
 ) -> None:
-    """Compiled loops do not look whether there is; also where a step
-    failed, or a breach ended the search.
-    """
+    """Kernels have no bounds checks, so this must also hold after a failure or a violation."""
     write = visited.write_edges
 
     def write_within(
-        owed: Any,
+        is_recorded: Any,
         target: Any,
         step: Any,
         reaction: Any,
@@ -172,136 +171,134 @@ def test_there_is_room_for_all_edges_that_are_written(
         hi: int,
         *others: Any,
     ) -> int:
-        out, by = others[-2:]
-        many = sum(
-            int((owed[step[start[r] : start[r] + size[r]]] > 0).sum()) for r in range(lo, hi)
+        out, reactions = others[-2:]
+        count = sum(
+            int((is_recorded[step[start[r] : start[r] + size[r]]] > 0).sum()) for r in range(lo, hi)
         )
-        assert many == len(out) == len(by)
-        return int(write(owed, target, step, reaction, start, size, lo, hi, *others))
+        assert count == len(out) == len(reactions)
+        return int(write(is_recorded, target, step, reaction, start, size, lo, hi, *others))
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(visited, "write_edges", write_within)
         patch.setattr(memory, "BATCH_ROWS", 2)
-        agree(model, workers=threads, first=first, max_states=max_states)
+        assert_matches_reference(model, workers=threads, first=first, max_states=max_states)
 
 
 @pytest.mark.parametrize("threads", [1, 2, 3])
 @pytest.mark.parametrize("batches", [1, 2, 3, 10, 60])
 @pytest.mark.integration
-def test_an_interrupt_leaves_the_beginning_of_the_whole(
+def test_interrupted_search_is_a_prefix_of_the_full_search(
     monkeypatch: pytest.MonkeyPatch, threads: int, batches: int
 ) -> None:
-    """Whatever batches are under way then: states, and where those lead that were explored."""
+    """The logs stay consistent whichever batches are pending at the interrupt."""
     calls = itertools.count(1)
 
-    def heed_once() -> None:
+    def interrupt_once() -> None:
         if next(calls) == batches:
             raise KeyboardInterrupt
 
-    def settle_slowly(*given: Any) -> Any:
+    def commit_slowly(*arguments: Any) -> Any:
         time.sleep(0.002)
-        return build_new_states(*given)
+        return build_new_states(*arguments)
 
     model = ideal_config(load_scenario("peers-b")).model()
-    whole, part = (
+    full, interrupted = (
         CompiledSearch(model, None, None, False),
         CompiledSearch(model, None, None, False, threads),
     )
-    run_to_completion(whole, None)
-    monkeypatch.setattr(search, "build_new_states", settle_slowly)
+    run_to_completion(full, None)
+    monkeypatch.setattr(search, "build_new_states", commit_slowly)
     monkeypatch.setattr(memory, "BATCH_ROWS", 1 << 6)
-    part.memory = memory.MemoryManager(None, threads)
-    monkeypatch.setattr(search, "check_interrupt", heed_once)
+    interrupted.memory = memory.MemoryManager(None, threads)
+    monkeypatch.setattr(search, "check_interrupt", interrupt_once)
     with pytest.raises(KeyboardInterrupt):
-        run_to_completion(part, None)
-    states, explored, edges = part.states, len(part.degree), len(part.edges)
-    if part.threads.pool is not None:
-        part.threads.pool.shutdown()
-    assert (states, explored, edges) == (part.states, len(part.degree), len(part.edges)), (
-        "nothing goes on"
-    )
-    assert states == len(part.parent) == len(part.arrival)
-    for mine, of_all in zip(part.logs.values(), whole.logs.values(), strict=True):
-        assert (mine.read(0, len(mine)) == of_all.read(0, len(mine))).all()
+        run_to_completion(interrupted, None)
+    states, explored, edges = interrupted.states, len(interrupted.degree), len(interrupted.edges)
+    if interrupted.threads.pool is not None:
+        interrupted.threads.pool.shutdown()
+    assert (states, explored, edges) == (
+        interrupted.states,
+        len(interrupted.degree),
+        len(interrupted.edges),
+    ), "a thread was still committing"
+    assert states == len(interrupted.parent) == len(interrupted.arrival)
+    for log, full_log in zip(interrupted.logs.values(), full.logs.values(), strict=True):
+        assert (log.read(0, len(log)) == full_log.read(0, len(log))).all()
     assert explored <= states
-    assert edges == whole.degree.read(0, explored).sum()
-    assert part.fired.sum() >= edges
-    assert not part.pending
+    assert edges == full.degree.read(0, explored).sum()
+    assert interrupted.fired.sum() >= edges
+    assert not interrupted.pending
 
 
 @examples(80)
 @given(random_models.models())
 def test_a_reduction_keeps_the_quiescent_states_and_every_verdict(model: Model) -> None:
-    whole, reduced = reference.explore(model), compiled.explore(model, reduce=True)
-    assert reduced.counts.quiescent == whole.counts.quiescent
-    assert reduced.counts.states <= whole.counts.states
-    for of in model.properties:
-        one, other = whole.verdicts[of.name], reduced.verdicts[of.name]
-        assert type(one) is type(other), of.name
+    full, reduced = reference.explore(model), compiled.explore(model, reduce=True)
+    assert reduced.counts.quiescent == full.counts.quiescent
+    assert reduced.counts.states <= full.counts.states
+    for prop in model.properties:
+        expected, actual = full.verdicts[prop.name], reduced.verdicts[prop.name]
+        assert type(expected) is type(actual), prop.name
         if (
-            isinstance(one, Violated)
-            and isinstance(other, Violated)
-            and of.kind is PropertyKind.QUIESCENT
+            isinstance(expected, Violated)
+            and isinstance(actual, Violated)
+            and prop.kind is PropertyKind.QUIESCENT
         ):
-            assert one.counterexample.length == other.counterexample.length
+            assert expected.counterexample.length == actual.counterexample.length
 
 
 @st.composite
-def paid_for(draw: st.DrawFn) -> Model:
-    """A random model some of whose steps cost one of a budget: what they
-    claim of that is independent of the rest.
-    """
+def models_with_costs(draw: st.DrawFn) -> Model:
+    """Draw a model in which some steps consume a shared budget."""
     model = draw(random_models.models())
-    purse, costs = (
+    budget_slot, costs = (
         len(model.layout.slots),
         draw(st.lists(st.integers(0, 2), min_size=len(model.steps), max_size=len(model.steps))),
     )
 
-    def paid(step: Step, cost: int) -> Step:
+    def with_cost(step: Step, cost: int) -> Step:
         short = Disabled(f"{cost} left")
-        claims = (purse, lambda left: short if left < cost else left - cost)
-        return replace(step, cost=claims) if cost else step
+        charge = (budget_slot, lambda left: short if left < cost else left - cost)
+        return replace(step, cost=charge) if cost else step
 
     left = draw(st.integers(1, 6))
     return replace(
         model,
-        layout=replace(model.layout, slots=(*model.layout.slots, SlotSpec("purse"))),
-        steps=tuple(map(paid, model.steps, costs)),
+        layout=replace(model.layout, slots=(*model.layout.slots, SlotSpec("budget"))),
+        steps=tuple(map(with_cost, model.steps, costs)),
         initial_states=tuple((*state, left) for state in model.initial_states),
-        idle=lambda slot, value: slot == purse or model.idle(slot, value),
+        idle=lambda slot, value: slot == budget_slot or model.idle(slot, value),
     )
 
 
 @examples(60)
-@given(paid_for(), st.integers(1, 2))
+@given(models_with_costs(), st.integers(1, 2))
 @pytest.mark.integration
-def test_claims_are_independent_of_the_rest(model: Model, threads: int) -> None:
-    agree(model, workers=threads)
+def test_models_with_budget_costs_match_reference(model: Model, threads: int) -> None:
+    assert_matches_reference(model, workers=threads)
 
 
-def test_what_is_put_together_is_asked_all_that_it_touches() -> None:
-    """The breaches are reached by one step alone, and that is never worked out: its claim
-    and the rest are known by then, each from elsewhere.
-    """
-    left, at, ready, said = range(4)
+def test_transition_assembled_from_memoized_parts_triggers_all_checks() -> None:
+    """The violating transition is never evaluated: its cost and effect are already memoized."""
+    left, position, ready, channel = range(4)
 
-    def spend(here: StepContext) -> Disabled | None:
-        if here[at] not in (0, 1):
+    def spend(context: StepContext) -> Disabled | None:
+        if context[position] not in (0, 1):
             return Disabled("at 0 or 1")
-        here[at] = {0: 10, 1: 2}[here[at]]
-        return here.send(said, "on")
+        context[position] = {0: 10, 1: 2}[context[position]]
+        return context.send(channel, "on")
 
-    def walk(left_before: int, ways: dict[int, int]) -> Callable[[StepContext], Disabled | None]:
-        return lambda here: (
-            here.update({at: ways[here[at]]})
-            if here[left] == left_before and here[at] in ways
+    def walk(left_before: int, targets: dict[int, int]) -> Callable[[StepContext], Disabled | None]:
+        return lambda context: (
+            context.update({position: targets[context[position]]})
+            if context[left] == left_before and context[position] in targets
             else Disabled("a way")
         )
 
-    def prepare(here: StepContext) -> Disabled | None:
-        if (here[left], here[at], here[ready]) != (3, 1, 0):
+    def prepare(context: StepContext) -> Disabled | None:
+        if (context[left], context[position], context[ready]) != (3, 1, 0):
             return Disabled("at 1 with 3 left")
-        return here.update({ready: 1})
+        return context.update({ready: 1})
 
     steps = (
         Step(
@@ -309,44 +306,46 @@ def test_what_is_put_together_is_asked_all_that_it_touches() -> None:
             (),
             StepKind.ENVIRONMENT,
             spend,
-            Footprint(None, (at,), (said,)),
+            Footprint(None, (position,), (channel,)),
             cost=(left, lambda n: n - 1 if n else Disabled("something is left")),
         ),
-        Step("back", (), StepKind.ENVIRONMENT, walk(2, {10: 1}), Footprint(None, (left, at))),
+        Step("back", (), StepKind.ENVIRONMENT, walk(2, {10: 1}), Footprint(None, (left, position))),
         Step(
             "round",
             (),
             StepKind.ENVIRONMENT,
             walk(3, {0: 5, 5: 6, 6: 1}),
-            Footprint(None, (left, at)),
+            Footprint(None, (left, position)),
         ),
-        Step("prepare", (), StepKind.ENVIRONMENT, prepare, Footprint(None, (left, at, ready))),
+        Step(
+            "prepare", (), StepKind.ENVIRONMENT, prepare, Footprint(None, (left, position, ready))
+        ),
     )
-    asked = tuple(
+    invariants = tuple(
         Property(
             f"never ready and {what}",
             PropertyKind.EVERY_STATE,
             (Predicate(slots, lambda v, bad=bad: Violation("bad") if v == bad else None),),
         )  # type: ignore[misc]
         for what, slots, bad in (
-            ("at 2", (at, ready), (2, 1)),
-            ("heard", (said, ready), (("on",), 1)),
+            ("at 2", (position, ready), (2, 1)),
+            ("heard", (channel, ready), (("on",), 1)),
             ("2 left", (left, ready), (2, 1)),
         )
     )
     layout = Layout(tuple(map(SlotSpec, ("left", "at", "ready", "said"))))
-    model = Model("toy", layout, ((3, 0, 0, ()),), steps, asked, lambda slot, value: True)
-    agree(model)
+    model = Model("toy", layout, ((3, 0, 0, ()),), steps, invariants, lambda slot, value: True)
+    assert_matches_reference(model)
     assert {type(verdict) for verdict in compiled.explore(model).verdicts.values()} == {Violated}
 
 
-def test_a_reduction_leaves_most_of_a_real_network_out() -> None:
+def test_reduction_prunes_most_states_of_a_real_scenario() -> None:
     model = ideal_config(load_scenario("peers-b")).model()
-    whole, reduced = compiled.explore(model), compiled.explore(model, reduce=True)
-    assert reduced.counts.quiescent == whole.counts.quiescent == 146
-    assert 4 * reduced.counts.states < whole.counts.states
+    full, reduced = compiled.explore(model), compiled.explore(model, reduce=True)
+    assert reduced.counts.quiescent == full.counts.quiescent == 146
+    assert 4 * reduced.counts.states < full.counts.states
     assert {name: type(verdict) for name, verdict in reduced.verdicts.items()} == {
-        name: type(verdict) for name, verdict in whole.verdicts.items()
+        name: type(verdict) for name, verdict in full.verdicts.items()
     }
 
 
@@ -360,12 +359,12 @@ def test_objects_that_differ_only_by_address_get_distinct_keys() -> None:
     assert compiled.explore(model).counts.states == 3
 
 
-def test_a_reaction_is_asked_for_once_by_head_and_reads() -> None:
-    model, asked = lossy_channel(3, 1), list[SlotItem | None]()
+def test_step_is_evaluated_once_per_distinct_input() -> None:
+    model, heads = lossy_channel(3, 1), list[SlotItem | None]()
     deliver = model.steps[0]
 
     def act(at: StepContext) -> Disabled | None:
-        asked.append(at.head)
+        heads.append(at.head)
         return deliver.act(at)
 
     assert (
@@ -374,11 +373,10 @@ def test_a_reaction_is_asked_for_once_by_head_and_reads() -> None:
         ).steps_by_action["deliver"]
         > 3
     )
-    assert sorted(map(str, asked)) == ["0", "1", "2"]
+    assert sorted(map(str, heads)) == ["0", "1", "2"]
 
 
-def test_a_property_that_looks_at_nothing_is_asked_too() -> None:
-    """It holds nowhere, or everywhere: so it is asked once, of the first state."""
+def test_constant_invariant_is_checked_in_the_initial_state() -> None:
     model = counter(
         3,
         replace(
@@ -386,7 +384,7 @@ def test_a_property_that_looks_at_nothing_is_asked_too() -> None:
             predicates=(Predicate((), lambda values: "no"),),
         ),
     )
-    for found in (reference.explore(model), compiled.explore(model)):
-        verdict = found.verdicts["nothing"]
+    for result in (reference.explore(model), compiled.explore(model)):
+        verdict = result.verdicts["nothing"]
         assert isinstance(verdict, Violated)
         assert verdict.counterexample.length == 0

@@ -1,6 +1,4 @@
-"""Memory, files and checkpoints of the tabled engine: whatever it keeps where, and
-however often it is ended, the answer is the same.
-"""
+"""Spilling to disk, checkpoints and debug mode leave the compiled engine's results unchanged."""
 
 from __future__ import annotations
 
@@ -46,46 +44,43 @@ from support.toys import counter, lossy_channel, never, ping_pong
 PEERS = ideal_config(load_scenario("peers-b")).model()
 
 
-def told(found: Exploration) -> tuple[Any, ...]:
-    """All of an exploration but its time and what depends on the
-    order in which tables were filled.
-    """
+def summary(result: Exploration) -> tuple[Any, ...]:
+    """Return the parts of a result that depend on neither timing nor memoization order."""
     return (
-        found.counts,
-        found.verdicts,
-        found.complete,
-        found.steps_by_action,
-        found.unfired,
-        found.reductions,
-        found.not_shortest,
+        result.counts,
+        result.verdicts,
+        result.complete,
+        result.steps_by_action,
+        result.unfired,
+        result.reductions,
+        result.not_shortest,
     )
 
 
 @pytest.fixture
-def no_room(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Everything that can be moved to files is."""
-    monkeypatch.setattr(MemoryManager, "room", property(lambda _: 0))
+def spill_everything(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(MemoryManager, "movable_budget", property(lambda _: 0))
 
 
-@pytest.mark.usefixtures("no_room")
+@pytest.mark.usefixtures("spill_everything")
 @pytest.mark.parametrize("options", [{}, {"workers": 2}, {"wide": True}, {"reduce": True}], ids=str)
-def test_the_answer_is_the_same_when_all_is_in_files(options: dict[str, Any]) -> None:
-    assert told(compiled.explore(PEERS, max_memory=8 << 30, **options)) == told(
+def test_spilling_does_not_change_the_result(options: dict[str, Any]) -> None:
+    assert summary(compiled.explore(PEERS, max_memory=8 << 30, **options)) == summary(
         compiled.explore(PEERS, **options)
     )
 
 
-@pytest.mark.usefixtures("no_room")
+@pytest.mark.usefixtures("spill_everything")
 @examples(40)
 @given(random_models.models(), st.booleans())
 @pytest.mark.integration
-def test_random_models_in_files(model: Model, reduce: bool) -> None:
-    assert told(compiled.explore(model, max_memory=8 << 30, reduce=reduce)) == told(
+def test_spilling_does_not_change_results_of_random_models(model: Model, reduce: bool) -> None:
+    assert summary(compiled.explore(model, max_memory=8 << 30, reduce=reduce)) == summary(
         compiled.explore(model, reduce=reduce)
     )
 
 
-def test_too_little_memory_says_how_much_would_do() -> None:
+def test_too_low_memory_limit_reports_the_minimum() -> None:
     with pytest.raises(
         MemoryLimitTooLow,
         match=r"1 MiB is less than the search needs to start: give at least \d+ MiB",
@@ -96,11 +91,11 @@ def test_too_little_memory_says_how_much_would_do() -> None:
 @pytest.mark.parametrize("workers", [1, 2])
 @pytest.mark.parametrize("full", [0, 1, 6, None])
 @pytest.mark.integration
-def test_where_steps_lead_goes_to_a_file_when_it_is_much(
+def test_large_edge_logs_spill_to_disk(
     monkeypatch: pytest.MonkeyPatch, workers: int, full: int | None
 ) -> None:
-    """And stays in memory from the write on that finds no room, where memory is not limited."""
-    want, written, write = told(compiled.explore(PEERS)), [], store.write
+    """Without a memory limit, they stay in memory once the disk is full."""
+    want, written, write = summary(compiled.explore(PEERS)), [], store.write
 
     def write_or_fail(file: Any, at: int, values: Any) -> None:
         if full is not None and len(written) >= full:
@@ -112,15 +107,17 @@ def test_where_steps_lead_goes_to_a_file_when_it_is_much(
     monkeypatch.setattr(memory, "MAX_RESIDENT_EDGE_BYTES", 0)
     monkeypatch.setattr(memory, "BATCH_ROWS", 1 << 8)
     monkeypatch.setattr(state_graph, "EDGE_BLOCK_SIZE", 1 << 10)
-    assert told(compiled.explore(PEERS, workers=workers)) == want
+    assert summary(compiled.explore(PEERS, workers=workers)) == want
     assert len(written) == full if full is not None else len(written) > 6
 
 
 # ---- checkpoints ---------------------------------------------------------------------------------
 
 
-def resumed(model: Model, folder: Path, depths: list[int], **options: Any) -> Exploration:
-    """Stop at each of these depths, and go on from the checkpoint each time."""
+def explore_with_resumes(
+    model: Model, folder: Path, depths: list[int], **options: Any
+) -> Exploration:
+    """Stop at each of `depths` and resume from the checkpoint; return the final result."""
     for depth in depths:
         compiled.explore(
             model,
@@ -134,8 +131,10 @@ def resumed(model: Model, folder: Path, depths: list[int], **options: Any) -> Ex
 
 
 @pytest.mark.parametrize("options", [{}, {"workers": 2}, {"wide": True}, {"reduce": True}], ids=str)
-def test_a_search_goes_on_from_its_checkpoint(options: dict[str, Any], tmp_path: Path) -> None:
-    assert told(resumed(PEERS, tmp_path, [0, 1, 7, 20], **options)) == told(
+def test_resumed_search_matches_uninterrupted_search(
+    options: dict[str, Any], tmp_path: Path
+) -> None:
+    assert summary(explore_with_resumes(PEERS, tmp_path, [0, 1, 7, 20], **options)) == summary(
         compiled.explore(PEERS, **options)
     )
 
@@ -143,11 +142,11 @@ def test_a_search_goes_on_from_its_checkpoint(options: dict[str, Any], tmp_path:
 @examples(60)
 @given(random_models.models(), st.booleans(), st.lists(st.integers(0, 8), max_size=3).map(sorted))
 @pytest.mark.integration
-def test_random_models_go_on_from_their_checkpoints(
+def test_random_models_resume_to_the_same_result(
     tmp_path_factory: pytest.TempPathFactory, model: Model, reduce: bool, depths: list[int]
 ) -> None:
     folder = tmp_path_factory.mktemp("checkpoint")
-    assert told(resumed(model, folder, depths, reduce=reduce)) == told(
+    assert summary(explore_with_resumes(model, folder, depths, reduce=reduce)) == summary(
         compiled.explore(model, reduce=reduce)
     )
 
@@ -155,53 +154,53 @@ def test_random_models_go_on_from_their_checkpoints(
 def test_a_search_that_has_ended_can_be_resumed(tmp_path: Path) -> None:
     for options in ({}, {"reduce": True}):
         folder = tmp_path / str(len(options))
-        first = resumed(PEERS, folder, [], **options)
-        assert told(resumed(PEERS, folder, [], **options)) == told(first)
+        first = explore_with_resumes(PEERS, folder, [], **options)
+        assert summary(explore_with_resumes(PEERS, folder, [], **options)) == summary(first)
 
 
 def test_a_checkpoint_is_not_overwritten(tmp_path: Path) -> None:
-    resumed(PEERS, tmp_path, [])
+    explore_with_resumes(PEERS, tmp_path, [])
     with pytest.raises(CheckpointError, match="holds this checkpoint already; pass --resume"):
         compiled.explore(PEERS, checkpoint=Checkpoint(tmp_path, {"of": "it"}))
 
 
-def test_a_checkpoint_of_something_else_is_refused(tmp_path: Path) -> None:
-    resumed(PEERS, tmp_path, [3])
+def test_checkpoint_with_different_inputs_is_refused(tmp_path: Path) -> None:
+    explore_with_resumes(PEERS, tmp_path, [3])
     with pytest.raises(CheckpointError, match='its of is "it", here it is "another"'):
         compiled.explore(PEERS, checkpoint=Checkpoint(tmp_path, {"of": "another"}, resume=True))
 
 
 def test_a_checkpoint_of_another_model_under_the_same_name_is_refused(tmp_path: Path) -> None:
-    resumed(counter(30), tmp_path, [9])
+    explore_with_resumes(counter(30), tmp_path, [9])
     with pytest.raises(CheckpointError, match="the steps that it holds lead elsewhere now"):
-        resumed(lossy_channel(4, 2), tmp_path, [])
+        explore_with_resumes(lossy_channel(4, 2), tmp_path, [])
 
 
 @pytest.mark.parametrize(
     "name", ["checkpoint.json", "parents.bin", "steps.bin", "degrees.bin", "edges.bin"]
 )
-@pytest.mark.parametrize("harm", ["flip", "cut"])
+@pytest.mark.parametrize("damage", ["flip", "cut"])
 @pytest.mark.integration
-def test_a_damaged_checkpoint_is_refused(name: str, harm: str, tmp_path: Path) -> None:
-    resumed(PEERS, tmp_path, [20])
+def test_a_damaged_checkpoint_is_refused(name: str, damage: str, tmp_path: Path) -> None:
+    explore_with_resumes(PEERS, tmp_path, [20])
     path = tmp_path / name
     data = bytearray(path.read_bytes())
     data[len(data) // 3] ^= 4
-    path.write_bytes(bytes(data) if harm == "flip" else bytes(data[: len(data) // 2]))
+    path.write_bytes(bytes(data) if damage == "flip" else bytes(data[: len(data) // 2]))
     with pytest.raises(CheckpointError, match=rf"{name}: damaged; begin anew in another folder"):
-        resumed(PEERS, tmp_path, [])
+        explore_with_resumes(PEERS, tmp_path, [])
 
 
-def test_what_the_files_hold_beyond_the_manifest_is_ignored(tmp_path: Path) -> None:
-    resumed(PEERS, tmp_path, [12])
+def test_log_entries_beyond_the_manifest_are_ignored(tmp_path: Path) -> None:
+    explore_with_resumes(PEERS, tmp_path, [12])
     shutil.copy(tmp_path / "checkpoint.json", tmp_path / "kept")
-    resumed(PEERS, tmp_path, [20])
+    explore_with_resumes(PEERS, tmp_path, [20])
     (tmp_path / "kept").replace(tmp_path / "checkpoint.json")
-    assert told(resumed(PEERS, tmp_path, [])) == told(compiled.explore(PEERS))
+    assert summary(explore_with_resumes(PEERS, tmp_path, [])) == summary(compiled.explore(PEERS))
 
 
-def check(*arguments: str, cwd: Path, **options: Any) -> subprocess.CompletedProcess[str]:
-    """The command line."""
+def run_check(*arguments: str, cwd: Path, **options: Any) -> subprocess.CompletedProcess[str]:
+    """Run `roamcheck check` in a subprocess."""
     return subprocess.run(
         [sys.executable, "-m", "roamcheck", "check", *arguments],
         cwd=cwd,
@@ -229,7 +228,7 @@ main()
 
 @pytest.mark.integration
 def test_a_killed_search_is_resumed(tmp_path: Path) -> None:
-    words = [
+    arguments = [
         "peers-c",
         "--no-reduction",
         "--tell",
@@ -240,14 +239,14 @@ def test_a_killed_search_is_resumed(tmp_path: Path) -> None:
         "here",
     ]
     killed = subprocess.run(
-        [sys.executable, "-c", KILLED, "roamcheck", "check", *words],
+        [sys.executable, "-c", KILLED, "roamcheck", "check", *arguments],
         cwd=tmp_path,
         capture_output=True,
         check=False,
     )
     assert killed.returncode == -signal.SIGKILL, killed.stderr
-    ran = check(*words, "--resume", cwd=tmp_path)
-    assert ran.returncode == 1, ran.stderr
+    process = run_check(*arguments, "--resume", cwd=tmp_path)
+    assert process.returncode == 1, process.stderr
     record = json.loads((tmp_path / "verdict.json").read_text())
     assert (record["complete"], record["states"], record["transitions"], record["depth"]) == (
         True,
@@ -257,36 +256,45 @@ def test_a_killed_search_is_resumed(tmp_path: Path) -> None:
     )
 
 
-def test_what_other_sources_have_found_is_not_trusted(
+def test_checkpoint_from_another_release_is_archived(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def about() -> dict[str, Any]:
+    def inputs() -> dict[str, Any]:
         system = load("figure-1a", world="ideal")
         return system.with_model(lambda model: dispatch.checkpoint_inputs(system, model, False, 64))
 
-    now = about()
+    now = inputs()
     monkeypatch.setattr(dispatch, "version", lambda: "0.1.0, sources 0123")
-    compiled.explore(PEERS, max_depth=3, checkpoint=Checkpoint(tmp_path, about()))
+    compiled.explore(PEERS, max_depth=3, checkpoint=Checkpoint(tmp_path, inputs()))
     compiled.explore(PEERS, max_depth=1, checkpoint=Checkpoint(tmp_path, now, resume=True))
     assert "sources 0123" in (tmp_path / "previous-1" / "checkpoint.json").read_text()
 
 
 @pytest.mark.integration
-def test_a_full_disk_ends_the_search_with_what_was_found(tmp_path: Path) -> None:
-    def little_disk() -> None:
+def test_full_disk_stops_the_search_with_partial_results(tmp_path: Path) -> None:
+    def limit_file_size() -> None:
         resource.setrlimit(resource.RLIMIT_FSIZE, (200_000, 200_000))
 
-    words = ["peers-c", "--no-reduction", "--tell", "none", "--json", "-", "--checkpoint", "here"]
-    ran = check(*words, cwd=tmp_path, preexec_fn=little_disk)
-    record = json.loads(ran.stdout)
-    assert (ran.returncode, record["complete"]) == (1, False)
+    arguments = [
+        "peers-c",
+        "--no-reduction",
+        "--tell",
+        "none",
+        "--json",
+        "-",
+        "--checkpoint",
+        "here",
+    ]
+    process = run_check(*arguments, cwd=tmp_path, preexec_fn=limit_file_size)
+    record = json.loads(process.stdout)
+    assert (process.returncode, record["complete"]) == (1, False)
     assert record["properties"]["well-formed"]["verdict"] == "holds-within"
-    assert ".bin: File too large; --resume continues from the last level" in ran.stderr
-    assert json.loads(check(*words, "--resume", cwd=tmp_path).stdout)["states"] == 88_389
+    assert ".bin: File too large; --resume continues from the last level" in process.stderr
+    assert json.loads(run_check(*arguments, "--resume", cwd=tmp_path).stdout)["states"] == 88_389
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("arguments", "message"),
     [
         (["peers-b", "--resume"], "--resume needs a folder: name it with --checkpoint DIR"),
         (["peers-b", "peers-c", "--checkpoint", "here"], "--checkpoint needs a single MODEL"),
@@ -307,18 +315,20 @@ def test_a_full_disk_ends_the_search_with_what_was_found(tmp_path: Path) -> None
     ],
 )
 @pytest.mark.integration
-def test_bad_input_is_one_line(words: list[str], said: str, tmp_path: Path) -> None:
+def test_invalid_storage_options_exit_with_a_one_line_error(
+    arguments: list[str], message: str, tmp_path: Path
+) -> None:
     (tmp_path / "file").touch()
-    ran = check(*words, cwd=tmp_path)
-    assert (ran.returncode, ran.stdout, len(ran.stderr.splitlines())) == (2, "", 1)
-    assert said in ran.stderr
+    process = run_check(*arguments, cwd=tmp_path)
+    assert (process.returncode, process.stdout, len(process.stderr.splitlines())) == (2, "", 1)
+    assert message in process.stderr
     assert not (tmp_path / "here").exists()
 
 
-# ---- and besides ---------------------------------------------------------------------------------
+# ---- estimates and debug mode --------------------------------------------------------------------
 
 
-def test_a_guess_at_the_number_of_states_comes_near_once_levels_shrink() -> None:
+def test_state_estimate_is_close_once_levels_shrink() -> None:
     sizes = [
         1,
         3,
@@ -345,20 +355,20 @@ def test_a_guess_at_the_number_of_states_comes_near_once_levels_shrink() -> None
     ]
     assert estimate_total_states(sizes[:6]) is None
     assert estimate_total_states([2**k for k in range(12)]) is None
-    guess = estimate_total_states(sizes[:14])
-    assert guess is not None
-    assert 0.8 < guess / sum(sizes) < 1.25
+    estimate = estimate_total_states(sizes[:14])
+    assert estimate is not None
+    assert 0.8 < estimate / sum(sizes) < 1.25
 
 
-class Forgetful:
-    """A step that remembers how often it was asked."""
+class ImpureAction:
+    """Wraps a step's function and disables it on every third call."""
 
     def __init__(self, act: Any) -> None:
-        self.act, self.asked = act, 0
+        self.act, self.calls = act, 0
 
     def __call__(self, at: Any) -> Any:
-        self.asked += 1
-        return self.act(at) if self.asked % 3 else Disabled("forgotten")
+        self.calls += 1
+        return self.act(at) if self.calls % 3 else Disabled("forgotten")
 
 
 def test_debug_mode_finds_a_step_that_is_not_pure() -> None:
@@ -369,14 +379,14 @@ def test_debug_mode_finds_a_step_that_is_not_pure() -> None:
         if step.action == "deliver" and k not in compiled.explore(model).unfired
     )
     steps = list(model.steps)
-    steps[number] = replace(steps[number], act=Forgetful(steps[number].act))
-    found = compiled.explore(replace(model, steps=tuple(steps)), debug=True)
-    assert found.failed is not None
-    assert found.failed.step.action == "deliver"
-    assert all(isinstance(verdict, Unknown | Violated) for verdict in found.verdicts.values())
+    steps[number] = replace(steps[number], act=ImpureAction(steps[number].act))
+    result = compiled.explore(replace(model, steps=tuple(steps)), debug=True)
+    assert result.failed is not None
+    assert result.failed.step.action == "deliver"
+    assert all(isinstance(verdict, Unknown | Violated) for verdict in result.verdicts.values())
 
 
-def test_a_claim_that_raises_ends_the_search_and_is_named() -> None:
+def test_exception_in_a_budget_cost_is_reported_as_a_failed_step() -> None:
     spend = Step(
         "spend",
         (),
@@ -387,16 +397,16 @@ def test_a_claim_that_raises_ends_the_search_and_is_named() -> None:
     )
     layout = Layout((SlotSpec("left"), SlotSpec("at")))
     model = Model("toy", layout, ((3, 0),), (spend,), (), lambda slot, value: True)
-    for found in (compiled.explore(model), reference.explore(model), auto.explore(model)):
-        assert "spend() raised ZeroDivisionError" in str(found.failed)
-        assert not found.complete
+    for result in (compiled.explore(model), reference.explore(model), auto.explore(model)):
+        assert "spend() raised ZeroDivisionError" in str(result.failed)
+        assert not result.complete
 
 
-def test_debug_mode_finds_nothing_where_nothing_is() -> None:
+def test_debug_mode_accepts_correct_models() -> None:
     endless = never("endless", 0, lambda value: False, PropertyKind.RUN)
     for model in (
         ideal_config(load_scenario("figure-1b")).model(),
         ping_pong(endless),
         counter(30),
     ):
-        assert told(compiled.explore(model, debug=True)) == told(compiled.explore(model))
+        assert summary(compiled.explore(model, debug=True)) == summary(compiled.explore(model))

@@ -10,7 +10,6 @@ import sys
 
 import pytest
 
-from roamcheck.app.cli import main
 from roamcheck.app.commands import lists
 from roamcheck.checker.engines import auto
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
@@ -387,18 +386,14 @@ def test_full_stdout_prints_one_line_and_exits_2():
 
 
 @pytest.mark.parametrize("debug", [True, False])
-def test_os_error_exits_70_and_prints_a_traceback_only_with_debug(debug, monkeypatch, capsys):
+def test_os_error_exits_70_and_prints_a_traceback_only_with_debug(debug, monkeypatch):
     def broken():
         raise OSError(28, "No space left on device")
 
     monkeypatch.setitem(lists.LISTS, "protocols", broken)
-    monkeypatch.setattr(
-        sys, "argv", ["roamcheck", "list", "protocols", *(["--debug"] if debug else [])]
-    )
-    with pytest.raises(SystemExit) as exited:
-        main()
-    *stack, line = capsys.readouterr().err.splitlines()
-    assert exited.value.code == 70
+    result = roamcheck("list", "protocols", *["--debug"] * debug)
+    *stack, line = result.stderr.splitlines()
+    assert result.returncode == 70
     assert line.startswith(
         "roamcheck: error: internal or system error, not a verdict: OSError:"
         " [Errno 28] No space left"

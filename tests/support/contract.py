@@ -12,7 +12,7 @@ MUTANT = "tr19-1-l14-no-match"
 
 # Where an option must arrive if, by design, it does not change the result.
 ENGINE = "roamcheck.checker.engines.auto.explore"
-SPARK_ENGINE = "roamcheck.checker.engines.distributed.engine.Where"
+SPARK_ENGINE = "roamcheck.checker.engines.distributed.engine.SparkOptions"
 SAMPLER = "roamcheck.checker.sampling.search.Sampler"
 
 VOLATILE = re.compile(

@@ -19,7 +19,7 @@ from functools import cache, partial
 from itertools import count
 from math import inf
 from time import monotonic
-from typing import Any, NamedTuple, get_args
+from typing import Any, NamedTuple, cast, get_args
 
 from roamcheck.checker.engines.memo_tables import Row
 from roamcheck.checker.engines.memoized import MemoizedSearch
@@ -106,7 +106,8 @@ class CausalGraph:
         """Number the nodes and add the edges of every explored transition."""
         next_report = monotonic()
         search, sizes, offsets = self.search, self.item_counts, [1]
-        for row in search.states:
+        rows = cast("list[Row]", search.states)
+        for row in rows:
             for slot in self.slots:
                 if row[slot] not in sizes:
                     sizes[row[slot]] = len(self.items(slot, search.values[row[slot]]))
@@ -118,7 +119,7 @@ class CausalGraph:
         for node, item in enumerate(self.initial_items, offsets[0] + 1):
             self.chain_starts[kind(item)].add(node)
         self.graph.out.extend([0, 0])
-        for i, row in enumerate(search.states):
+        for i, row in enumerate(rows):
             edges: list[list[tuple[int, int]]] = [[] for _ in range(offsets[i], offsets[i + 1])]
             state = self.tagged_state(row, offsets[i] + 1)
             if observe is not None and (now := monotonic()) >= next_report:
@@ -157,7 +158,7 @@ class CausalGraph:
                 )
                 continue
             copies = []
-            for message in state[slot]:
+            for message in self.items(slot, state[slot]):
                 number = next(numbers)
                 copies.append(map_events(message, None, partial(TaggedEvent, node=number)))
                 self.message_nodes[id(copies[-1])] = number
@@ -176,7 +177,7 @@ class CausalGraph:
         step = self.search.model.steps[step_index]
         takes, head, weight = step.footprint.takes, 0, 0
         if takes is not None:
-            message = state[takes][0]
+            message = self.items(takes, state[takes])[0]
             head = self.message_nodes[id(message)]
             if step.action == "deliver":
                 weight = self.delivery_weight(step, message)

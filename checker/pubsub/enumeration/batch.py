@@ -105,7 +105,7 @@ class BatchSummary:
     violated: Counter[str] = field(default_factory=Counter)  # scenario count by property
     shortest: dict[str, int] = field(default_factory=dict)
     causes: dict[Cause, CauseGroup] = field(default_factory=dict)
-    unfired: int = 0  # scenarios with a move that fires in no run
+    unfired: int = 0  # scenarios with a move that never fires
 
     def add(self, result: ScenarioResult) -> None:
         """Add one scenario's result to the totals."""
@@ -113,7 +113,7 @@ class BatchSummary:
         self.states += result.states
         self.violating += "violated" in result.required_verdicts
         self.undecided += bool({"unknown", "holds-within"} & {*result.required_verdicts})
-        self.unfired += any("fired in no run" in warning for warning in result.warnings)
+        self.unfired += any("never fires" in warning for warning in result.warnings)
         if result.failed is not None:
             self.failed.append((result.scenario.name, result.failed))
         for cause, length in result.causes:

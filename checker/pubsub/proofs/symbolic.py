@@ -155,7 +155,7 @@ class Lazy(Sequence[T], Generic[T]):
 class _PathCondition:
     """A conjunction of comparisons, with its cached extensions."""
 
-    __slots__ = ("literals", "ways")
+    __slots__ = ("branches", "literals")
 
     def __init__(self, literals: tuple[Literal, ...]) -> None:
         self.literals = literals

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import time
+from dataclasses import replace
 from functools import partial
 from itertools import islice
 from pathlib import Path
@@ -15,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck.app.cli import main
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.causes import Cause
 from roamcheck.checker.pubsub.coverage.line_tags import Lines
 from roamcheck.checker.pubsub.coverage.mutants import MUTANTS
@@ -184,6 +186,15 @@ def test_equally_frequent_causes_are_ranked_by_line_numbers() -> None:
         cause = Cause("mft-pubsub", "delivered", "not all", (Lines("TR19", "Alg. 1", (number,)),))
         summary.causes[cause] = batch.CauseGroup(1, 3, scenario)
     assert [cause.lines[0].numbers for cause, _ in summary.ranked_causes()] == [(1,), (2,)]
+
+
+def test_summary_counts_scenarios_with_a_move_that_never_fires() -> None:
+    feasible = next(enumerate_scenarios(Bounds((Size(3),), BROKERS)))
+    infeasible = replace(feasible, moves=((MIGRATE, 0, 1),))  # the leader, into its own subtree
+    summary, options = batch.BatchSummary(), batch.BatchOptions(make_config)
+    for result in batch.check_scenarios(map(to_scenario, (feasible, infeasible)), options):
+        summary.add(result)
+    assert (summary.scenarios, summary.unfired) == (2, 1)
 
 
 def test_mutant_cases_cover_every_algorithm() -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, TypeAlias, TypedDict, Unpack
 
 from roamcheck.model import formats
-from roamcheck.model.compiler.steps import EXPLICIT, PERSISTENT
+from roamcheck.model.compiler.network_compiler import EXPLICIT, PERSISTENT
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.scenario import WORLDS, Scenario
 from roamcheck.spec.errors import ModelError, RoamcheckError, UsageError

@@ -15,13 +15,14 @@ from roamcheck.checker.liveness.properties import (
 from roamcheck.model import formats
 from roamcheck.model.compiler.execution import DiallingDetected
 from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.properties import (
     compile_constraint,
     compile_properties,
     function_label,
     partially_applied_properties,
 )
-from roamcheck.model.compiler.steps import BranchLimitExceeded, NetworkCompiler
+from roamcheck.model.compiler.steps import BranchLimitExceeded
 from roamcheck.model.interface import Layout, Model, Step, StepContext, StepKind
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.runtime.log import NodeConfig, log_codec

@@ -9,7 +9,7 @@ from typing import Any, cast
 
 from roamcheck.spec.errors import ModelError
 
-from .compiler.channels import stable_repr
+from .compiler.text import stable_repr
 
 MAX_ITEMS = 100_000
 

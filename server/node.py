@@ -114,7 +114,7 @@ class Node:
         """Send a message. One addressed to this node goes straight to its inbox."""
         self.reset_peer_timer(to)
         if (
-            self.layout.net.loss_told and self.draws_loss()
+            self.layout.policy.reports_losses and self.draws_loss()
         ):  # here, since the sender must learn of it
             self.lost += 1
             self.undelivered.append((to, message))
@@ -148,14 +148,14 @@ class Node:
         """
         available = (
             len(link.inbox)
-            if link.up and not (self.undelivered and self.layout.net.loss_told)
+            if link.up and not (self.undelivered and self.layout.policy.reports_losses)
             else 0
         )
-        for position in range(min(available, 1) if self.layout.is_fifo else available):
+        for position in range(min(available, 1) if self.layout.policy.is_fifo else available):
             message = link.inbox[position]
             if link.delivered < link.stale_count:
                 message = self.layout.after_graceful_close(message)
-            lost = not self.layout.net.loss_told and self.draws_loss()
+            lost = not self.layout.policy.reports_losses and self.draws_loss()
             if lost or self.handle("receive", other, message):
                 self.reset_peer_timer(other)
                 self.lost += lost

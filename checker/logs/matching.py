@@ -119,7 +119,7 @@ class Matcher:
         self.loss_steps = {
             tuple(value for _, value in step.arguments): number
             for number, step in enumerate(model.steps)
-            if step.action == "lose" and len(step.arguments) == 2 and layout.is_fifo
+            if step.action == "lose" and len(step.arguments) == 2 and layout.policy.is_fifo
         }
         links = {layout.slot[name] for name in (GROUND, *layout.channels) if name in layout.slot}
         # A crashed node drops messages without logging them.

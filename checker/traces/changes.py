@@ -7,7 +7,7 @@ from dataclasses import dataclass, fields, is_dataclass
 from typing import Any
 
 from roamcheck.model.compiler.budget import NetworkBudget
-from roamcheck.model.compiler.channels import stable_repr, stable_str
+from roamcheck.model.compiler.text import stable_repr, stable_str
 from roamcheck.model.interface import Value
 from roamcheck.spec.identity import identity, index_of, is_same, node_identity
 from roamcheck.spec.messages import KINDS, describe

@@ -18,8 +18,8 @@ from roamcheck.checker import jsonlines
 from roamcheck.checker.files import FileError
 from roamcheck.checker.manifests import reject_newer
 from roamcheck.checker.verdict import NOT_QUIESCENT
-from roamcheck.model.compiler.channels import digest_text
 from roamcheck.model.compiler.layout import without_origin
+from roamcheck.model.compiler.text import digest_text
 from roamcheck.model.formats import NETWORK_TRACE
 from roamcheck.model.interface import Model, State
 from roamcheck.spec.identity import canonical

@@ -18,6 +18,7 @@ from roamcheck.spec.node import Close, Note, Open
 
 from .dialling import make_request
 from .layout import ORIGIN, Channel, NodeLayout, SlotName
+from .validation import require_node
 
 Event = tuple[str, str, tuple[Any, ...]]  # a handler call: node, handler, arguments
 
@@ -106,17 +107,17 @@ class StepExecution:
         """Route a handler's messages, notes and link requests."""
         if dials := [send for send in sends if isinstance(send, Open | Close)]:
             for dial in dials:
-                self.layout.require_node(dial.other, f"{node} sends {dial}")
+                require_node(dial.other, self.layout.nodes, f"{node} sends {dial}")
             if Close(node) in dials:
                 raise ModelError(
                     f"{node} sends {Close(node)}: a node cannot close its link to itself"
                 )
-            if not self.layout.has_dialling:
+            if not self.layout.policy.has_dialling:
                 raise DiallingDetected
             self.append(("wish", node, ""), make_request(dials))
         for send in sends:
             if isinstance(send, Note):
-                self.layout.require_node(send.to, f"{node} sends {send}")
+                require_node(send.to, self.layout.nodes, f"{node} sends {send}")
                 if not self.layout.has_handler(send.to, "noted"):
                     raise ModelError(f"{node} sends {send}, but {send.to} has no method `noted`")
                 self.append(send.to, ("noted", send.word))
@@ -132,7 +133,9 @@ class StepExecution:
             raise ModelError(f"{node} sends {message!r} to {to}, which has no method `receive`")
         for monitor in self.layout.monitors:
             self.append(monitor, ("sent", node, to, message))
-        if (node, to) in self.layout.synchronous and not self.values.get(("fallen", node, to)):
+        if (node, to) in self.layout.policy.synchronous and not self.values.get(
+            ("fallen", node, to)
+        ):
             if to in self.values:
                 self.sync_queue.append((node, to, message))
             else:  # a receiver that never replies need not be read by the step
@@ -188,7 +191,9 @@ class StepExecution:
             self.values[node, other] = (
                 tuple(map(self.layout.after_graceful_close, in_flight)) if is_graceful else ()
             )
-            for message in in_flight if self.layout.returns_in_flight and not is_graceful else ():
+            for message in (
+                in_flight if self.layout.policy.returns_in_flight and not is_graceful else ()
+            ):
                 self.return_to_sender(node, other, message)
 
     def reset(self, name: str) -> None:

@@ -18,13 +18,11 @@ from typing import Any
 
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net
-from roamcheck.spec.errors import (
-    ModelError,
-)
+from roamcheck.spec.errors import ModelError
 from roamcheck.spec.violation import Violation
 
-from .channels import stable_str
-from .steps import NetworkCompiler
+from .network_compiler import NetworkCompiler
+from .text import stable_str
 
 PropertyFunction = Callable[..., bool | str | None]
 RESULT_TYPES = (bool, str)

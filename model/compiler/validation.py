@@ -7,12 +7,58 @@ from dataclasses import fields, is_dataclass
 from typing import Any
 
 from roamcheck.model.network import ALL, CHANGE_LISTS, NETWORK_LISTS, Change, Move, Network
-from roamcheck.spec.errors import (
-    ModelError,
+from roamcheck.spec.errors import ModelError
+from roamcheck.spec.node import (
+    METHODS,
+    missing_returns,
+    misspelled_handlers,
+    require_hashable,
+    uncalled_handlers,
 )
 
 CHOICES = {"order": ("fifo", "any"), "world": ("real", "ideal")}
 BUDGETS = ("at_most", "losses", "duplicates", "early")
+
+
+def validate_network(net: Network) -> list[Mapping[str, Any]]:
+    """Return the nodes of each initial state. Raises ModelError if the network is invalid."""
+    validate_keywords(net)
+    initial_nodes = [net.nodes] if isinstance(net.nodes, Mapping) else list(net.nodes)
+    if not initial_nodes or not initial_nodes[0]:
+        raise ModelError("the network has no nodes: pass a mapping from names to nodes")
+    names = initial_nodes[0].keys()
+    for nodes in initial_nodes:
+        if nodes.keys() != names:
+            raise ModelError(
+                f"every initial state must have the same node names, got {[*names]} and {[*nodes]}"
+            )
+        validate_nodes(nodes)
+    for kind in dict.fromkeys(type(node) for nodes in initial_nodes for node in nodes.values()):
+        if is_dataclass(kind) and not kind.__dataclass_params__.frozen:  # type: ignore[attr-defined]
+            raise ModelError(f"{kind.__name__} can change: write @dataclass(frozen=True)")
+        for problem in (*misspelled_handlers(kind), *missing_returns(kind)):
+            raise ModelError(problem)
+        if not any(callable(getattr(kind, method, None)) for method in METHODS):
+            raise ModelError(f"{kind.__name__} is no node: it has none of {', '.join(METHODS)}")
+    for name, node in [item for nodes in initial_nodes for item in nodes.items()]:
+        require_hashable(node, name)
+        for problem in uncalled_handlers(node):
+            raise ModelError(problem)
+    for keyword in ("links", "at_once"):
+        for pair in getattr(net, keyword) or ():
+            if isinstance(pair, str) or not isinstance(pair, Collection) or len(pair) != 2:
+                raise ModelError(
+                    f"{keyword} must contain pairs of node names, such as ('a', 'b'), got {pair!r}"
+                )
+            for name in pair:
+                require_node(name, names, f"{pair!r} in {keyword}")
+    return initial_nodes
+
+
+def require_node(name: object, nodes: Collection[str], where: str) -> None:
+    """Raise ModelError unless `name` is one of `nodes`."""
+    if not isinstance(name, str) or name not in nodes:
+        raise ModelError(f"{where}: there is no node {name!r}, only {', '.join(nodes)}")
 
 
 def validate_nodes(nodes: Mapping[str, Any]) -> None:
@@ -75,8 +121,7 @@ def validate_change(change: Change, move: str, nodes: Collection[str], has_groun
             if not isinstance(parts, tuple) or len(parts) not in sizes:
                 raise ModelError(f"{where}: expected tuples of {sizes[0]} items, got {item!r}")
             for name in parts[: 1 if field == "tells" else 2]:
-                if not isinstance(name, str) or name not in nodes:
-                    raise ModelError(f"{where}: there is no node {name!r}, only {', '.join(nodes)}")
+                require_node(name, nodes, where)
 
 
 def flatten_moves(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:

@@ -7,12 +7,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.model.compiler.layout import Channel, SlotName
+from roamcheck.model.compiler.steps import Arguments
 from roamcheck.model.network import Change
 from roamcheck.spec.messages import BrokerId
 
 from .world import World
-
-Arguments = tuple[tuple[str, str], ...]
 
 
 @dataclass(frozen=True, slots=True)

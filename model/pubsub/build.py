@@ -45,14 +45,15 @@ from .world import World
 def steps(world: World) -> Iterator[Step]:
     """Yield all steps of the scenario, in a fixed order."""
     for channel in world.channels:
-        yield from world.deliver(channel)
+        yield from world.factory.deliver(channel)
     for channel in world.return_channels:
-        yield from world.return_message(channel)
+        yield from world.factory.return_message(channel)
     for channel in world.doubtful_channels:
         yield from acknowledge(world, channel)
         yield from doubt(world, channel)
-    for channel in world.half_open_ends:
-        yield from world.detect_disconnect(channel)
+    for u, v in world.half_open_ends:
+        role = "broker" if u in world.broker else world.client_role(u)
+        yield from world.factory.detect_disconnect((u, v), ((role, u), ("to", v)))
     for step in overlay_steps(world):
         yield from action_steps(world, step.action, step.cost, step.only_when_quiescent, step.kind)
     for channel in world.channels if world.framed else ():
@@ -82,11 +83,11 @@ def action_steps(
 ) -> Iterator[Step]:
     """Return the steps of a move or of an overlay action."""
     if move.max_change is None:
-        disabled = Disabled(str(move.effect(world.net.ground)), permanent=True)
+        disabled = Disabled(str(move.effect(world.initial_overlay)), permanent=True)
         return iter([Step(move.action, move.arguments, kind, lambda slots: disabled)])
     if not world.broker:
         return iter([overlay_only_step(world, move, cost, when_quiescent, kind)])
-    branches = world.change_steps(
+    branches = world.factory.change_steps(
         move.action,
         move.arguments,
         kind,
@@ -130,7 +131,7 @@ def acknowledge(world: World, channel: Channel) -> Iterator[Step]:
     u, z = channel
     slot, ends = ("in doubt", *channel), (("from", z), ("to", u))
     learn = lambda slots, _: iter([Outcome({}, {})])  # noqa: E731
-    yield from world.make_steps(
+    yield from world.factory.make_steps(
         "acknowledge", ends, StepKind.PROTOCOL, learn, takes=slot, serves=slot
     )
 
@@ -151,7 +152,7 @@ def doubt(world: World, channel: Channel) -> Iterator[Step]:
         yield from (after.outcome() for after in execution.deliver_synchronous())
 
     ends, slot = (("from", z), ("to", u)), ("in doubt", *channel)
-    yield from world.make_steps(
+    yield from world.factory.make_steps(
         "doubt", ends, StepKind.PROTOCOL, act, world.handler_accesses(u), slot, slot
     )
 
@@ -185,7 +186,9 @@ def retransmit(world: World, channel: Channel, early: bool = False) -> Iterator[
     )
     reads: list[SlotName] = [u, ("fallen", *channel)] if early else [u, channel, (v, u)]
     serves = None if early else u
-    yield from world.make_steps(action, ends, kind, act, (reads, [channel]), None, serves, cost)
+    yield from world.factory.make_steps(
+        action, ends, kind, act, (reads, [channel]), None, serves, cost
+    )
 
 
 def lose(world: World, channel: Channel) -> Iterator[Step]:
@@ -218,7 +221,9 @@ def lose(world: World, channel: Channel) -> Iterator[Step]:
     )
     accesses = [("fallen", *channel), *reads], [("back", *channel), *appends]
     ends, cost = (("from", u), ("to", v)), MoveCost(free_budget="losses")
-    yield from world.make_steps("lose", ends, StepKind.LOSS, act, accesses, channel, None, cost)
+    yield from world.factory.make_steps(
+        "lose", ends, StepKind.LOSS, act, accesses, channel, None, cost
+    )
 
 
 # ---- the model -----------------------------------------------------------------------------------
@@ -279,7 +284,9 @@ def build(world: World, properties: Collection[str] | None = None) -> Model:
         (world.budget,),
         partial(is_budget_spent, world),
         hints=ReductionHints(
-            world.dynamic_footprints, append_bounds(world, all_steps), partial(commute, world)
+            world.factory.dynamic_footprints,
+            append_bounds(world, all_steps),
+            partial(commute, world),
         ),
         unfair_slots=frozenset(world.slot["fallen", *channel] for channel in world.half_open_ends),
         bound=period_bound(world.scenario),

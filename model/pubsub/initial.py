@@ -13,7 +13,6 @@ from roamcheck.spec.repaired.frames import LayeredPublisher, LayeredSubscriber
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .budget import ScenarioBudget, free_budget
-from .heartbeats import initial_ground
 from .overlay import Overlay
 from .world import World
 
@@ -21,7 +20,7 @@ from .world import World
 def initial_state(world: World) -> State:
     """Return the scenario's only initial state."""
     scenario = world.scenario
-    overlay = initial_ground(scenario)
+    overlay = world.initial_overlay
     slots: dict[SlotName, Any] = dict.fromkeys(world.names, ())
     slots |= {("fallen", *end): False for end in world.half_open_ends}
     slots |= {GROUND: overlay, BUDGET: ScenarioBudget((), free_budget(scenario))}

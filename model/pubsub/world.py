@@ -7,15 +7,23 @@ assumptions about links, and tight footprints.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from types import ModuleType
 from typing import Any
 
-from roamcheck.model.compiler.layout import BUDGET, GROUND, Accesses, Channel, SlotName
-from roamcheck.model.compiler.steps import NetworkCompiler
-from roamcheck.model.interface import StepKind
-from roamcheck.model.network import Change, Network
+from roamcheck.model.compiler.layout import (
+    BUDGET,
+    GROUND,
+    Accesses,
+    Channel,
+    LinkPolicy,
+    NodeLayout,
+    SlotName,
+    has_tag,
+)
+from roamcheck.model.compiler.steps import StepFactory
+from roamcheck.model.network import Change
 from roamcheck.model.scenario import Assumptions, Scenario
 from roamcheck.model.scenario.data import BROKERS_APART
 from roamcheck.spec.filters import matches
@@ -46,14 +54,13 @@ def effective_assumptions(assume: Assumptions, protocol: Protocol) -> Assumption
     return replace(assume.with_world_defaults(), in_flight=in_flight)
 
 
-class World(NetworkCompiler):
+class World(NodeLayout):
     """A scenario under a protocol, readings and assumptions.
 
     `algorithms` replaces the published ones by a mutant or an instrumented copy.
     """
 
     calls_start = False
-    caches_outcomes = False  # proofs pass symbolic values, which must not be compared
 
     def __init__(
         self,
@@ -87,75 +94,72 @@ class World(NetworkCompiler):
             at_once=assume.client_links == "instant",
         )
         self.rules, self.acts = self.family.rules, self.family.acts
-        self.instant, self.detects_separately = (
-            assume.client_links == "instant",
-            assume.notice != "together",
-        )
-        clients_apart = self.detects_separately and assume.notice != BROKERS_APART
+        self.instant = assume.client_links == "instant"
+        self.detects_separately = assume.notice != "together"
         self.framed, self.in_custody = self.family.framed, self.family.in_custody
         self.layered = self.framed or self.in_custody
-        self.returns_in_flight = (
-            not lost and not self.layered
-        )  # a layer knows by itself what comes back
         self.linkable, self.visitors = possible_links(scenario), possible_visitors(scenario)
 
-        # ---- as a network
-        self.net = Network({}, scenario.links, ground=initial_ground(scenario))
-        self.has_dialling, self.branch_limits, self.monitors, self.dynamic_footprints = (
-            False,
-            {},
-            [],
-            {},
-        )
-        self.nodes = dict.fromkeys((*brokers, *subscribers, *publishers))
-        visits = [(c, b) for b in brokers for c in self.visitors[b]]
-        client_links = [channel for c, b in visits for channel in ((c, b), (b, c))]
-        self.synchronous = frozenset(client_links if self.instant else ())
-        self.channels = [(u, v) for u in brokers for v in self.linkable[u]]
-        if not self.instant:
-            receivers = (*brokers, *subscribers, *(publishers if self.framed else ()))
-            self.channels += [channel for channel in client_links if channel[1] in receivers]
-        self.outgoing_channels: dict[str, list[Channel]] = {b: [] for b in brokers}
-        for channel in self.channels:
-            if channel[0] in self.outgoing_channels:
-                self.outgoing_channels[channel[0]].append(channel)
-        to_clients = [
-            (b, c) for c, b in visits if c in subscribers and self.instant and clients_apart
-        ]
-        returns_later = assume.bounce == "later" and protocol.queues
-        self.return_channels = [
-            channel
-            for channel in (*self.channels, *to_clients)
-            if returns_later and channel[0] in brokers
-        ]
-        # These keep the last handled message until its sender learns that it arrived. A link layer
-        # tracks that itself.
-        doubtful = assume.in_flight == "doubtful" and not self.layered
-        self.doubtful_channels = [
-            channel for channel in self.channels if doubtful and channel[0] in brokers
-        ]
-        self.half_open_ends: list[Channel] = []
-        if clients_apart:
-            self.half_open_ends = [
-                (u, v) for u in brokers for v in (*self.linkable[u], *self.visitors[u])
-            ]
-            self.half_open_ends += [(c, b) for c, b in visits if may_crash(scenario, b)]
-        elif self.detects_separately:
-            self.half_open_ends = [(u, v) for u in brokers for v in self.linkable[u]]
-        self.return_slots = [("back", *channel) for channel in self.return_channels]
-        self.return_slots += [("in doubt", *channel) for channel in self.doubtful_channels]
-        fallen = [("fallen", *channel) for channel in self.half_open_ends]
-        self.names = [GROUND, BUDGET, *self.nodes, *self.channels, *self.return_slots, *fallen]
-        self.slot = {name: slot for slot, name in enumerate(self.names)}
+        self.initial_overlay = initial_ground(scenario)
 
-        # ---- where everything lives
-        at = self.slot
-        self.overlay, self.budget = at[GROUND], at[BUDGET]
-        self.broker = {b: at[b] for b in brokers}
-        self.subscriber = {s: at[s] for s in subscribers}
-        self.publisher = {p: at[p] for p in publishers}
-        self.channel = {channel: at[channel] for channel in self.channels}
-        self.returned = {channel: at["back", *channel] for channel in self.return_channels}
+        nodes: dict[str, None] = dict.fromkeys([*brokers, *subscribers, *publishers])
+        client_channels: list[Channel] = [
+            end for b in brokers for c in self.visitors[b] for end in ((c, b), (b, c))
+        ]
+        policy = LinkPolicy(
+            is_fifo=True,
+            synchronous=frozenset(client_channels if self.instant else ()),
+            returns_in_flight=not lost and not self.layered,  # a link layer tracks them itself
+        )
+        link_slots = self.link_slots(brokers, subscribers, client_channels)
+        super().__init__(nodes, [GROUND, BUDGET, *nodes, *link_slots], policy)
+        # Without branching it caches nothing, so it never compares the symbolic values of a proof.
+        self.factory = StepFactory(self)
+
+        self.outgoing_channels: dict[str, list[Channel]] = {
+            b: [channel for channel in self.channels if channel[0] == b] for b in brokers
+        }
+        self.doubtful_channels = [c for c in self.channels if ("in doubt", *c) in self.slot]
+        self.return_slots = [name for name in link_slots if has_tag(name, "back", "in doubt")]
+
+        # Slot indices, by role.
+        self.overlay, self.budget = self.slot[GROUND], self.slot[BUDGET]
+        self.broker = {b: self.slot[b] for b in brokers}
+        self.subscriber = {s: self.slot[s] for s in subscribers}
+        self.publisher = {p: self.slot[p] for p in publishers}
+        self.channel = {channel: self.slot[channel] for channel in self.channels}
+        self.returned = {channel: self.slot["back", *channel] for channel in self.return_channels}
+
+    def link_slots(
+        self,
+        brokers: Sequence[BrokerId],
+        subscribers: Sequence[SubscriberId],
+        client_channels: Sequence[Channel],
+    ) -> list[tuple[str, ...]]:
+        """Return the channels and their bookkeeping slots, in the order of the state vector."""
+        assume = self.assume
+        visits = [(c, b) for b in brokers for c in self.visitors[b]]
+        broker_channels: list[Channel] = [(u, v) for u in brokers for v in self.linkable[u]]
+        channels, receivers = [*broker_channels], (*brokers, *subscribers)
+        if not self.instant:  # a publisher receives only acknowledgements of frames
+            channels += [c for c in client_channels if self.framed or c[1] in receivers]
+        from_brokers = [channel for channel in channels if channel[0] in brokers]
+        returnable = [*from_brokers]
+        half_open = broker_channels if self.detects_separately else []
+        if self.detects_separately and assume.notice != BROKERS_APART:
+            half_open = [(u, v) for u in brokers for v in (*self.linkable[u], *self.visitors[u])]
+            half_open += [(c, b) for c, b in visits if may_crash(self.scenario, b)]
+            returnable += [(b, c) for c, b in visits if c in subscribers and self.instant]
+        returns_later = assume.bounce == "later" and self.protocol.queues
+        # An "in doubt" slot keeps the last handled message until its sender learns that it arrived.
+        # A link layer tracks that itself.
+        is_doubtful = assume.in_flight == "doubtful" and not self.layered
+        return [
+            *channels,
+            *(("back", *channel) for channel in returnable if returns_later),
+            *(("in doubt", *channel) for channel in from_brokers if is_doubtful),
+            *(("fallen", *end) for end in half_open),
+        ]
 
     def possible_brokers(self, client: str) -> tuple[BrokerId, ...]:
         """Return the brokers to which a client may ever attach."""
@@ -260,11 +264,3 @@ class World(NetworkCompiler):
             reads += [actor, *(name for read_slots, _ in accesses for name in read_slots)]
             appends += [name for _, other in accesses for name in other]
         return reads, appends
-
-    def detection_arguments(self, channel: Channel) -> tuple[tuple[tuple[str, str], ...], StepKind]:
-        """The arguments and the kind of the step in which the fall of a link is noticed."""
-        u, v = channel
-        return (
-            ("broker" if u in self.broker else self.client_role(u), u),
-            ("to", v),
-        ), StepKind.PROTOCOL

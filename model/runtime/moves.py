@@ -13,7 +13,7 @@ from typing import Any
 
 from roamcheck.model.compiler.budget import BudgetCost
 from roamcheck.model.compiler.layout import BUDGET, GROUND, Channel, NodeLayout, SlotName
-from roamcheck.model.compiler.steps import NetworkCompiler
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Disabled, StepKind
 from roamcheck.model.network import Change, Crash, Move, Restart, Walk, change_of
 from roamcheck.model.pubsub.build import overlay_steps
@@ -46,13 +46,15 @@ def runtime_moves(layout: NodeLayout) -> list[RuntimeMove]:
     if isinstance(layout, World):
         return [*scenario_runtime_moves(layout)]
     assert isinstance(layout, NetworkCompiler)
-    listed = [(function, StepKind.PROTOCOL, None) for function in layout.net.settles]
-    listed += [
-        (m, StepKind.ENVIRONMENT, BudgetCost(n, layout.predecessors[n]))
-        for n, m in enumerate(layout.moves)
-    ]  # type: ignore[misc]
-    listed += [(move, StepKind.MAY, layout.budget_cost("at_most")) for move in layout.may]  # type: ignore[misc]
-    return [network_runtime_move(layout, *entry) for entry in listed]
+    convert = partial(network_runtime_move, layout)
+    return [
+        *(convert(move, StepKind.PROTOCOL, None) for move in layout.net.settles),
+        *(
+            convert(move, StepKind.ENVIRONMENT, BudgetCost(index, layout.predecessors[index]))
+            for index, move in enumerate(layout.moves)
+        ),
+        *(convert(move, StepKind.MAY, layout.budget_cost("at_most")) for move in layout.may),
+    ]
 
 
 def scenario_runtime_moves(world: World) -> Iterator[RuntimeMove]:

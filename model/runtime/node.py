@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.layout import ORIGIN, NodeLayout, Origin, SlotName
-from roamcheck.model.compiler.steps import NetworkCompiler
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.network import Change, Crash, Restart
 from roamcheck.spec.errors import ModelError
 

@@ -68,7 +68,7 @@ def test_static_tree_costs_match_published_formulas(tree: str, protocol: str) ->
     links, ends = TREES[tree]
     scenario = static_scenario(links, ends)
     world = make_config(scenario).world()
-    d = max(world.net.ground.distance(u, v) for u in world.broker for v in world.broker)
+    d = max(world.initial_overlay.distance(u, v) for u in world.broker for v in world.broker)
     result = worst_case_cost(make_config(scenario, protocol=protocol))
     assert isinstance(result, Cost)
     assert result.chains == {

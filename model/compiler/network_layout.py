@@ -1,0 +1,376 @@
+"""The slots, handlers and footprints of a user-defined network."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from dataclasses import replace
+from functools import cache, cached_property, partial
+from inspect import signature
+from itertools import permutations
+from typing import Any
+
+from roamcheck.model.interface import SlotSpec, Value, extend
+from roamcheck.model.network import ALL, Change, Crash, Move, Network, Restart, Tell, Walk
+from roamcheck.spec.errors import ModelError
+from roamcheck.spec.identity import attributes, identity, memoize, node_identity
+from roamcheck.spec.mutation import MutationGuard
+from roamcheck.spec.node import (
+    NodeState,
+    call_timers,
+    handler_error,
+    method_of,
+)
+from roamcheck.spec.sends import FIFO, SendOrder
+from roamcheck.spec.set_order import call_order_free
+
+from .budget import NetworkBudget
+from .channels import append_distinct, append_unordered
+from .dialling import enqueue
+from .layout import (
+    BUDGET,
+    GROUND,
+    ORIGIN,
+    Accesses,
+    Channel,
+    LinkPolicy,
+    NodeLayout,
+    Origin,
+    SlotName,
+    has_tag,
+)
+from .validation import (
+    flatten_moves,
+    require_node,
+    validate_change,
+    validate_network,
+)
+
+MAX_REACTIONS = 10_000  # memoized handler calls
+
+
+class NetworkLayout(NodeLayout):
+    """Derives the slots that a `Network` needs. Raises ModelError if the network is invalid."""
+
+    def __init__(self, net: Network, has_dialling: bool = False, has_resets: bool = False) -> None:
+        self.net, self.initial_nodes = net, validate_network(net)
+        self.reactions: dict[tuple[object, ...], tuple[tuple[NodeState, Any], ...]] = {}
+        self.moves, self.predecessors = flatten_moves(net.moves)
+        self.may = list(net.may)
+        nodes, moves = dict(self.initial_nodes[0]), (*net.settles, *self.moves, *self.may)
+        for move in moves:
+            for name in nodes_of_move(move):
+                require_node(name, nodes, f"the move {move}")
+
+        all_links = [*permutations(nodes, 2)]
+        links = all_links if net.links is None else [*net.links]
+        walks = [move for move in moves if isinstance(move, Walk)]
+        opened = [(walk.who, walk.joins) for walk in walks if walk.joins]
+        closed = [(walk.who, walk.leaves) for walk in walks if walk.leaves]
+        has_function_moves = not all(isinstance(move, Move) for move in moves)
+        if has_dialling or has_function_moves:  # either can change any link
+            opened = closed = all_links
+        self.links = {name: frozenset(peers) for name, peers in adjacency(nodes, links).items()}
+        self.possible_peers = adjacency(nodes, [*links, *opened])
+        self.breakable_links = both_directions(closed)
+
+        # `run` always sets `has_dialling`, and cannot rebuild the model when a node is reset.
+        has_resets = has_resets or (has_dialling and has_function_moves)
+        self.origin_nodes = [
+            name
+            for name in nodes
+            if (has_resets or Restart(name) in moves) and self.depends_on_origin(name)
+        ]
+        self.note_receivers = [name for name in nodes if self.has_handler(name, "noted")]
+        monitors = [
+            n for n in nodes if self.has_handler(n, "sent") or self.has_handler(n, "arrived")
+        ]
+        policy = LinkPolicy(
+            is_fifo=net.order == "fifo",
+            synchronous=both_directions(net.at_once),
+            returns_in_flight=True,
+            reports_losses=net.loss_told,
+            has_unlimited_losses=net.losses == ALL,
+            has_dialling=has_dialling,
+        )
+        super().__init__(nodes, self.slot_names(nodes, policy), policy, monitors)
+
+    def slot_names(self, nodes: Collection[str], policy: LinkPolicy) -> list[SlotName]:
+        """Return the slots that the network needs, in the order of the state vector."""
+        net = self.net
+        ends = [(u, v) for u in nodes for v in self.possible_peers[u]]
+        half_open = self.breakable_links if net.world == "real" else frozenset()
+        receivers = {name for name in nodes if self.has_handler(name, "receive")}
+        # A synchronous link needs a channel only for messages sent while it is half-open.
+        unbuffered = policy.synchronous - half_open
+        channels = [end for end in ends if end[1] in receivers and end not in unbuffered]
+        returns = [c for c in channels if c in half_open and self.has_handler(c[0], "returned")]
+        budgets = (net.at_most if self.may else 0, net.losses, net.duplicates, net.early)
+        return [
+            *nodes,
+            *channels,
+            *(("back", *channel) for channel in returns),
+            *(("fallen", *end) for end in ends if end in half_open),
+            *(("wish", name, "") for name in nodes if policy.has_dialling),
+            *([GROUND] if net.ground is not None else []),
+            *([BUDGET] if self.moves or any(0 < n < ALL for n in budgets) else []),
+            *([ORIGIN] if self.origin_nodes else []),
+        ]
+
+    @property
+    def channels_are_sets(self) -> bool:
+        """Whether a channel holds each message once, as unlimited unordered duplicates allow."""
+        return self.net.duplicates == ALL and self.net.order == "any"
+
+    # ---- initial states --------------------------------------------------------------------------
+
+    def depends_on_origin(self, name: str) -> bool:
+        """Return whether the node's state after a restart depends on the initial state."""
+        return len({self.restart_key(nodes[name]) for nodes in self.initial_nodes}) > 1
+
+    @staticmethod
+    def restart_key(node: object) -> object:
+        """Return a key that is equal for initial nodes that restart in the same state."""
+        return None if method_of(node, "restart") else node_identity(node)
+
+    def states_before_start(self) -> Iterator[dict[SlotName, Any]]:
+        """Yield the slot values of each initial state before `start` is called."""
+        net = self.net
+        moves = tuple(range(len(self.moves)))
+        budget = NetworkBudget(moves, net.at_most, net.losses, net.duplicates, net.early)
+        shared: dict[SlotName, Any] = dict.fromkeys(self.names, ())
+        shared |= {name: False for name in self.names if has_tag(name, "fallen")}
+        shared |= {
+            name: value
+            for name, value in ((BUDGET, budget), (GROUND, net.ground))
+            if name in shared
+        }
+        origins: dict[object, Origin] = {}
+        for index, nodes in enumerate(self.initial_nodes):
+            if self.origin_nodes:
+                key = tuple(self.restart_key(nodes[name]) for name in self.origin_nodes)
+                shared[ORIGIN] = origins.setdefault(key, Origin(index))
+            yield shared | {name: NodeState(node, self.links[name]) for name, node in nodes.items()}
+
+    # ---- handlers and moves ----------------------------------------------------------------------
+
+    def has_handler(self, name: str, method: str) -> bool:
+        """Return whether the node has this handler in at least one initial state."""
+        return any(method_of(nodes[name], method) is not None for nodes in self.initial_nodes)
+
+    @cached_property
+    def send_orders(self) -> dict[str, SendOrder]:
+        """By node, what the network can observe of the order of its sends."""
+        is_monitored = any(self.has_handler(name, "sent") for name in self.nodes)
+        return {
+            u: SendOrder(
+                self.policy.is_fifo,
+                {v for v in peers if is_monitored or (u, v) in self.policy.synchronous},
+            )
+            for u, peers in self.possible_peers.items()
+        }
+
+    def react(
+        self, node_name: str, state: NodeState, event: str, *arguments: Any
+    ) -> tuple[tuple[NodeState, Any], ...]:
+        """Return `Place.react` for this network, memoized by the identity of its inputs."""
+        key = node_name, event, self.policy.has_dialling, identity(state), *map(identity, arguments)
+        if (outcomes := self.reactions.get(key)) is not None:
+            return outcomes
+        if len(self.reactions) >= MAX_REACTIONS:
+            self.reactions.clear()
+        try:
+            outcomes = self.reactions[key] = state.react(
+                node_name,
+                event,
+                *arguments,
+                known=self.possible_peers[node_name],
+                order=self.send_orders[node_name],
+            )
+        except RecursionError:
+            if not self.has_handler(node_name, "returned"):
+                raise
+            raise ModelError(
+                f"{node_name}.returned sends on and on to somebody who is no neighbour, so that it comes"
+                " back for ever: keep it until a link opens"
+            ) from None
+        return outcomes
+
+    @cached_property
+    def timers_of(self) -> Callable[[NodeState], Any]:
+        return memoize(call_timers, MAX_REACTIONS)
+
+    def timers(self, state: Any) -> Mapping[str, float]:
+        has_timers = state.up and method_of(state.node, "timers") is not None
+        try:
+            timers = self.timers_of(state) if has_timers else {}
+        except (Exception, SystemExit) as error:
+            where = f"{type(state.node).__name__}.timers()"
+            raise handler_error(where, state.node.timers, (), error) from error
+        if not isinstance(timers, Mapping) or not all(isinstance(name, str) for name in timers):
+            kind = type(state.node).__name__
+            raise ModelError(f"{kind}.timers() answers {timers!r}: {{name: seconds}} is meant")
+        return timers
+
+    def restarted_state(self, name: str, state: Any, origin: Origin | None = None) -> Any:
+        if method_of(state.node, "restart") is None:
+            return replace(state, node=self.initial_nodes[origin.index if origin else 0][name])
+        restarted, sends = self.react_deterministically(name, state, "restart")
+        if sends:
+            raise ModelError(f"{name}.restart() sends {list(sends)}: let start() do it")
+        return restarted
+
+    def move_input_slot(self, move: Any) -> SlotName:
+        """Return the slot that a function move's parameter names. Raises ModelError."""
+        params = list(signature(move).parameters.values()) if callable(move) else []
+        names = [p.name for p in params if p is params[0] or p.default is p.empty]
+        if names == ["ground"] and (self.net.ground is not None or "ground" not in self.nodes):
+            if self.net.ground is None:
+                name = getattr(move, "__name__", move)
+                raise ModelError(f"{name} asks for the ground, but the network has none")
+            return GROUND
+        if len(names) != 1 or names[0] not in self.nodes:
+            raise ModelError(
+                f"{move!r} is no move: a Move, or a function of `ground` or of one node"
+            )
+        return names[0]
+
+    def evaluate_move(self, move: Callable[[Any], object], argument: object) -> Change | str:
+        """Call a function move, and return its validated change or why it is disabled."""
+        name, guard = getattr(move, "__name__", "happens"), MutationGuard(None, (move, argument))
+        change = call_order_free(name, move, argument, change_key)
+        guard.verify(name)
+        if not isinstance(change, Change | str):
+            raise ModelError(f"{name} answers {change!r}: a Change, or a text that says why not")
+        if isinstance(change, Change):
+            validate_change(change, name, self.nodes, GROUND in self.slot)
+        return change
+
+    # ---- footprints ------------------------------------------------------------------------------
+
+    def synchronous_closure(self, *names: str) -> list[str]:
+        """Return these nodes and all that they can reach over synchronous links."""
+        reached = list(dict.fromkeys(names))
+        for u in reached:  # the list grows during the loop
+            reached += [
+                v for v in self.nodes if (u, v) in self.policy.synchronous and v not in reached
+            ]
+        return reached
+
+    @property
+    def observers(self) -> list[str]:
+        """The monitors and the nodes that accept notes."""
+        return list(dict.fromkeys([*self.note_receivers, *self.monitors]))
+
+    def all_accesses(self) -> Accesses:
+        """Return the accesses of a step that may touch any node or link."""
+        # A step writes back what it reads, so reading the budget would undo the step's own cost.
+        reads = [name for name in self.names if name != BUDGET]
+        requests = [name for name in self.names if has_tag(name, "wish")]
+        return reads, [
+            *self.channels,
+            *(("back", *channel) for channel in self.return_channels),
+            *requests,
+            *self.observers,
+        ]
+
+    def handler_accesses(self, node_name: str, sender: str | None = None) -> Accesses:
+        return self.change_accesses(Change(tells=[(node_name, None)]))
+
+    def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
+        now, later = self.split_by_detection(change.falls, change.cuts)
+        now += [end for u, v in change.parts for end in ((u, v), (v, u))]
+        pairs = [(actor, to) for actor, to, *_ in (*change.falls, *change.cuts, *change.opens)]
+        involved = self.synchronous_closure(
+            *(node_name for node_name, _ in now),
+            *(end for pair in change.meets for end in pair),
+            *(end for actor, to, *_ in change.opens for end in (actor, to)),
+            *(actor for actor, *_ in change.follows),
+            *(actor for actor, _ in change.failed_opens),
+            *(to for to, _ in change.tells),
+            *change.forgets,
+        )
+        pairs += [channel for channel in self.policy.synchronous if channel[0] in involved]
+        flags = [("fallen", *channel) for u, v in pairs for channel in ((u, v), (v, u))]
+        channels = [channel for channel in self.channels if channel[0] in involved]
+        requests = [("wish", name, "") for name in involved] if self.policy.has_dialling else []
+        returns = [("back", *channel) for channel in now]
+        reset = [name for actor in change.forgets for name in (ORIGIN, *self.volatile_slots(actor))]
+        reset += [end for end in later if end[0] in change.forgets]
+        return [*involved, *now, *flags, *reset], [*channels, *requests, *returns, *self.observers]
+
+    def volatile_slots(self, name: str) -> list[SlotName]:
+        return [
+            ("wish", name, ""),
+            *(("back", *channel) for channel in self.return_channels if channel[0] == name),
+        ]
+
+    # ---- slots -----------------------------------------------------------------------------------
+
+    def append_function(
+        self, name: SlotName, append_to_channel: Callable[..., Value]
+    ) -> Callable[..., Value]:
+        """Return the function that appends to a slot."""
+        if isinstance(name, str):
+            return partial(self.append_to_node, name)
+        if has_tag(name, "wish"):
+            return enqueue
+        return append_to_channel if name in self.channels else extend
+
+    @cache  # noqa: B019  # the layout lives as long as its model
+    def slot_specs(self) -> tuple[SlotSpec, ...]:
+        append: Callable[..., Value] = extend if self.policy.is_fifo else append_unordered
+        if self.channels_are_sets:
+            append = partial(append_distinct, append_unordered)
+        return tuple(
+            SlotSpec(
+                slot_label(name),
+                self.append_function(name, append),
+            )
+            for name in self.names
+        )
+
+
+def change_key(change: object) -> str:
+    """Encode a move's result, ignoring the order of its links and of different receivers."""
+    if not isinstance(change, Change):
+        return "disabled"
+    parts = attributes(change)
+    ground, tells = parts.pop("ground"), FIFO.normalize(parts.pop("tells"), False)
+    return identity((ground, tells, [sorted(map(identity, part)) for part in parts.values()]))
+
+
+def nodes_of_move(move: Any) -> Iterator[str]:
+    """Yield the nodes that a built-in move names."""
+    match move:
+        case Tell(who):
+            yield who
+        case Walk(who, leaves, joins):
+            yield from (name for name in (who, leaves, joins) if name is not None)
+        case Crash(who) | Restart(who):
+            yield who
+        case _:
+            return
+
+
+def slot_label(name: SlotName) -> str:
+    """Return a slot's name as traces show it."""
+    if isinstance(name, str):
+        return name
+    match name:
+        case (u, v):
+            return f"{u}→{v}"
+        case ("wish", u, _):
+            return f"(links of {u})"
+        case (tag, u, v):
+            return f"{tag} {u}→{v}"
+    return f"({name[0]})"
+
+
+def both_directions(links: Iterable[Channel]) -> frozenset[Channel]:
+    return frozenset(channel for u, v in links for channel in ((u, v), (v, u)))
+
+
+def adjacency(nodes: Collection[str], links: Iterable[Channel]) -> dict[str, tuple[str, ...]]:
+    """Return each node's neighbours, including the node itself, in the order of `nodes`."""
+    channels = both_directions(links)
+    return {u: tuple(v for v in nodes if u == v or (u, v) in channels) for u in nodes}

@@ -172,7 +172,7 @@ class Chart:
     def kind(self, arrow: Arrow) -> str:
         """Its classes: what it is about, and what became of it."""
         m = arrow.message
-        about = "m about" if arrow.is_highlighted else "m"
+        about = "m highlighted" if arrow.is_highlighted else "m"
         if m.ended_at is None:
             return f"{about} open"
         if m.ended_at > self.last:

@@ -142,12 +142,12 @@ def script_data(view: TraceView) -> dict[str, Any]:
         current_tables, current_net = dict(tables), topology_data(topology)
         steps.append(
             {
-                "say": row.headline,
-                "told": row.changes,
-                "ran": row.code_keys,
+                "headline": row.headline,
+                "changes": row.changes,
+                "codeKeys": row.code_keys,
                 "lines": row.code_summary,
-                "did": row.actor,
-                "moved": row.is_local,
+                "actor": row.actor,
+                "isLocal": row.is_local,
                 "state": {
                     name: table
                     for name, table in current_tables.items()
@@ -168,7 +168,7 @@ def script_data(view: TraceView) -> dict[str, Any]:
         "order": view.order,
         "subscribers": view.subscribers,
         "kind": view.kinds,
-        "about": view.selected_subscriber,
+        "subscriber": view.selected_subscriber,
         "messages": [
             [
                 m.sender,

@@ -1,219 +1,292 @@
-"""The message chart of a run, as SVG: time runs down, a row for each step, and an arrow goes from
-where a message is sent to where it ends.
+"""Draw a trace as a message sequence chart in SVG: a lifeline per node and a row per step.
+
+Labels are placed greedily and never overlap. Each message first gets its shortest label, which is
+then replaced by the longest one that fits. If a label has no room, `fit_chart` tries taller rows;
+as a last resort the label is omitted, and the message keeps its tooltip.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
 
 from roamcheck.checker.html import escape
+from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces.fates import DELIVERED, DROPPED, FATE_TEXTS, LOST, RETURNED
 
 from .view import Arrow, Row, TraceView, truncate
 
 Point = tuple[float, float]
-ENDS = {LOST: "lost", DROPPED: "gone", RETURNED: "comes back"}
-LETTER = 3.1  # half the width of a letter, in pixels
-
-
-def row_height(steps: int) -> int:
-    """Short runs have room for slopes, long ones must still be seen as a whole."""
-    return 46 if steps <= 12 else 38 if steps <= 24 else 30
-
-
-def cross(x: float, y: float) -> str:
-    """Where a way ends."""
-    return f'<path class="cross" d="M{x - 5:.0f} {y - 5:.0f}l10 10m0 -10l-10 10"/>'
-
-
-class Chart:
-    """Draws; `pitch` is the distance between two lines of life."""
-
-    def __init__(self, view: TraceView, pitch: int) -> None:
-        self.picture, self.last = view, view.last
-        self.row = row_height(self.last)
-        self.x = {name: pitch * n + pitch // 2 + 6 for n, name in enumerate(view.lanes)}
-        self.width = pitch * len(view.lanes) + 12
-        self.height = self.row * (self.last + 2 + len(view.next_rows))
-        # by row: the boxes in which something is drawn that nothing may cover
-        self.taken: dict[int, list[tuple[float, float, float, float]]] = defaultdict(list)
-        self.before: list[int] = []  # by message, see `fellows`
-
-    def y(self, step: float) -> float:
-        """The middle of a step's row."""
-        return self.row * step + self.row / 2
-
-    def svg(self) -> str:
-        """The whole drawing."""
-        moves = self.moves()  # first, since they have one place only
-        lines, words = self.messages()
-        drawn = "".join([*self.lives(), *lines, *moves, *words, *self.lacking()])
-        size = f'width="{self.width}" height="{self.height}"'
-        box = f'viewBox="0 0 {self.width} {self.height}"'
-        return f'<svg class="chart" {size} {box} aria-hidden="true">{drawn}</svg>'
-
-    # ---- room ------------------------------------------------------------------------------------
-
-    def rows_of(self, y: float, high: float) -> range:
-        """The rows that a box touches."""
-        return range(int((y - high) // self.row), int((y + high) // self.row) + 1)
-
-    def is_free(self, x: float, y: float, half: float, high: float) -> bool:
-        """A box there covers nothing."""
-        near = [box for row in self.rows_of(y, high) for box in self.taken[row]]
-        return half < x < self.width - half and all(
-            abs(x - other) >= half + wide or abs(y - level) >= high + tall
-            for other, level, wide, tall in near
-        )
-
-    def first_free(self, places: list[Point], half: float, high: float = 7) -> Point:
-        """The first place where a box of this size covers nothing; it is taken from then on."""
-        x, y = next((p for p in places if self.is_free(*p, half, high)), places[0])
-        return self.take(x, y, half, high)
-
-    def take(self, x: float, y: float, half: float, high: float) -> Point:
-        """Nothing else is drawn there."""
-        for row in self.rows_of(y, high):
-            self.taken[row].append((x, y, half, high))
-        return x, y
-
-    # ---- what is drawn ---------------------------------------------------------------------------
-
-    def lives(self) -> list[str]:
-        """A line for each node, and a frame around what repeats."""
-        ahead, loop = len(self.picture.next_rows), self.picture.loop
-        end = self.y(self.last + ahead + bool(ahead)) + self.row / 2
-        drawn = [
-            f'<line class="life" x1="{x}" x2="{x}" y1="0" y2="{end:.0f}"/>' for x in self.x.values()
-        ]
-        if loop is not None:
-            top, high = self.row * (loop + 1) + 2, self.row * (self.last - loop) - 4
-            box = f'x="2" y="{top}" width="{self.width - 4}" height="{high}"'
-            drawn.append(f'<rect class="turn" {box} rx="6"/>')
-        return drawn
-
-    def moves(self) -> list[str]:
-        """What takes no message stands on the line of who does it."""
-        first = self.last + 2
-        coming = enumerate(self.picture.next_rows, first)
-        rows = [*enumerate(self.picture.rows), *coming]
-        return [self.move(number, row, number >= first) for number, row in rows if number]
-
-    def move(self, number: int, row: Row, ahead: bool) -> str:
-        """One of them."""
-        y = self.y(number)
-        if row.link is not None:
-            a, b = (self.x[end] for end in row.link)
-            x, at = self.first_free([((a + b) / 2, y)], 26)
-            word = f'<text class="bad" x="{x:.0f}" y="{at - 9:.0f}">link falls</text>'
-            return f'<path class="fell" d="M{a} {y}H{b}"/>{cross(x, at)}{word}'
-        if not row.is_local or row.actor not in self.x:
-            return ""
-        text = truncate(row.brief.removeprefix(f"{row.actor} "), 30)
-        half = LETTER * len(text) + 8
-        middle = min(max(self.x[row.actor], half + 2), self.width - half - 2)
-        x, _ = self.first_free([(middle, y)], half, 11)
-        box = f'x="{x - half:.0f}" y="{y - 10:.0f}" width="{2 * half:.0f}" height="20" rx="10"'
-        word = f'<text x="{x:.0f}" y="{y + 4:.0f}">{escape(text)}</text>'
-        return f'<g class="move{" ahead" * ahead}"><rect {box}/>{word}</g>'
-
-    def messages(self) -> tuple[list[str], list[str]]:
-        """The arrows, and their names, which are drawn above them."""
-        # what the breach is about comes last, and so stands on top
-        self.before = fellows(self.picture.arrows)
-        order = sorted(
-            enumerate(self.picture.arrows), key=lambda item: (item[1].is_highlighted, item[0])
-        )
-        tips = {number: self.tip(arrow) for number, arrow in order}
-        drawn = [self.arrow(number, arrow, tips[number]) for number, arrow in order]
-        return [line for line, _ in drawn], [word for _, word in drawn]
-
-    def tip(self, arrow: Arrow) -> Point:
-        """Where an arrow ends."""
-        m = arrow.message
-        x1, x2 = self.x[m.sender], self.x[m.receiver]
-        if m.fate == DELIVERED and m.ended_at is not None:
-            side = 1 if x2 > x1 else -1
-            self.take(x2 - 8 * side, self.y(m.ended_at), 6, 4)  # its head
-            return x2 - 3 * side, self.y(m.ended_at)
-        if m.ended_at is None:
-            return x1 + (x2 - x1) * 0.7, self.y(self.last + 0.45)
-        parts, level = (0.5, 0.4, 0.6, 0.3, 0.7, 0.2), self.y(m.ended_at)
-        places = [(x1 + (x2 - x1) * part, level + up) for up in (0, -19) for part in parts]
-        return self.first_free(places, 8)
-
-    def arrow(self, number: int, arrow: Arrow, tip: Point) -> tuple[str, str]:
-        """An arrow and its name."""
-        m, (x2, y2), more, word = arrow.message, tip, "", arrow.short
-        x1, y1 = self.x[m.sender], self.y(m.sent_at) + 4 * min(3, self.before[number])
-        head = (
-            f' marker-end="url(#{"A" if arrow.is_highlighted else "a"})"'
-            if m.fate == DELIVERED
-            else ""
-        )
-        if m.fate in ENDS:
-            more, word = cross(x2, y2), f"{word} {ENDS[m.fate]}"
-        if m.returned_at is not None:
-            side = 1 if x2 > x1 else -1
-            back = f"M{x2 - 8 * side:.0f} {y2:.0f}L{x1 + 4 * side} {self.y(m.returned_at) + 5:.0f}"
-            more += f'<path class="back" d="{back}" marker-end="url(#b)"/>'
-        kind = f'class="{self.kind(arrow)}" data-m="{number}"'
-        title = f"{m.sender} → {m.receiver}: {truncate(arrow.full, 300)} {FATE_TEXTS[m.fate]}"
-        hit = f'<path class="hit" d="M{x1} {y1:.0f}L{x2:.0f} {y2:.0f}"/>'
-        line = f'<line x1="{x1}" y1="{y1:.0f}" x2="{x2:.0f}" y2="{y2:.0f}"{head}/>'
-        x, y = self.beside((x1, y1), tip, LETTER * len(word) + 2)
-        name = f'<text x="{x:.0f}" y="{y + 4:.0f}">{escape(word)}</text>'
-        return (
-            f"<g {kind}><title>{escape(title)}</title>{hit}{line}{more}</g>",
-            f"<g {kind}>{name}</g>",
-        )
-
-    def kind(self, arrow: Arrow) -> str:
-        """Its classes: what it is about, and what became of it."""
-        m = arrow.message
-        about = "m highlighted" if arrow.is_highlighted else "m"
-        if m.ended_at is None:
-            return f"{about} open"
-        if m.ended_at > self.last:
-            return f"{about} ahead"
-        return about if m.fate == DELIVERED else f"{about} bad"
-
-    def beside(self, start: Point, tip: Point, half: float) -> Point:
-        """Where the name of an arrow covers nothing: beside a steep one, else above or below."""
-        (x1, y1), (x2, y2) = start, tip
-        steep = abs(y2 - y1) > 0.8 * abs(x2 - x1)
-        off = [(half + 5, 0), (-half - 5, 0), (0, 0)] if steep else [(0, -8), (0, 9), (0, 0)]
-        parts = (0.5, 0.6, 0.4, 0.7, 0.3, 0.8, 0.2)
-        return self.first_free(
-            [(x1 + (x2 - x1) * p + dx, y1 + (y2 - y1) * p + dy) for dx, dy in off for p in parts],
-            half,
-        )
-
-    def lacking(self) -> list[str]:
-        """Who is left without an event."""
-        if self.picture.missing_event is None:
-            return []
-        who, what = self.picture.missing_event
-        x, y = self.x[who], self.y(self.last) + self.row / 2 + 8
-        return [cross(x, y), f'<text class="bad" x="{x}" y="{y + 20:.0f}">no {escape(what)}</text>']
-
-
-def fellows(arrows: Sequence[Arrow]) -> list[int]:
-    """For each message, how many the same node has sent before it in the same step."""
-    seen: Counter[tuple[str, int]] = Counter()
-    found = []
-    for arrow in arrows:
-        key = arrow.message.sender, arrow.message.sent_at
-        found.append(seen[key])
-        seen[key] += 1
-    return found
-
-
-SIZES = (("a", 9), ("A", 11), ("b", 8), ("h", 9), ("w", 9))
+FATE_LABELS = {LOST: "lost", DROPPED: "dropped", RETURNED: "returned"}
+# Arrowheads by id and size: message, highlighted message, return, next hop, wrong next hop.
 MARKERS = "".join(
     f'<marker id="{name}" viewBox="0 0 10 10" refX="9" refY="5" markerWidth="{size}"'
     f' markerHeight="{size}" orient="auto" markerUnits="userSpaceOnUse">'
     f'<path class="{name}" d="M0 1L10 5L0 9z"/></marker>'
-    for name, size in SIZES
+    for name, size in (("a", 9), ("A", 11), ("b", 8), ("h", 9), ("w", 9))
 )
+CHARACTER_WIDTHS = {
+    **dict.fromkeys(" ijlIJ.,:;'", 3.6),
+    **dict.fromkeys("frt()[]-/!", 4.5),
+    **dict.fromkeys("mwMW=+<>#%&@~^", 10.5),
+}
+
+
+def text_width(text: str) -> float:
+    """Estimate the width in pixels of text in 11px DejaVu Sans, a wide system font."""
+    return sum(
+        CHARACTER_WIDTHS.get(char, 11.5 if not char.isascii() else 8.2 if char.isupper() else 6.8)
+        for char in escape_controls(text)
+    )
+
+
+class Box(NamedTuple):
+    """A rectangle around the centre (x, y)."""
+
+    x: float
+    y: float
+    width: float
+    height: float
+
+    def overlaps(self, other: Box) -> bool:
+        return (
+            2 * abs(self.x - other.x) < self.width + other.width
+            and 2 * abs(self.y - other.y) < self.height + other.height
+        )
+
+
+class OccupiedSpace:
+    """The boxes that no label may cover, indexed by horizontal band."""
+
+    BAND_HEIGHT = 32
+
+    def __init__(self) -> None:
+        self.bands: dict[int, list[Box]] = defaultdict(list)
+
+    def bands_of(self, box: Box) -> list[list[Box]]:
+        top, bottom = (int((box.y + side * box.height / 2) // self.BAND_HEIGHT) for side in (-1, 1))
+        return [self.bands[band] for band in range(top, bottom + 1)]
+
+    def reserve(self, box: Box) -> None:
+        for band in self.bands_of(box):
+            band.append(box)
+
+    def release(self, box: Box) -> None:
+        for band in self.bands_of(box):
+            band.remove(box)
+
+    def reserve_first_free(self, candidates: Iterable[Box]) -> Box | None:
+        for box in candidates:
+            if not any(box.overlaps(other) for band in self.bands_of(box) for other in band):
+                self.reserve(box)
+                return box
+        return None
+
+
+def fit_chart(view: TraceView) -> Chart:
+    """Return a desktop chart, with wider lanes for long labels and taller rows for crowded ones."""
+    lanes = len(view.lanes)
+    longest = max((text_width(arrow.labels[0]) for arrow in view.arrows), default=0)
+    minimum = 104 if lanes <= 5 else 72 if lanes <= 7 else 64
+    pitch = max(minimum, min(int(longest) + 16, 480 // max(1, lanes)))
+    base_height = 46 if view.last <= 12 else 38 if view.last <= 24 else 32
+    for extra in (0, 14, 30):
+        chart = Chart(view, pitch, base_height + extra)
+        if len(chart.labels) == len(view.arrows):
+            break
+    return chart
+
+
+def draw_cross(x: float, y: float) -> str:
+    return f'<path class="cross" d="M{x - 5:.0f} {y - 5:.0f}l10 10m0 -10l-10 10"/>'
+
+
+def draw_text(text: str, box: Box, css_class: str = "") -> str:
+    attribute = f' class="{css_class}"' if css_class else ""
+    return f'<text{attribute} x="{box.x:.0f}" y="{box.y + 4:.0f}">{escape(text)}</text>'
+
+
+class Chart:
+    """The layout of one chart. `pitch` is the distance between two lifelines, in pixels."""
+
+    def __init__(self, view: TraceView, pitch: int, row_height: int) -> None:
+        self.view, self.pitch, self.row_height = view, pitch, row_height
+        self.x = {name: pitch * n + pitch // 2 + 6 for n, name in enumerate(view.lanes)}
+        self.width = pitch * len(view.lanes) + 12
+        self.height = row_height * (view.last + 2 + len(view.next_rows))
+        self.space = OccupiedSpace()
+        # Items with a fixed position reserve their space first.
+        rows = [*enumerate(view.rows), *enumerate(view.next_rows, view.last + 2)]
+        self.badges = [*(self.draw_step(*row) for row in rows), self.draw_missing_event()]
+        self.starts = [*self.arrow_starts()]
+        self.tips = [self.place_tip(arrow) for arrow in view.arrows]
+        self.labels: dict[int, tuple[str, Box]] = {}  # by arrow
+        self.place_labels()
+
+    def y(self, step: float) -> float:
+        """Return the vertical centre of a step's row."""
+        return self.row_height * (step + 0.5)
+
+    def box_inside(self, x: float, y: float, width: float, height: float = 14) -> Box:
+        """Return a box at (x, y), shifted sideways if it would leave the chart."""
+        return Box(min(max(x, width / 2 + 2), self.width - width / 2 - 2), y, width, height)
+
+    # ---- layout ----------------------------------------------------------------------------------
+
+    def arrow_starts(self) -> Iterator[Point]:
+        """Yield the start of each arrow, staggering the messages that a node sends in one step."""
+        sent: Counter[tuple[str, int]] = Counter()
+        for arrow in self.view.arrows:
+            sender, step = arrow.message.sender, arrow.message.sent_at
+            yield self.x[sender], self.y(step) + 4 * min(3, sent[sender, step])
+            sent[sender, step] += 1
+
+    def place_tip(self, arrow: Arrow) -> Point:
+        """Return the end of an arrow. An undelivered message stops just short of its receiver."""
+        message = arrow.message
+        x = self.x[message.receiver]
+        direction = 1 if x > self.x[message.sender] else -1
+        if message.ended_at is None:
+            return x - direction * 0.3 * self.pitch, self.y(self.view.last + 0.45)
+        y = self.y(message.ended_at)
+        if message.fate == DELIVERED:
+            self.space.reserve(Box(x - 8 * direction, y, 12, 8))  # the arrowhead
+            return x - 3 * direction, y
+        crosses = [
+            Box(x - direction * gap, y + shift, 14, 14)
+            for gap in range(20, self.pitch // 2 + 1, 15)
+            for shift in (0, -18, 18)
+        ]
+        box = self.space.reserve_first_free(crosses) or crosses[0]
+        return box.x, box.y
+
+    def place_labels(self) -> None:
+        """Label the arrows: highlighted ones first, then short ones, which have less room."""
+        arrows = self.view.arrows
+        order = sorted(
+            range(len(arrows)),
+            key=lambda i: (not arrows[i].is_highlighted, self.tips[i][1] - self.starts[i][1]),
+        )
+        for index in order:
+            self.place_label(index, arrows[index].labels[-1:])
+        for index in order:
+            fate = FATE_LABELS.get(arrows[index].message.fate)
+            suffixes = (f" {fate}", "") if fate else ("",)
+            self.place_label(
+                index, [text + end for text in arrows[index].labels for end in suffixes]
+            )
+
+    def place_label(self, index: int, texts: Iterable[str]) -> None:
+        """Replace an arrow's label with the first of `texts` for which there is room."""
+        if index in self.labels:
+            self.space.release(self.labels.pop(index)[1])
+        scale = 1.15 if self.view.arrows[index].is_highlighted else 1  # bold
+        for text in texts:
+            boxes = self.label_positions(index, scale * text_width(text) + 4)
+            if box := self.space.reserve_first_free(boxes):
+                self.labels[index] = text, box
+                return
+
+    def label_positions(self, index: int, width: float) -> Iterator[Box]:
+        """Yield boxes along an arrow, best first: beside a steep one, otherwise above or below."""
+        if width > self.width:
+            return
+        (x1, y1), (x2, y2) = self.starts[index], self.tips[index]
+        beside: list[Point] = [(width / 2 + 5, 0), (-width / 2 - 5, 0)]
+        along: list[Point] = [(0, -8), (0, 9), (0, 0)]
+        is_steep = abs(y2 - y1) > 0.8 * abs(x2 - x1)
+        for dx, dy in beside + along if is_steep else along + beside:
+            for fraction in (0.5, 0.6, 0.4, 0.7, 0.3, 0.8, 0.2, 0.9, 0.1, 1):
+                x, y = x1 + (x2 - x1) * fraction, y1 + (y2 - y1) * fraction
+                yield self.box_inside(x + dx, y + dy, width)
+
+    # ---- drawing ---------------------------------------------------------------------------------
+
+    def svg(self) -> str:
+        """Return the chart as an <svg> element. Highlighted arrows are drawn over the others."""
+        arrows = self.view.arrows
+        order = sorted(range(len(arrows)), key=lambda index: arrows[index].is_highlighted)
+        labels = [self.group(index, draw_text(*label)) for index, label in self.labels.items()]
+        body = "".join(
+            [*self.draw_lifelines(), *map(self.draw_arrow, order), *self.badges, *labels]
+        )
+        size = f'width="{self.width}" height="{self.height}"'
+        view_box = f'viewBox="0 0 {self.width} {self.height}"'
+        return f'<svg class="chart" {size} {view_box} aria-hidden="true">{body}</svg>'
+
+    def draw_lifelines(self) -> Iterator[str]:
+        """Yield a line for each node, and a frame around the cycle of a lasso."""
+        bottom = self.height - (0 if self.view.next_rows else self.row_height)
+        for x in self.x.values():
+            yield f'<line class="life" x1="{x}" x2="{x}" y1="0" y2="{bottom}"/>'
+        if (loop := self.view.loop) is not None:
+            top, height = self.row_height * (loop + 1), self.row_height * (self.view.last - loop)
+            frame = f'x="2" y="{top + 2}" width="{self.width - 4}" height="{height - 4}"'
+            yield f'<rect class="cycle" {frame} rx="6"/>'
+
+    def draw_step(self, number: int, row: Row) -> str:
+        """Return the badge of a step that consumes no message, and reserve its space."""
+        y = self.y(number)
+        if row.link is not None:
+            left, right = (self.x[end] for end in row.link)
+            x, line = (left + right) / 2, f'd="M{left} {y}H{right}"'
+            self.space.reserve(Box(x, y - 7, 60, 26))
+            label = Box(x, y - 13, 60, 14)
+            if row.is_link_up:
+                return f'<path class="link-up" {line}/>{draw_text("link up", label)}'
+            text = draw_text("link down", label, "bad")
+            return f'<path class="link-down" {line}/>{draw_cross(x, y)}{text}'
+        if not row.is_local or row.actor not in self.x:
+            return ""
+        text = truncate(row.badge or row.brief.removeprefix(f"{row.actor} "), 30)
+        while text_width(text) + 18 > self.width:
+            text = truncate(text, len(text) - 1)
+        box = self.box_inside(self.x[row.actor], y, text_width(text) + 14, 22)
+        self.space.reserve(box)
+        corner = f'x="{box.x - box.width / 2:.0f}" y="{y - 10:.0f}"'
+        pill = f'<rect {corner} width="{box.width:.0f}" height="20" rx="10"/>'
+        css_class = "move ahead" if number > self.view.last else "move"
+        return f'<g class="{css_class}">{pill}{draw_text(text, box)}</g>'
+
+    def draw_missing_event(self) -> str:
+        """Return a cross below the subscriber that never gets an event, and reserve its space."""
+        if self.view.missing_event is None:
+            return ""
+        subscriber, event = self.view.missing_event
+        x, y, text = self.x[subscriber], self.y(self.view.last + 0.5) + 8, f"no {event}"
+        box = Box(x, y + 16, text_width(text), 44)
+        self.space.reserve(box)
+        return draw_cross(x, y) + draw_text(text, box, "bad")
+
+    def draw_arrow(self, index: int) -> str:
+        """Return a message's line, with its tooltip and the marks for its fate."""
+        arrow, (x1, y1), (x2, y2) = self.view.arrows[index], self.starts[index], self.tips[index]
+        message = arrow.message
+        # A message to the sender itself curves away from the lifeline.
+        bend = f"Q{x1 + 40} {(y1 + y2) / 2:.0f} " if message.sender == message.receiver else "L"
+        path = f'd="M{x1} {y1:.0f}{bend}{x2:.0f} {y2:.0f}"'
+        marker = "A" if arrow.is_highlighted else "a"
+        head = f' marker-end="url(#{marker})"' if message.fate == DELIVERED else ""
+        title = f"{message.sender} → {message.receiver}: {arrow.full} {FATE_TEXTS[message.fate]}"
+        markup = f'<title>{escape(title)}</title><path class="hit" {path}/>'
+        markup += f'<path class="shaft" {path}{head}/>'
+        if message.fate in FATE_LABELS:
+            markup += draw_cross(x2, y2)
+        if message.returned_at is not None:
+            direction, y = 1 if x2 > x1 else -1, self.y(message.returned_at) + 5
+            back = f"M{x2 - 8 * direction:.0f} {y2:.0f}L{x1 + 4 * direction} {y:.0f}"
+            markup += f'<path class="back" d="{back}" marker-end="url(#b)"/>'
+        return self.group(index, markup)
+
+    def group(self, index: int, markup: str) -> str:
+        """Wrap part of an arrow in a clickable group, styled by the message's fate."""
+        arrow = self.view.arrows[index]
+        classes = "m highlighted" if arrow.is_highlighted else "m"
+        if arrow.message.ended_at is None:
+            classes += " open"
+        elif arrow.message.ended_at > self.view.last:
+            classes += " ahead"
+        elif arrow.message.fate != DELIVERED:
+            classes += " bad"
+        return f'<g class="{classes}" data-m="{index}">{markup}</g>'

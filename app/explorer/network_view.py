@@ -2,32 +2,33 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import fields, is_dataclass
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 from roamcheck.checker.failures import user_frames
-from roamcheck.checker.outlook import Lookahead
 from roamcheck.checker.traces import fates
-from roamcheck.checker.traces.changes import diff_values, display_value
+from roamcheck.checker.traces.changes import Change, diff_values, display_value
+from roamcheck.checker.traces.display import display_violation
 from roamcheck.checker.traces.trace import Trace, TraceStep
-from roamcheck.model.interface import PropertyKind, State
+from roamcheck.model.interface import Model, State
 from roamcheck.spec.node import NodeState, method_of
 
+from .labels import compact, field_table, message_labels, shorten_enums
 from .view import (
+    INITIAL_ROW,
     Arrow,
     Row,
     Table,
     Topology,
     TraceView,
     active_nodes,
-    as_items,
     choose_lanes,
+    end_caption,
+    extend_to_next_steps,
+    half_open_ends,
+    point_of_no_return,
     truncate,
 )
-
-WHO = {"deliver": "to", "deliver again later": "to", "return": "to", "tell": "to"}  # else who, node
 
 
 def commands(trace: Trace, file_name: str) -> list[str]:
@@ -36,173 +37,135 @@ def commands(trace: Trace, file_name: str) -> list[str]:
     return [f"roamcheck replay {file_name} --model {model.name if model.is_absolute() else model}"]
 
 
-def build_view(trace: Trace, ahead: Sequence[TraceStep] | None = None) -> TraceView:
-    """Return the picture of a trace, and of the steps `ahead` that may follow it."""
-    model, steps, states, property = trace.model, trace.steps, trace.vectors, trace.property
-    slots = [spec.name for spec in model.layout.slots]
-    nodes = trace.system.presenter.nodes(model, states[0])
+def build_view(trace: Trace, next_steps: Sequence[TraceStep] | None = None) -> TraceView:
+    """Return the view of a trace, and of the `next_steps` that may follow it."""
+    model, states = trace.model, trace.vectors
+    nodes = tuple(node_states(model, states[0]))
     messages = trace.system.presenter.messages(trace)
-    extend_to_next_steps(messages, ahead or ())
-    arrows = tuple(arrow(message) for message in messages)
-    rows = (Row("The start", "The start"), *(row(done, nodes) for done in steps))
-    coming = tuple(row(done, nodes) for done in ahead or ())
-    named = nodes.keys() & dict(trace.violation.values if trace.violation else ())
-    busy = active_nodes(arrows, (*rows, *coming), named)
-    of = next((of for of in model.properties if of.name == property), None)
-    loop = trace.loop_start
-    decides = (
-        None if of is None or loop is not None else Lookahead(model, of).point_of_no_return(states)
-    )
-    sentence, detail, end = judged(trace, of.kind if of else PropertyKind.EVERY_STATE)
-    if decides is not None and decides < len(rows):
-        detail += "." * bool(detail) + f" Step {decides} decides it: {rows[decides].headline}."
+    extend_to_next_steps(messages, next_steps or ())
+    arrows = tuple(map(build_arrow, messages, message_labels([m.payload for m in messages])))
+    rows = (INITIAL_ROW, *map(build_row, trace.steps))
+    next_rows = tuple(map(build_row, next_steps or ()))
+    named = dict(trace.violation.values if trace.violation else ()).keys() & nodes
+    active = active_nodes(arrows, (*rows, *next_rows), named)
+    critical_step = point_of_no_return(trace) if trace.loop_start is None else None
+    sentence, detail = describe_outcome(trace)
+    if critical_step is not None:
+        detail += f" Unavoidable after step {critical_step}: {rows[critical_step].headline}."
     return TraceView(
-        title=" · ".join(filter(None, (model.name, property))),
+        title=" · ".join(filter(None, (model.name, trace.property))),
         sentence=sentence,
         detail=detail.strip(),
         setting="",
-        end=end,
+        end=end_caption(trace),
         rows=rows,
         arrows=arrows,
         kinds=dict.fromkeys(nodes, "node"),
-        order=tuple(nodes),
-        lanes=choose_lanes(tuple(nodes), busy, ahead is not None),
-        topologies=tuple(net(slots, state) for state in states),
-        tables=tuple(tables(slots, state) for state in states),
+        order=nodes,
+        lanes=choose_lanes(nodes, active, next_steps is not None),
+        topologies=tuple(build_topology(model, state) for state in states),
+        tables=tuple(node_tables(model, state) for state in states),
         is_failure=trace.violation is not None and not trace.is_witness,
-        loop=loop,
-        point_of_no_return=decides,
-        next_rows=coming,
+        loop=trace.loop_start,
+        point_of_no_return=critical_step,
+        next_rows=next_rows,
     )
 
 
-def judged(trace: Trace, scope: PropertyKind) -> tuple[str, str, str]:
-    """What the run shows, the values that show it, and how it ends."""
+def describe_outcome(trace: Trace) -> tuple[str, str]:
+    """Return the page's headline, and a sentence with the violation's values."""
     if trace.violation is None or trace.property is None:
-        return "", "", "The end"
-    name, said = trace.property.replace("_", " "), trace.violation.conjunct
-    values = "; ".join(f"{name} = {truncate(value, 200)}" for name, value in trace.violation.values)
-    if said.startswith("the run "):  # it ends here, or goes on for ever
-        said, values = name, f"In the end {said}"
-    said = said or name
-    if scope is PropertyKind.REACHABILITY:
-        return f"It can come about: {name}.", values, "✓ It has come about."
-    if trace.loop_start is not None:
-        return f"Violated: {said}.", values, f"↻ and again from step {trace.loop_start + 1} on"
-    end = (
-        "✗ It has gone wrong."
-        if scope is PropertyKind.EVERY_STATE
-        else "✗ Nothing more will happen."
-    )
-    return f"Violated: {said}.", values, end
+        return "", ""
+    name, violation = trace.property.replace("_", " "), display_violation(trace.violation)
+    values = [f"{key} = {truncate(shorten_enums(text), 200)}" for key, text in violation.values]
+    subject = violation.conjunct or name
+    if violation != trace.violation:  # a built-in text, which does not name the property
+        subject, values = name, [violation.conjunct.capitalize(), *values]
+    headline = f"Reachable: {name}." if trace.is_witness else f"Violated: {subject.rstrip('.')}."
+    return headline, "; ".join(values) + "." * bool(values)
 
 
-def extend_to_next_steps(
-    messages: Sequence[fates.TrackedMessage], ahead: Sequence[TraceStep]
-) -> None:
-    """What may arrive next has an arrow that ends where it would."""
-    for done in ahead:
-        given = dict(done.step.arguments)
-        if done.message is None or done.step.action not in (*fates.DELIVERIES, "lose"):
-            continue
-        for message in messages:
-            way = given["from"], given["to"]
-            same = (message.sender, message.receiver) == way and message.payload == done.message
-            if message.ended_at is None and same:
-                lost = done.step.action == "lose"
-                message.ended_at, message.fate = (
-                    done.number,
-                    fates.LOST if lost else fates.DELIVERED,
-                )
-                break
+def node_states(model: Model, state: State) -> dict[str, NodeState]:
+    """Return each node with its links and crash status, by name."""
+    slots = zip(model.layout.slots, state, strict=True)
+    return {spec.name: value for spec, value in slots if isinstance(value, NodeState)}
 
 
-def row(done: TraceStep, nodes: Mapping[str, Any]) -> Row:
-    """A step in words, and what it changed in the nodes."""
-    said = str(done)
-    said = said.replace(display_value(done.message), plain(done.message))
-    given = dict(done.step.arguments)
-    who = given.get(WHO.get(done.step.action, "")) or given.get("who") or given.get("node")
-    told = [
-        f"{name}: {what}"
-        for name, (old, new) in changed(nodes, done).items()
-        for what in diff_values(old, new)
+def build_row(step: TraceStep) -> Row:
+    """Return a step's row, with the changes that it makes to the nodes."""
+    arguments = step.arguments
+    source, target = arguments.get("from"), arguments.get("to")
+    headline = str(step)
+    if type(step.message) is tuple:
+        headline = headline.replace(display_value(step.message), compact(step.message))
+    headline = shorten_enums(headline)
+    # The arrow already shows the sender.
+    brief = headline.replace(f" from {source} to {target}", "").replace(f" from {source}", "")
+    before, after = node_states(step.model, step.before), node_states(step.model, step.after)
+    changes = [
+        str(Change(name, text))
+        for name in before
+        for text in diff_values(before[name], after[name])
     ]
-    told += map(str.strip, user_frames(done.error)) if done.error else ()
-    brief = said
-    for way in (f" from {given.get('from')} to {given.get('to')}", f" from {given.get('from')}"):
-        brief = brief.replace(way, "")  # the arrow says it
-    if done.step.action == "notice":
-        brief = f"{given['node']} misses {given['of']}"
-    moved = done.step.action not in (*fates.DELIVERIES, "return", "lose")
+    changes += map(str.strip, user_frames(step.error)) if step.error else ()
+    actor = arguments.get("who") or arguments.get("node") or target
     return Row(
-        truncate(said, 300),
-        truncate(brief, 80),
-        who,
-        moved,
-        changes=tuple(truncate(t, 400) for t in told),
+        headline=truncate(headline, 300),
+        brief=truncate(brief, 120),
+        actor=None if step.action == "lose" else actor,
+        is_local=step.error is not None or step.action not in (*fates.DELIVERIES, "return", "lose"),
+        changes=tuple(truncate(shorten_enums(change), 400) for change in changes),
+        badge=badge_text(step),
     )
 
 
-def changed(nodes: Mapping[str, Any], done: TraceStep) -> dict[str, tuple[Any, Any]]:
-    """The nodes that the step has changed."""
-    pairs = zip(nodes, done.before, done.after, strict=False)  # nodes come first among the slots
-    return {name: (old, new) for name, old, new in pairs if old != new}
+def badge_text(step: TraceStep) -> str:
+    """Return a few words for the actor's lifeline, or "" if the headline is short enough."""
+    if step.error is not None:
+        return "raises"
+    match step.action, step.arguments:
+        case "tell", {"message": message}:
+            return f"input {truncate(message.partition('(')[0] or message, 16)}"
+        case (("timeout" | "timeout too early"), _):
+            return f"timer {compact(step.message)}"
+        case "notice", {"of": peer}:
+            return f"link to {peer} down"
+        case "walk", {"leaves": _, "joins": peer}:
+            return f"moves to {peer}"
+    return ""
 
 
-def arrow(message: fates.TrackedMessage) -> Arrow:
-    """A message by its first words."""
-    word = message.payload
-    if is_dataclass(word) and not isinstance(word, type):
-        rows = [(field.name, as_items(getattr(word, field.name))) for field in fields(word)]
-        values = [str(getattr(word, field.name)) for field in fields(word)]
-        return Arrow(
-            message, truncate(" ".join([type(word).__name__, *values]), 18), str(word), rows
-        )
-    short = " ".join(map(plain, word)) if type(word) is tuple else str(word)
-    return Arrow(message, truncate(short, 18), plain(word), [("", as_items(word))])
+def build_arrow(message: fates.TrackedMessage, labels: tuple[str, ...]) -> Arrow:
+    payload = message.payload
+    return Arrow(message, labels, truncate(compact(payload), 300), field_table(payload))
 
 
-def plain(word: Any) -> str:
-    """A word without its quotes."""
-    return f"({', '.join(map(plain, word))})" if type(word) is tuple else str(word)
-
-
-def net(slots: Sequence[str], state: State) -> Topology:
-    """Links as either end knows them."""
-    places = {
+def build_topology(model: Model, state: State) -> Topology:
+    """Return the working links, the half-open links and the crashed nodes, omitting monitors."""
+    nodes = {
         name: value
-        for name, value in zip(slots, state, strict=True)
-        if isinstance(value, NodeState) and not is_witness(value.node)
+        for name, value in node_states(model, state).items()
+        if not is_monitor(value.node)
     }
+    half_open = half_open_ends(model, state, [*nodes])
     links = {
-        (u, v) if u < v else (v, u)
-        for u, place in places.items()
-        for v in place.links
-        if v != u and v in places
+        (min(name, peer), max(name, peer))
+        for name, value in nodes.items()
+        for peer in value.links
+        if peer != name and peer in nodes and (name, peer) not in half_open
     }
-    down = tuple(name for name, place in places.items() if not place.up)
-    return Topology(tuple(sorted(links)), crashed=down)
+    crashed = tuple(name for name, value in nodes.items() if not value.up)
+    return Topology(tuple(sorted(links)), crashed=crashed, half_open=half_open)
 
 
-def is_witness(node: Any) -> bool:
-    """It hears everything, and nobody is linked with it."""
+def is_monitor(node: object) -> bool:
+    """Return whether the node observes all traffic, for which it needs no links."""
     return method_of(node, "sent") is not None or method_of(node, "arrived") is not None
 
 
-def tables(slots: Sequence[str], state: State) -> dict[str, Table]:
-    """Each node, field by field."""
+def node_tables(model: Model, state: State) -> dict[str, Table]:
+    """Return the fields of each node, with an extra row if it has crashed."""
     return {
-        name: table(value)
-        for name, value in zip(slots, state, strict=True)
-        if isinstance(value, NodeState)
+        name: field_table(value.node) + ([] if value.up else [("status", ["crashed"])])
+        for name, value in node_states(model, state).items()
     }
-
-
-def table(place: NodeState) -> Table:
-    """A node's fields; and whether it is down."""
-    node = place.node
-    if not is_dataclass(node):
-        return [("", [str(node)])]
-    rows = [(field.name, as_items(getattr(node, field.name))) for field in fields(node)]
-    return rows if place.up else [*rows, ("", ["it is down"])]

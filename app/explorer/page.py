@@ -14,7 +14,7 @@ from roamcheck.checker.html import escape
 from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces.fates import FATE_TEXTS
 
-from .chart import MARKERS, Chart, row_height
+from .chart import MARKERS, Chart, fit_chart
 from .view import Topology, TraceView
 
 ASSETS = files(__package__)
@@ -41,7 +41,7 @@ def render_command(command: str) -> str:
 
 def svg(view: TraceView) -> str:
     """Return the chart as a standalone SVG file, with node names and styles."""
-    chart = Chart(view, 104)
+    chart = fit_chart(view)
     names = "".join(
         f'<text x="{x}" y="16" font-weight="650">{escape(name)}</text>'
         for name, x in chart.x.items()
@@ -60,15 +60,17 @@ def stylesheet() -> str:
 # ---- the template --------------------------------------------------------------------------------
 
 
-def render_page(view: TraceView, side: str, end: str, setting: str | None = None) -> str:
+def render_page(
+    view: TraceView, side: str, end: str, setting: str | None = None, notice: str = ""
+) -> str:
     """Fill in the page template. `side`, `end` and `setting` are already HTML."""
     lanes, last = len(view.lanes), view.last
-    wide = 104 if lanes <= 5 else 72 if lanes <= 7 else 64
+    chart = fit_chart(view)
     narrow = max(60, min(100, 348 // max(1, lanes)))
     legend = f"Thick lines carry {view.subject}. " if view.subject else ""
     if view.point_of_no_return is not None:
         legend = f"◆ After this step the violation is unavoidable. {legend}"
-    sizes = f"--lanes:{lanes};--wide:{wide}px;--narrow:{narrow}px;--row:{row_height(last)}px"
+    sizes = f"--lanes:{lanes};--wide:{chart.pitch}px;--narrow:{narrow}px;--row:{chart.row_height}px"
     sizes += f";--ahead:{len(view.next_rows)}"
     parts = {
         "TITLE": escape(view.title),
@@ -76,13 +78,14 @@ def render_page(view: TraceView, side: str, end: str, setting: str | None = None
         "DETAIL": escape(view.detail),
         "SETTING": escape(view.setting) if setting is None else setting,
         "BAD": "bad" * view.is_failure,
+        "NOTICE": notice and f'<p class="notice" role="alert">{escape(notice)}</p>',
         "SIDE": side,
         "END": end,
         "HEADS": "".join(lane_headers(view)),
         "IDLE": escape(idle_nodes_note(view)),
         "STEPS": "".join(step_items(view)),
-        "WIDE": Chart(view, wide).svg(),
-        "NARROW": Chart(view, narrow).svg(),
+        "WIDE": chart.svg(),
+        "NARROW": Chart(view, narrow, chart.row_height).svg(),
         "SIZES": sizes,
         "BROAD": "broad" * (lanes > 7),
         "LAST": str(last),
@@ -121,7 +124,8 @@ def step_items(view: TraceView) -> Iterator[str]:
     for number, row in enumerate(view.rows):
         mark = " <i>◆ point of no return</i>" if number == view.point_of_no_return else ""
         markup = f"<b>{number or ''}</b><span><em>{escape(row.brief)}</em>{mark}</span>"
-        yield f'<li><button data-step="{number}">{markup}</button></li>'
+        title = escape(row.headline)
+        yield f'<li><button data-step="{number}" title="{title}">{markup}</button></li>'
 
 
 # ---- data for page.js ----------------------------------------------------------------------------
@@ -173,7 +177,8 @@ def script_data(view: TraceView) -> dict[str, Any]:
             [
                 m.sender,
                 m.receiver,
-                arrow.short,
+                arrow.labels[-1],
+                arrow.full,
                 m.sent_at,
                 m.ended_at,
                 FATE_TEXTS[m.fate],
@@ -193,5 +198,6 @@ def topology_data(topology: Topology) -> dict[str, Any]:
         "follows": topology.follows,
         "at": topology.attachments,
         "hops": topology.hops,
+        "halfOpen": topology.half_open,
         "down": topology.crashed,
     }

@@ -8,8 +8,6 @@ from collections.abc import Sequence
 from dataclasses import asdict, fields, is_dataclass, replace
 from typing import Any, cast
 
-from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.outlook import Lookahead
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.instrumentation import source
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
@@ -20,7 +18,7 @@ from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scen
 from roamcheck.checker.traces import fates
 from roamcheck.checker.traces.changes import Change
 from roamcheck.checker.traces.trace import Trace, TraceStep
-from roamcheck.model.interface import PropertyKind, State
+from roamcheck.model.interface import Model, State
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.model.scenario.data import BROKERS_APART
@@ -28,8 +26,21 @@ from roamcheck.spec.messages import KINDS, describe, format_hops
 from roamcheck.spec.protocols import OVERLAY
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .network_view import extend_to_next_steps
-from .view import Arrow, Row, Table, Topology, TraceView, active_nodes, choose_lanes, truncate
+from .view import (
+    INITIAL_ROW,
+    Arrow,
+    Row,
+    Table,
+    Topology,
+    TraceView,
+    active_nodes,
+    choose_lanes,
+    end_caption,
+    extend_to_next_steps,
+    half_open_ends,
+    point_of_no_return,
+    truncate,
+)
 
 NODE_KINDS = {Broker: "broker", Subscriber: "subscriber", Publisher: "publisher"}
 CHANGE_REWRITES = (  # from the papers' notation to a phrase that follows the node's name
@@ -64,13 +75,13 @@ def build_view(trace: Trace, next_steps: Sequence[TraceStep] | None = None) -> T
     """Return the view of a trace, and of the `next_steps` that may follow it."""
     config, messages = config_of(trace), trace.system.presenter.messages(trace)
     extend_to_next_steps(messages, next_steps or ())
-    states = [trace.vectors[0], *(step.after for step in trace.steps)]
+    states = trace.vectors
     subject = explanations.violation_subject(trace)
     arrows = tuple(build_arrow(message, subject) for message in messages)
     code: dict[str, str] = {}
-    rows = (Row("The start", "The start"), *(build_row(step, code) for step in trace.steps))
+    rows = (INITIAL_ROW, *(build_row(step, code) for step in trace.steps))
     next_rows = tuple(build_row(step, code) for step in next_steps or ())
-    nodes = {v.me: v for v in trace.vectors[0] if isinstance(v, tuple(NODE_KINDS))}  # type: ignore[attr-defined]
+    nodes = {v.me: v for v in trace.vectors[0] if isinstance(v, Broker | Subscriber | Publisher)}
     order = broker_order(cast(Overlay, trace.vectors[0][0]))
     is_overlay_only = config.protocol == OVERLAY  # brokers then have no pub/sub state
     values = dict(trace.violation.values) if trace.violation else {}
@@ -79,16 +90,11 @@ def build_view(trace: Trace, next_steps: Sequence[TraceStep] | None = None) -> T
     clients = [
         [n for n, v in nodes.items() if isinstance(v, kind)] for kind in (Publisher, Subscriber)
     ]
-    explanation, critical_step = (
-        explanations.explain_violation(trace, messages),
-        point_of_no_return(trace, states),
-    )
+    explanation = explanations.explain_violation(trace, messages)
+    critical_step = point_of_no_return(trace)
     detail = explanation.detail
     if critical_step is not None:
-        is_mentioned = f"in step {critical_step}" in detail
-        detail += " That decides it." if is_mentioned else f" Step {critical_step} decides it: "
-        detail += "" if is_mentioned else f"{rows[critical_step].headline}."
-        detail += " Until then it could still have ended well."
+        detail += f" Unavoidable after step {critical_step}: {rows[critical_step].headline}."
     is_event_missing = (
         "received" in values and "event" in values and trace.property != "no-duplicate"
     )
@@ -110,7 +116,7 @@ def build_view(trace: Trace, next_steps: Sequence[TraceStep] | None = None) -> T
         },
         order=tuple(order),
         lanes=choose_lanes((*clients[0], *order, *clients[1]), active, next_steps is not None),
-        topologies=tuple(map(build_topology, states)),
+        topologies=tuple(build_topology(trace.model, state) for state in states),
         tables=tuple(map(node_tables, states)),
         is_failure=trace.violation is not None,
         loop=trace.loop_start,
@@ -122,29 +128,6 @@ def build_view(trace: Trace, next_steps: Sequence[TraceStep] | None = None) -> T
         code=code,
         next_rows=next_rows,
     )
-
-
-def point_of_no_return(trace: Trace, states: Sequence[State]) -> int | None:
-    """Return the first step after which the violation is unavoidable, if it is known."""
-    prop = next((prop for prop in trace.model.properties if prop.name == trace.property), None)
-    return None if prop is None else Lookahead(trace.model, prop).point_of_no_return(states)
-
-
-def end_caption(trace: Trace) -> str:
-    """Return the caption below the last step."""
-    config = config_of(trace)
-    if trace.property is None:
-        return "The end"
-    if trace.loop_start is not None:
-        return f"↻ and again from step {trace.loop_start + 1} on"
-    if trace.property == NO_EXCEPTION:
-        return "✗ It has gone wrong."
-    prop = next(prop for prop in trace.model.properties if prop.name == trace.property)
-    if prop.kind in (PropertyKind.RECURRENT, PropertyKind.STABILIZATION):
-        return "↻ and so on, period after period"
-    if prop.kind is PropertyKind.EVERY_STATE:
-        return "✗ It has gone wrong."
-    return f"✗ Nothing more will happen{' in this period' * (config.scenario.overlay is not None)}."
 
 
 def relevant_subscriber(
@@ -225,6 +208,8 @@ def build_row(step: TraceStep, code: dict[str, str]) -> Row:
         changes=merge_route_changes(
             [text for change in step.changes if (text := describe_change(change))]
         ),
+        is_link_up=step.action == "link-up",
+        badge=f"link to {arguments['to']} down" if step.action == "notice" else "",
         code_keys=code_keys,
         code_summary=describe_lines(executed_lines(step)),
     )
@@ -274,7 +259,7 @@ def build_arrow(message: fates.TrackedMessage, subject: str) -> Arrow:
         items = [str(tuple(part)) if isinstance(part, tuple) else str(part) for part in parts]
         rows.append((field_labels.get(field.name, field.name), items))
     is_highlighted = bool(subject) and subject in re.findall(r"[\w-]+", full)
-    return Arrow(message, short_label(value), full, rows, is_highlighted)
+    return Arrow(message, (short_label(value),), full, rows, is_highlighted)
 
 
 def describe_change(change: Change) -> str | None:
@@ -329,12 +314,13 @@ def broker_order(overlay: Overlay) -> list[str]:
     return [*ordered, *(b for b, _ in overlay.parents if b not in ordered)]
 
 
-def build_topology(state: State) -> Topology:
+def build_topology(model: Model, state: State) -> Topology:
     """Return the overlay, the clients' locations and the next hops in a state."""
     overlay = cast(Overlay, state[0])
     clients = [value for value in state if isinstance(value, Subscriber | Publisher)]
     return Topology(
         links=tuple(overlay.links),
+        half_open=half_open_ends(model, state, [broker for broker, _ in overlay.parents]),
         follows={b: overlay.follows(b) for b, _ in overlay.parents},
         attachments={client.me: client.broker if client.attached else None for client in clients},
         hops={
@@ -347,7 +333,7 @@ def build_topology(state: State) -> Topology:
 
 def node_tables(state: State) -> dict[str, Table]:
     """Return the state of each node as a table."""
-    by_node = {v.me: node_table(v) for v in state if isinstance(v, tuple(NODE_KINDS))}  # type: ignore[attr-defined]
+    by_node = {v.me: node_table(v) for v in state if isinstance(v, Broker | Subscriber | Publisher)}
     for member in state[0].members if isinstance(state[0], HeartbeatOverlay) else ():
         hop = member.hop or "nobody"
         overlay_rows: Table = [("its leader", [member.leader]), ("next hop", [hop])]
@@ -359,7 +345,7 @@ def node_tables(state: State) -> dict[str, Table]:
     return by_node
 
 
-def node_table(value: Any) -> Table:
+def node_table(value: Broker | Subscriber | Publisher) -> Table:
     """Return a node's fields, labelled in words and with the papers' symbols."""
     if isinstance(value, Publisher):
         return [("attached to", [client_location(value)]), ("published", list(value.published))]

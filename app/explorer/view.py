@@ -4,9 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
-from roamcheck.checker.traces.fates import TrackedMessage
+from roamcheck.checker.outlook import Lookahead
+from roamcheck.checker.traces.fates import (
+    DELIVERED,
+    DELIVERIES,
+    LOST,
+    TrackedMessage,
+    is_delivery_to_crashed_node,
+)
+from roamcheck.checker.traces.trace import Trace, TraceStep
+from roamcheck.model.interface import Model, Property, PropertyKind, State
+from roamcheck.spec.identity import is_same
 
 MAX_LANES = 9  # lifelines that fit on a page
 Table = list[tuple[str, list[str]]]  # each field's name, and a line per item in it
@@ -24,6 +33,11 @@ class Row:
     changes: tuple[str, ...] = ()
     code_keys: tuple[str, ...] = ()  # the executed pseudocode lines, as keys of `TraceView.code`
     code_summary: str = ""  # their line numbers
+    badge: str = ""  # the text on the actor's lifeline; by default taken from `brief`
+    is_link_up: bool = False
+
+
+INITIAL_ROW = Row("Initial state", "Initial state")
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,7 +45,7 @@ class Arrow:
     """A message with its labels."""
 
     message: TrackedMessage
-    short: str  # PUB e1
+    labels: tuple[str, ...]  # alternatives for the chart, longest first
     full: str
     fields: Table
     is_highlighted: bool = False  # it carries the subject of the violation
@@ -47,6 +61,7 @@ class Topology:
     # broker → subscriber → next hops
     hops: Mapping[str, Mapping[str, list[str]]] = field(default_factory=dict)
     crashed: tuple[str, ...] = ()
+    half_open: tuple[tuple[str, str], ...] = ()  # see `half_open_ends`
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,10 +115,56 @@ def truncate(text: str, limit: int) -> str:
     return text if len(text) <= limit else f"{text[: limit - 1]}…"
 
 
-def as_items(value: Any) -> list[str]:
-    """Return one line per item of a collection, or a single line for any other value."""
-    if isinstance(value, frozenset):
-        return sorted(map(str, value))
-    if type(value) is tuple:
-        return [str(item) for item in value]
-    return [str(value)]
+def half_open_ends(model: Model, state: State, nodes: Sequence[str]) -> tuple[tuple[str, str], ...]:
+    """Return each (node, peer) whose link is down although the node has not yet detected it."""
+    slots = zip(model.layout.slots, state, strict=True)
+    flags = {spec.name for spec, value in slots if value is True}
+    # Networks and scenarios name these slots differently.
+    return tuple(
+        (u, v) for u in nodes for v in nodes if flags & {f"fallen {u}→{v}", f"fallen {u}–{v}"}
+    )
+
+
+def extend_to_next_steps(messages: Sequence[TrackedMessage], steps: Sequence[TraceStep]) -> None:
+    """End each message in flight at the first of the explorer's next steps that consumes it."""
+    for step in steps:
+        if step.message is None or step.action not in (*DELIVERIES, "lose"):
+            continue
+        channel = step.arguments["from"], step.arguments["to"]
+        is_lost = step.action == "lose" or is_delivery_to_crashed_node(step.step, step.before)
+        for message in messages:
+            is_pending = message.ended_at is None and (message.sender, message.receiver) == channel
+            if is_pending and is_same(message.payload, step.message):
+                message.ended_at, message.fate = step.number, LOST if is_lost else DELIVERED
+                break
+
+
+def property_of(trace: Trace) -> Property | None:
+    """Return the trace's property; None for a plain execution or an exception."""
+    return next((prop for prop in trace.model.properties if prop.name == trace.property), None)
+
+
+def point_of_no_return(trace: Trace) -> int | None:
+    """Return the first step after which the violation is unavoidable, if it is known."""
+    prop = property_of(trace)
+    return None if prop is None else Lookahead(trace.model, prop).point_of_no_return(trace.vectors)
+
+
+def end_caption(trace: Trace) -> str:
+    """Return the caption below the last step, which says why the trace ends there."""
+    if trace.violation is None:
+        return "End of the trace"
+    if trace.loop_start is not None:
+        return f"↻ Repeats forever from step {trace.loop_start + 1}."
+    if (prop := property_of(trace)) is None:
+        return "✗ A handler raises an exception."
+    match prop.kind:
+        case PropertyKind.REACHABILITY:
+            return "✓ The goal is reached."
+        case PropertyKind.EVERY_STATE:
+            return "✗ The invariant is violated in this state."
+        case PropertyKind.QUIESCENT:  # moves may remain
+            return "✗ Violated in this quiescent state."
+        case PropertyKind.RECURRENT | PropertyKind.STABILIZATION:
+            return "↻ This can recur forever."
+    return "✗ The execution can end here."

@@ -77,7 +77,7 @@ def test_clicking_nodes_messages_and_steps_shows_details(tab: Any, trace_url: st
     tab.locator('.heads [data-node="b4"]').click()
     assert tab.locator("#more h2").inner_text() == "b4 after step 6"
     assert tab.locator("#more ins").count() > 0
-    tab.locator(".wide text", has_text="PUB e1 comes back").click()
+    tab.locator(".wide text", has_text="PUB e1 returned").click()
     assert "was returned" in tab.locator("#more").inner_text()
     tab.locator('#more button[data-step="5"]').click()
     assert tab.locator("#where").inner_text() == "5 of 6"

@@ -44,7 +44,7 @@ def test_chart_has_a_cross_per_lost_or_dropped_message(path: Path) -> None:
     text = str(trace)
     svg = page.svg(pubsub_view.build_view(trace))
     missing_events = svg.count(">no e")  # a cross marks the subscriber that misses an event
-    link_failures = svg.count(">link falls<")
+    link_failures = svg.count(">link down<")
     crosses = svg.count('class="cross"') - missing_events - link_failures
     assert crosses == text.count("is dropped with the link") + text.count("the radio loses")
 

@@ -1,0 +1,79 @@
+"""Format user-defined values compactly for trace pages, keeping their field names."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import fields, is_dataclass
+
+from roamcheck.checker.traces.changes import display_value
+
+from .view import Table, truncate
+
+MAX_LABEL = 34  # characters on an arrow
+MAX_NAME = 18  # characters in an arrow's shortest label
+
+
+def named_fields(value: object) -> dict[str, object]:
+    """Return the fields of a dataclass or NamedTuple by name; {} for any other value."""
+    if is_dataclass(value) and not isinstance(value, type):
+        return {field.name: getattr(value, field.name, None) for field in fields(value)}
+    if isinstance(value, tuple):
+        return dict(zip(getattr(value, "_fields", ()), value, strict=False))
+    return {}
+
+
+def shorten_enums(text: str) -> str:
+    """Replace each `<Colour.RED: 1>` in a repr with `Colour.RED`."""
+    return re.sub(r"<(\w+\.\w+): [^<>]*>", r"\1", text)
+
+
+def compact(value: object) -> str:
+    """Format a value, without quotes around the strings in tuples and sets."""
+    if type(value) is tuple:
+        return f"({', '.join(map(compact, value))})"
+    if isinstance(value, frozenset):
+        return f"{{{', '.join(sorted(map(compact, value)))}}}"
+    return shorten_enums(display_value(value)) or "''"
+
+
+def field_table(value: object) -> Table:
+    """Return a row for each field of a value, with a line for each item of a collection."""
+
+    def lines(content: object) -> list[str]:
+        if isinstance(content, frozenset):
+            return sorted(map(compact, content))
+        return [*map(compact, content)] if type(content) is tuple else [compact(content)]
+
+    contents = named_fields(value) or {"": value}
+    return [(name, lines(content)) for name, content in contents.items()]
+
+
+def message_labels(messages: Sequence[object]) -> list[tuple[str, ...]]:
+    """Return the alternative labels of each message, longest first.
+
+    Shorter labels omit whole fields, starting with those that vary least among these messages.
+    """
+    texts = [{name: compact(value) for name, value in named_fields(m).items()} for m in messages]
+    variants: dict[tuple[type, str], set[str]] = defaultdict(set)
+    for message, field_texts in zip(messages, texts, strict=True):
+        for name, text in field_texts.items():
+            variants[type(message), name].add(text)
+
+    def alternatives(message: object, field_texts: dict[str, str]) -> tuple[str, ...]:
+        if not field_texts:
+            items = message if type(message) is tuple and message else (message,)
+            label = " ".join(map(compact, items))
+            return truncate(label, MAX_LABEL), truncate(label, MAX_NAME)
+        kind, labels = type(message), []
+        ranked = sorted(field_texts, key=lambda name: -len(variants[kind, name]))
+        for count in range(len(ranked), 0, -1):
+            kept = [
+                f"{name}={text}" for name, text in field_texts.items() if name in ranked[:count]
+            ]
+            labels.append(f"{kind.__name__}({', '.join(kept)}{', …' * (count < len(ranked))})")
+        fitting = (label for label in labels if len(label) <= MAX_LABEL)
+        return (*fitting, truncate(kind.__name__, MAX_NAME))
+
+    return [*map(alternatives, messages, texts)]

@@ -85,6 +85,12 @@ class NetworkSystem(System):
     def sources(self) -> Mapping[str, str] | None:
         return None if self.project is None else self.project.sources
 
+    def source_files(self) -> list[str]:
+        if self.project is None:
+            return []
+        imported = (vars(module).get("__file__") for module in self.project.modules.values())
+        return sorted({*map(str, self.project.find_sources().values()), *filter(None, imported)})
+
     def heading(self) -> list[str]:
         def listed(values: Mapping[str, Any]) -> str:
             return ", ".join(f"{name}={value}" for name, value in values.items())

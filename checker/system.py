@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
@@ -66,6 +67,10 @@ class System(ABC):
     @abstractmethod
     def heading(self) -> list[str]:
         """Return the lines that name the model and state its assumptions."""
+
+    def source_files(self) -> list[str]:
+        """Return the paths of the user's files from which the model was loaded."""
+        return [self.file] if self.file and os.path.isfile(self.file) else []
 
     def describe(self) -> dict[str, Any]:
         """Return the model's name, file and settings, as JSON."""

@@ -58,6 +58,7 @@ def explore(
     The page is served on localhost only. Exit code: 0, or 2 for bad input.
     """
     from roamcheck.app.explorer.server import serve
+    from roamcheck.app.explorer.sources import file_digests
 
     if loader.takes_params(subject) or subject.endswith(".toml") or subject in bundled_scenarios():
         reject_options(["model"], f"applies only to a trace, and {subject} is a model")
@@ -73,12 +74,13 @@ def explore(
             system.branching(branching)
         else:
             system = load_target(subject, {"protocol": protocol, "world": world}, given)
+        digests = file_digests(system.source_files())
         limit = MAX_STATES if system.default_max_states is None else MAX_STATES_IF_UNBOUNDED
         with report.progress(system.name) as progress:
             result = api.check(system, max_states=limit, reduce=False, progress=progress)
     click.get_current_context().with_resource(system.imports())
     try:
-        server, address = serve(result, port, trace)
+        server, address = serve(result, port, trace, digests)
     except OSError as error:
         raise UsageError(f"port {port}: {error.strerror}; leave out --port") from None
     lines = report.JsonLines(json_to)

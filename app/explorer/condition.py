@@ -10,13 +10,16 @@ from __future__ import annotations
 
 import ast
 import operator
+import re
 from collections.abc import Callable, Mapping
-from dataclasses import fields, is_dataclass
+from enum import Enum
 from typing import Any
 
 from roamcheck.spec.errors import (
     UsageError,
 )
+
+from .labels import named_fields
 
 COMPARISONS: Mapping[type[ast.cmpop], Callable[[Any, Any], Any]] = {
     ast.Eq: operator.eq,
@@ -29,6 +32,7 @@ COMPARISONS: Mapping[type[ast.cmpop], Callable[[Any, Any], Any]] = {
     ast.NotIn: lambda item, container: item not in container,
 }
 MAX_LENGTH = 500  # characters
+STRING_LITERAL = r"""(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')"""
 
 
 class ConditionError(UsageError):
@@ -36,15 +40,30 @@ class ConditionError(UsageError):
 
 
 def example_condition(nodes: Mapping[str, Any]) -> str:
-    """Return a sample condition over these nodes, or "" if none has a field."""
+    """Return a sample condition over these nodes, or "" if none has a suitable field."""
     for name, node in nodes.items():
-        if name.isidentifier() and is_dataclass(node) and fields(node):
-            field = fields(node)[-1].name
-            current = getattr(node, field)
-            if isinstance(current, tuple | frozenset):
+        for field, value in reversed(named_fields(node).items()):
+            if isinstance(value, tuple | frozenset):
                 return f"len({name}.{field}) > 1"
-            return f"{name}.{field} == {current!r}"
+            if isinstance(value, Enum):
+                return f"{name}.{field}.name == {value.name!r}"
+            if isinstance(value, str | int | None):
+                return f"{name}.{field} == {value!r}"
     return ""
+
+
+def parse_expression(text: str, nodes: Mapping[str, Any]) -> ast.expr:
+    """Parse a Python expression in which any node name, such as `edge-2`, may precede a field."""
+    aliases = {name: f"__node_{index}" for index, name in enumerate(nodes)}
+    names = "|".join(map(re.escape, sorted(nodes, key=len, reverse=True)))
+    pattern = rf"{STRING_LITERAL}|(?<![\w.])(?:{names})(?=\.[^\W\d])"
+    source = re.sub(pattern, lambda match: aliases.get(match[0], match[0]), text)
+    tree = ast.parse(source, mode="eval").body
+    originals = {alias: name for name, alias in aliases.items()}
+    for part in ast.walk(tree):
+        if isinstance(part, ast.Name):
+            part.id = originals.get(part.id, part.id)
+    return tree
 
 
 def parse(text: str, nodes: Mapping[str, Any]) -> Callable[[Mapping[str, Any]], bool]:
@@ -52,12 +71,14 @@ def parse(text: str, nodes: Mapping[str, Any]) -> Callable[[Mapping[str, Any]], 
 
     It is evaluated once on `nodes` to detect mistakes. Raises ConditionError.
     """
-    if not text.strip() or len(text) > MAX_LENGTH:
+    if len(text) > MAX_LENGTH:
+        raise ConditionError(f"the condition has {len(text)} characters; the limit is {MAX_LENGTH}")
+    if not text.strip():
         raise ConditionError(f"write a condition, such as {example_condition(nodes)}")
     try:
-        tree = ast.parse(text.strip(), mode="eval").body
+        tree = parse_expression(text.strip(), nodes)
     except (SyntaxError, ValueError, RecursionError, MemoryError):
-        raise ConditionError(f"{text.strip()!r} cannot be read as a condition") from None
+        raise ConditionError(f"{text.strip()!r} is not a valid Python expression") from None
     evaluate(tree, nodes)
 
     def holds(current_nodes: Mapping[str, Any]) -> bool:
@@ -77,7 +98,7 @@ def evaluate(tree: ast.expr, nodes: Mapping[str, Any]) -> Any:
         case ast.Name(name) if name in nodes:
             return nodes[name]
         case ast.Name(name):
-            raise ConditionError(f"there is no node {name!r}, only {', '.join(nodes)}")
+            raise ConditionError(f"unknown node {name!r}; choose from {', '.join(nodes)}")
         case ast.Tuple(items) | ast.List(items):
             return tuple(evaluate(item, nodes) for item in items)
         case ast.Attribute(operand, name):
@@ -97,10 +118,11 @@ def evaluate(tree: ast.expr, nodes: Mapping[str, Any]) -> Any:
         case ast.Call(ast.Name("len"), [operand], []):
             result = evaluate(operand, nodes)
             if not isinstance(result, tuple | frozenset | str):
-                raise ConditionError(f"{result} has no length")
+                raise ConditionError(f"len() needs a tuple, set or string, got {result!r}")
             return len(result)
     raise ConditionError(
-        f"{ast.unparse(tree)!r}: only names, fields, comparisons, and, or, not, in and len"
+        f"{ast.unparse(tree)!r} is not supported; use only names, fields, comparisons, and, or,"
+        f" not, in and len; the nodes are {', '.join(nodes)}"
     )
 
 
@@ -112,28 +134,34 @@ def evaluate_comparison(
     for comparison, other in zip(comparisons, others, strict=True):
         right = evaluate(other, nodes)
         if type(comparison) not in COMPARISONS:
-            raise ConditionError("`is` compares objects: write ==")
+            raise ConditionError("`is` is not supported; use == or !=")
         try:
             if not COMPARISONS[type(comparison)](left, right):
                 return False
         except TypeError:
-            raise ConditionError(f"{left!r} and {right!r} cannot be compared so") from None
+            raise ConditionError(f"cannot compare {left!r} with {right!r}") from None
         left = right
     return True
 
 
-def get_field(record: Any, name: str) -> Any:
-    """Return a declared field. Other attributes are not accessible."""
-    known = [field.name for field in fields(record)] if is_dataclass(record) else []
+def get_field(record: object, name: str) -> object:
+    """Return a declared field, or an enum's name or value. Other attributes are not accessible."""
+    known = (
+        {"name": record.name, "value": record.value}
+        if isinstance(record, Enum)
+        else named_fields(record)
+    )
     if name not in known:
-        hint = f"there are {', '.join(known)}" if known else "it has none"
-        raise ConditionError(f"no field is called {name!r}; {hint}")
-    return getattr(record, name)
+        hint = f"choose from {', '.join(known)}" if known else "the value has no fields"
+        raise ConditionError(f"unknown field {name!r}; {hint}")
+    return known[name]
 
 
-def get_item(sequence: Any, index: Any) -> Any:
+def get_item(sequence: object, index: object) -> object:
     if not isinstance(sequence, tuple | str) or not isinstance(index, int):
-        raise ConditionError("only what is in order has a part with a number")
+        raise ConditionError(
+            f"expected a tuple or string with an integer index, got {sequence!r}[{index!r}]"
+        )
     if not -len(sequence) <= index < len(sequence):
-        raise ConditionError(f"there is no part {index} of {len(sequence)}")
+        raise ConditionError(f"index {index} is out of range for {len(sequence)} items")
     return sequence[index]

@@ -20,6 +20,7 @@ from roamcheck.checker.outlook import LIVENESS_KINDS, SUPPORTED_KINDS, Lookahead
 from roamcheck.checker.result import Result
 from roamcheck.checker.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.system import T
+from roamcheck.checker.traces.fates import channel_slots
 from roamcheck.checker.traces.replay import (
     Execution,
     build_trace,
@@ -37,6 +38,7 @@ from roamcheck.spec.violation import Violation
 from . import page
 from .condition import example_condition, parse
 from .export import view_of
+from .sources import edit_notice
 from .view import Row, TraceView
 
 LOOKAHEAD_BUDGET = 200_000  # transitions tried per next step, so that pages load quickly
@@ -47,13 +49,16 @@ MAX_NEXT_STEPS = 40
 class Explorer:
     """Renders the pages for one system. `result` supplies its model and its counterexamples."""
 
-    def __init__(self, result: Result, token: str) -> None:
+    def __init__(
+        self, result: Result, token: str, digests: Mapping[str, str] | None = None
+    ) -> None:
         if result.model is None:
             raise UsageError(f"{result.system.name}: {result.system.why_not_applicable()}")
         self.system, self.root, self.lock = result.system, f"/{token}/", Lock()
         self.traces = {name: t for name, t in result.traces.items() if not t.is_witness}
         # Addresses name steps by these numbers, which survive a rebuild of the model.
         self.step_ids: dict[Hashable, int] = {}
+        self.digests = digests or {}  # of the model's files when it was loaded
         self.load(result.model)
 
     def load(self, model: Model) -> None:
@@ -139,6 +144,7 @@ class Explorer:
             self.render_sidebar(path, selected, error, states),
             self.render_next_steps(path, state, selected, view.next_rows, marks),
             self.render_navigation(path, selected),
+            edit_notice(self.digests),
         )
 
     def trace(self, path: Execution, preferred: str = "") -> Trace:
@@ -217,23 +223,24 @@ class Explorer:
             )
         heading = "Enabled steps" if lines else "No step is enabled"
         disabled = "".join(f"<li>{escape(line)}</li>" for line in self.disabled_steps(state))
-        details = f'<details class="no"><summary>What cannot, and why</summary><ul>{disabled}</ul></details>'
+        summary = "<summary>Disabled steps</summary>"
+        details = f'<details class="disabled">{summary}<ul>{disabled}</ul></details>'
         steps = f'<p class="next">{heading}</p><ol class="coming">{"".join(lines)}</ol>'
         return steps + (details if disabled else "")
 
     def disabled_steps(self, state: State) -> Iterator[str]:
-        """The moves that cannot happen here, and why."""
+        """Yield each disabled move, and each blocked delivery of a message in flight, with why."""
+        channels, _ = channel_slots(self.model, state)
+        occupied = {channel for slot, channel in channels.items() if state[slot]}
         for step in self.model.steps:
-            if step.kind in (StepKind.ENVIRONMENT, StepKind.MAY) and "way" not in dict(
-                step.arguments
-            ):
-                guard = why_disabled(self.model, step, state)
-                if guard is not None:  # a network of one's own does not say why
-                    yield (
-                        f"{step}"
-                        if not self.model.declares_quiescence
-                        else f"{step}: unmet: {guard}"
-                    )
+            arguments = dict(step.arguments)
+            if arguments.keys() & {"way", "which"}:  # further branches of an earlier step
+                continue
+            channel = arguments.get("from"), arguments.get("to")
+            is_pending = step.action == "deliver" and channel in occupied
+            is_move = step.kind in (StepKind.ENVIRONMENT, StepKind.MAY)
+            if (is_move or is_pending) and (guard := why_disabled(self.model, step, state)):
+                yield f"{step}: unmet guard: {guard}"
 
     def render_sidebar(
         self, path: Execution, selected: str, error: str, states: list[State]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from secrets import token_urlsafe
 from socketserver import ThreadingMixIn
 from typing import Any
@@ -48,10 +48,15 @@ class QuietRequestHandler(WSGIRequestHandler):
         pass
 
 
-def serve(result: Result, port: int, start: Trace | None = None) -> tuple[WSGIServer, str]:
-    """Return a server on loopback, and the address of the page for `start`. Raises OSError."""
+def serve(
+    result: Result, port: int, start: Trace | None = None, digests: Mapping[str, str] | None = None
+) -> tuple[WSGIServer, str]:
+    """Return a server on loopback, and the address of the page for `start`. Raises OSError.
+
+    Pages show a notice once a file in `digests` has been edited.
+    """
     token = token_urlsafe(12)
-    explorer = Explorer(result, token)
+    explorer = Explorer(result, token, digests)
     server = make_server(
         "127.0.0.1", port, build_app(explorer, token), ThreadingServer, QuietRequestHandler
     )

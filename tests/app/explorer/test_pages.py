@@ -10,9 +10,10 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from enum import Enum
 from html import unescape
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
@@ -21,7 +22,7 @@ import pytest
 from roamcheck import ALL, Network, System, Tell, Trace, check, load, replay
 from roamcheck.app.explorer import export as page_export
 from roamcheck.app.explorer import network_view, page, pubsub_view, shiviz
-from roamcheck.app.explorer.condition import ConditionError, parse
+from roamcheck.app.explorer.condition import ConditionError, example_condition, parse
 from roamcheck.app.explorer.explorer import Explorer
 from roamcheck.checker.outlook import Lookahead
 from roamcheck.checker.pubsub.presenter.explanations import EXPLAINERS, explain_violation
@@ -257,22 +258,37 @@ def test_condition_is_evaluated_on_the_nodes(text: str, holds: bool) -> None:
     ("text", "expected"),
     [
         ("", "write a condition"),
-        ("a.got ==", "cannot be read"),
-        ("c.got", "no node 'c', only a, b"),
-        ("a.gone", "no field is called 'gone'; there are got"),
-        ("a.__class__", "no field is called '__class__'"),
+        ("a.got ==", "not a valid Python expression"),
+        ("c.got", "unknown node 'c'; choose from a, b"),
+        ("a.gone", "unknown field 'gone'; choose from got"),
+        ("a.__class__", "unknown field '__class__'"),
         ("a.receive(1, 2)", "only names, fields"),
-        ("().__class__", "it has none"),
+        ("().__class__", "has no fields"),
         ("__import__('os')", "only names, fields"),
         ("[x for x in a.got]", "only names, fields"),
-        ("a.got < 1", "cannot be compared so"),
-        ("a.got[7]", "no part 7 of 2"),
+        ("a.got < 1", "cannot compare"),
+        ("a.got[7]", "index 7 is out of range for 2 items"),
         ("2 ** 99999999", "only names, fields"),
     ],
 )
 def test_invalid_condition_is_rejected(text: str, expected: str) -> None:
     with pytest.raises(ConditionError, match=re.escape(expected)):
         parse(text, NODES)
+
+
+@pytest.mark.parametrize("name", ["edge-2", "10.0.0.1", "rack/1", "my phone", "in", "1"])
+def test_condition_accepts_node_names_that_are_not_identifiers(name: str) -> None:
+    nodes = {"edge": Inbox(), "phone": Inbox(), name: Inbox((f"{name}.got",))}
+    assert parse(f'"{name}.got" in {name}.got and len(edge.got) < 1.5', nodes)(nodes)
+
+
+def test_example_condition_on_an_enum_in_a_named_tuple_is_valid() -> None:
+    class Device(NamedTuple):
+        state: Enum
+
+    nodes = {"d-1": Device(Enum("State", "ON").ON)}
+    assert example_condition(nodes) == "d-1.state.name == 'ON'"
+    assert parse(example_condition(nodes), nodes)(nodes)
 
 
 def test_page_of_a_long_trace_stays_small() -> None:

@@ -6,13 +6,17 @@ from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from html import unescape
 from http.client import HTTPConnection
+from pathlib import Path
 from threading import Thread
 from urllib.parse import urlsplit
 
-from roamcheck import Network, Tell, check
+import pytest
+
+from roamcheck import Network, Tell, check, load
 from roamcheck.app.explorer.explorer import Explorer
 from roamcheck.app.explorer.server import serve
-from roamcheck.checker.traces.replay import Execution
+from roamcheck.app.explorer.sources import file_digests
+from roamcheck.checker.traces.replay import Execution, why_disabled
 from support.networks import Lamp, Worker
 
 
@@ -111,3 +115,29 @@ def test_addresses_survive_a_rebuild_with_more_branches():
 def test_find_rebuilds_the_model():
     with serving() as (_, root, get):
         assert "After 6 steps" in get(get(f"{root}find?where=a.n%3D%3D8"))
+
+
+def test_disabled_move_is_listed_with_its_guard():
+    result = check(Network({"a": Lamp()}, moves=[[Tell("a", "on"), Tell("a", "off")]]))
+    model = result.model
+    step = next(step for step in model.steps if str(step) == "tell(a, off)")
+    guard = why_disabled(model, step, model.initial_states[0])
+    page = unescape(Explorer(result, "t").page(Execution(), ""))
+    assert f"<li>tell(a, off): unmet guard: {guard}</li>" in page
+
+
+@pytest.mark.parametrize("edited", ["model.py", "explored_settings.py"])
+def test_page_warns_while_a_source_file_differs(edited, tmp_path):
+    source = (Path(__file__).parents[3] / "examples" / "phone.py").read_text("utf-8")
+    (tmp_path / "model.py").write_text(f"{source}\nimport explored_settings\n", "utf-8")
+    (tmp_path / "explored_settings.py").write_text("")
+    system = load(tmp_path / "model.py")
+    explorer = Explorer(check(system), "t", file_digests(system.source_files()))
+    file, notice = tmp_path / edited, f">{edited} changed after the model was loaded"
+    original = file.read_bytes()
+    file.write_bytes(original + b"LIMIT = 2\n")
+    assert notice in explorer.page(Execution(), "")
+    file.unlink()
+    assert notice in explorer.page(Execution(), "")
+    file.write_bytes(original)
+    assert notice not in explorer.page(Execution(), "")

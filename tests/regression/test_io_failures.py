@@ -69,7 +69,7 @@ def test_checkpoint_with_a_missing_file_is_not_resumed(tmp_path):
     (tmp_path / "kept" / "steps.bin").unlink()
     process = run(*args, "--resume", cwd=tmp_path)
     assert process.returncode == 2
-    assert "steps.bin: No such file or directory; begin anew" in process.stderr
+    assert "steps.bin: No such file or directory; start again" in process.stderr
 
 
 def test_scratch_folder_of_a_killed_process_is_removed(tmp_path):
@@ -125,7 +125,10 @@ def test_compiled_engine_returns_partial_results_when_out_of_memory(detected, mo
 
     monkeypatch.setattr(store.Shard, "grow", fail)
     result = compiled.explore(ideal_config(load_scenario("peers-c")).model())
-    assert result.stopped == f"{system_memory.OUT_OF_MEMORY}: --max-memory SIZE goes on in files"
+    assert (
+        result.stopped
+        == f"{system_memory.OUT_OF_MEMORY}; pass --max-memory SIZE to spill states to disk"
+    )
     assert result.counts.states > 1000
     assert isinstance(result.verdicts["hop-count-exact"], Violated)
 

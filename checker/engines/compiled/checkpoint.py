@@ -55,7 +55,7 @@ class Checkpoint(Manifest):
             for name, log in search.logs.items():
                 log.file = open_log_file(self.folder / f"{name}.bin", new=manifest is None)
         except StoreError as error:
-            raise CheckpointError(f"{error}; begin anew in another folder") from None
+            raise CheckpointError(f"{error}; start again in another folder") from None
         if manifest is not None:
             self._restore(search, manifest, observe)
         return manifest is not None
@@ -74,7 +74,7 @@ class Checkpoint(Manifest):
                 is_intact = False
             if not is_intact:
                 raise CheckpointError(
-                    f"{self.folder / f'{name}.bin'}: damaged; begin anew in another folder"
+                    f"{self.folder / f'{name}.bin'}: damaged; start again in another folder"
                 )
         search.initial, search.levels, search.has_edge_reactions = (
             manifest["initial"],
@@ -91,8 +91,8 @@ class Checkpoint(Manifest):
             search.digest = -1
         if search.digest != int(manifest["digest"], 16):
             raise CheckpointError(
-                f"{self.folder}: the steps that it holds lead elsewhere now; it is damaged, or the"
-                " protocol has changed since"
+                f"{self.folder}: the stored steps no longer reach the same states, so the model"
+                " has changed or the checkpoint is damaged; start again in another folder"
             )
         search.quiescent, search.fired = (
             manifest["quiescent"],

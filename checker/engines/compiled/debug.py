@@ -6,13 +6,13 @@ make partial-order reduction unsound.
 
 from __future__ import annotations
 
-from typing import Any
-
 from roamcheck.model.interface import Disabled, Footprint, FootprintError, Model, State, Step, fire
 from roamcheck.spec.identity import is_same
 
 from .expand import BatchExpander
 from .store import Chunk
+
+SAME_INPUTS = "in another state with the same declared inputs; it must depend on nothing else"
 
 
 def validate_batch(search: BatchExpander, batch: Chunk) -> tuple[int, int, FootprintError] | None:
@@ -46,34 +46,17 @@ def table_mismatch(
         repeated = fire(search.model, step, state)
     # Either the tables have no successor too, or the step depends on an undeclared input.
     except Exception:
-        return (
-            None
-            if memoized is None
-            else f"{step} raises here, and does not elsewhere where it reads the same"
-        )
+        return None if memoized is None else f"{step} raises here but succeeds {SAME_INPUTS}"
     if isinstance(after, Disabled) != isinstance(repeated, Disabled) or (
         not isinstance(after, Disabled) and after != repeated
     ):
-        return f"{step} does one thing and then another in the same state: it is not pure"
+        return f"{step} is not pure: two calls in the same state returned different results"
     if isinstance(after, Disabled):
-        return (
-            None
-            if memoized is None
-            else (
-                f"{step} is disabled here, not elsewhere where it reads the same: it looks at what"
-                " it does not declare"
-            )
-        )
+        return None if memoized is None else f"{step} is disabled here but enabled {SAME_INPUTS}"
     if memoized is None:
-        return (
-            f"{step} is enabled here, and disabled elsewhere where it reads the same: a wrong"
-            " footprint"
-        )
+        return f"{step} is enabled here but disabled {SAME_INPUTS}"
     if search.fingerprint(after) != memoized:
-        return (
-            f"{step} does another thing elsewhere where it reads the same: it looks at what it does"
-            " not declare"
-        )
+        return f"{step} has a different effect {SAME_INPUTS}"
     return None
 
 
@@ -88,14 +71,15 @@ def hint_violation(model: Model, step: Step, state: State) -> str | None:
         footprint = select_footprint(state[slot])
         if isinstance(footprint, Disabled) or not is_contained(footprint, step.footprint):
             return (
-                f"{step} touches more than it declares while {model.layout.slots[slot].name} is so"
+                f"{step} is enabled, but the footprint that {model.layout.slots[slot].name}"
+                " selects disables it or exceeds its static footprint"
             )
     if key in hints.append_bounds:
         slot, append_bound = hints.append_bounds[key]
         written = {*step.footprint.reads, step.footprint.takes}
         forbidden = {*step.footprint.appends} - written - append_bound(state[slot])
         if any(not is_same(state[slot], after[slot]) for slot in forbidden):
-            return f"{step} sends to a slot to which it promises not to in this state"
+            return f"{step} sends to a slot that its `append_bounds` hint excludes in this state"
     for other in model.steps:
         disabled = disabled_reason(model, other, state)
         if (
@@ -104,7 +88,7 @@ def hint_violation(model: Model, step: Step, state: State) -> str | None:
             and fire_or_none(model, other, after) is not None
         ):
             return (
-                f"{other} is disabled for good before {step} and enabled after it: {disabled.guard}"
+                f"{other} is declared permanently disabled, but {step} enables it: {disabled.guard}"
             )
     return None
 
@@ -117,7 +101,7 @@ def is_contained(footprint: Footprint, outer: Footprint) -> bool:
 
 def disabled_reason(model: Model, step: Step, state: State) -> Disabled | None:
     """Return why the step is disabled, or None if it is enabled."""
-    after: Any = fire(model, step, state)
+    after = fire(model, step, state)
     return after if isinstance(after, Disabled) else None
 
 

@@ -30,7 +30,7 @@ class Manifest:
     """Reads and writes a checkpoint's manifest. `about` holds the search's inputs as JSON."""
 
     format_name = ""  # includes the version; other formats cannot be resumed
-    owner_description = "this version"
+    owner_description = "--engine tabled and this version"
 
     def __init__(self, folder: Path, about: Mapping[str, Any], resume: bool = False) -> None:
         self.folder, self.about, self.resume = folder, json.loads(json.dumps(about)), resume
@@ -48,7 +48,7 @@ class Manifest:
             with as_store_error(str(self.folder)):
                 self.prepare()
         except StoreError as error:
-            raise CheckpointError(f"{error}; name a folder that can be written to") from None
+            raise CheckpointError(f"{error}; pass a writable folder to --checkpoint") from None
         return progress
 
     def load(self) -> dict[str, Any] | None:
@@ -64,7 +64,9 @@ class Manifest:
             stored = body["about"]
             if marker != self.format_name and stored.get("version") == self.about.get("version"):
                 raise CheckpointError(
-                    f"{path}: not a checkpoint of {self.owner_description}: {self.format_name!r} is needed"
+                    f"{path}: not a checkpoint of {self.owner_description}: expected format"
+                    f" {self.format_name!r}, got {marker!r}; use the engine that wrote it or another"
+                    " folder"
                 )
             logs = [
                 file.name for file in self.folder.glob("*.bin") if file.stem in body.get("logs", ())
@@ -117,5 +119,5 @@ def read_checkpoint(path: Path) -> tuple[object, dict[str, Any]]:
         is_intact = False
     reject_newer(path, marker, release)
     if not is_intact:
-        raise FileError(f"{path}: damaged; begin anew in another folder")
+        raise FileError(f"{path}: damaged; start again in another folder")
     return marker, body

@@ -31,7 +31,7 @@ SHARD_GROWTH_FACTOR = 3
 BYTES_PER_BATCH_ROW = 1 << 10  # including its candidates
 
 
-NO_MEMORY = f"{OUT_OF_MEMORY}: --max-memory SIZE goes on in files"
+NO_MEMORY = f"{OUT_OF_MEMORY}; pass --max-memory SIZE to spill states to disk"
 
 MMAP_THRESHOLD, TRIM_THRESHOLD = -3, -1  # glibc's mallopt parameters
 
@@ -62,8 +62,8 @@ class MemoryManager:
         minimum = self.baseline + TABLE_RESERVE + BYTES_PER_BATCH_ROW * (self.batch // 8)
         if limit < minimum:
             raise MemoryLimitTooLow(
-                f"{limit >> 20} MiB is less than the search needs to start: give at least"
-                f" {-(-minimum >> 20)} MiB"
+                f"--max-memory: {limit >> 20} MiB is less than the search needs to start;"
+                f" allow at least {-(-minimum >> 20)} MiB"
             )
         self.batch = max(
             self.batch // 8,

@@ -70,7 +70,7 @@ def read(file: BinaryIO, offset: int, values: NDArray[Any]) -> NDArray[Any]:
         while remaining:
             size = file.readinto(remaining)  # type: ignore[attr-defined]
             if not size:
-                raise StoreError(f"{file.name}: a file of the search ends too early")
+                raise StoreError(f"{file.name}: unexpected end of file in the stored states")
             remaining = remaining[size:]
     return values
 

@@ -82,7 +82,7 @@ class Workers:
 
     def _enqueue(self, work: Callable[[], Iterator[None]]) -> Future[None]:
         """Queue `work` for the next idle thread."""
-        assert self.pool is not None, "there is another thread"
+        assert self.pool is not None, "requires at least two workers"
         future: Future[None] = Future()
         self.queue.append((future, work))
         self.pool.submit(self._run_queued)
@@ -114,7 +114,7 @@ class Workers:
         `wait` helps with queued work until the task ends or `until()` is true. It returns whether
         the task has ended, and re-raises the task's exception.
         """
-        assert self.pool is not None, "there is another thread"
+        assert self.pool is not None, "requires at least two workers"
         running = self.pool.submit(task, *arguments)
         running.add_done_callback(lambda _: self.wakeup.set())
 

@@ -83,7 +83,7 @@ def test_spilling_does_not_change_results_of_random_models(model: Model, reduce:
 def test_too_low_memory_limit_reports_the_minimum() -> None:
     with pytest.raises(
         MemoryLimitTooLow,
-        match=r"1 MiB is less than the search needs to start: give at least \d+ MiB",
+        match=r"1 MiB is less than the search needs to start; allow at least \d+ MiB",
     ):
         compiled.explore(PEERS, max_memory=1 << 20)
 
@@ -172,7 +172,7 @@ def test_checkpoint_with_different_inputs_is_refused(tmp_path: Path) -> None:
 
 def test_a_checkpoint_of_another_model_under_the_same_name_is_refused(tmp_path: Path) -> None:
     explore_with_resumes(counter(30), tmp_path, [9])
-    with pytest.raises(CheckpointError, match="the steps that it holds lead elsewhere now"):
+    with pytest.raises(CheckpointError, match="no longer reach the same states"):
         explore_with_resumes(lossy_channel(4, 2), tmp_path, [])
 
 
@@ -187,7 +187,7 @@ def test_a_damaged_checkpoint_is_refused(name: str, damage: str, tmp_path: Path)
     data = bytearray(path.read_bytes())
     data[len(data) // 3] ^= 4
     path.write_bytes(bytes(data) if damage == "flip" else bytes(data[: len(data) // 2]))
-    with pytest.raises(CheckpointError, match=rf"{name}: damaged; begin anew in another folder"):
+    with pytest.raises(CheckpointError, match=rf"{name}: damaged; start again in another folder"):
         explore_with_resumes(PEERS, tmp_path, [])
 
 
@@ -310,7 +310,7 @@ def test_full_disk_stops_the_search_with_partial_results(tmp_path: Path) -> None
         (["peers-b", "--max-memory", "10M"], "10 MiB is less than the search needs to start"),
         (
             ["peers-b", "--checkpoint", "file/here"],
-            "Not a directory; name a folder that can be written to",
+            "Not a directory; pass a writable folder to --checkpoint",
         ),
     ],
 )

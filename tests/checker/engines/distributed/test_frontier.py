@@ -351,7 +351,7 @@ def test_mismatched_checkpoint_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "checkpoint.json").write_text(
         (tmp_path / "checkpoint.json").read_text().replace('"dense":[]', '"dense":[2]')
     )
-    with pytest.raises(CheckpointError, match="damaged; begin anew in another folder"):
+    with pytest.raises(CheckpointError, match="damaged; start again in another folder"):
         explore(TOYS["counter"], tmp_path, resume=True)
 
 

@@ -163,7 +163,8 @@ def restore_states(
                 restore_children(search, parents, parent_ids, lo, end)
                 lo = end
                 if observe is not None:
-                    observe(search.progress(states - search.states, monotonic()))
+                    frontier = states - search.levels[-1]
+                    observe(search.progress(frontier, depth, monotonic()))
         if lo < hi and not before and search.states < hi:
             raise ReconstructionError
         level = search.frontier

@@ -6,6 +6,7 @@ and counterexamples therefore equal those of the reference explorer.
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -83,7 +84,7 @@ class CompiledSearch(BatchExpander):
             raise
 
     def _run(self, observe: Callable[[Progress], None] | None, states: int) -> None:
-        next_report, explored = self.began, self.states - sum(map(len, self.frontier))
+        next_report = self.began
         overlap_levels = self.checkpoint is None and states > MAX_STATES
         while self.frontier and self.states < states:
             if self.checkpoint is not None:
@@ -95,10 +96,13 @@ class CompiledSearch(BatchExpander):
             for batch in self.batches(level):
                 check_interrupt()
                 if observe is not None and (now := monotonic()) >= next_report:
-                    observe(self.progress(max(0, self.levels[-1] - explored), now))
+                    # The committing thread publishes a chunk just before it counts its states.
+                    frontier = max(len(batch), self.states - batch.first)
+                    depth = bisect_right(self.levels, batch.first) - 1
+                    observe(self.progress(frontier, depth, now))
                     next_report = monotonic() + PROGRESS_INTERVAL
                 self.process_batch(batch, starts_level)
-                starts_level, explored = False, explored + len(batch)
+                starts_level = False
                 self.memory.enforce_limit(self)
             self.drain(self.frontier if overlap_levels else None)
 

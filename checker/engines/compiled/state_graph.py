@@ -125,10 +125,10 @@ class StateGraph:
         )
         return source, target
 
-    def progress(self, frontier: int, now: float) -> Progress:
+    def progress(self, frontier: int, depth: int, now: float) -> Progress:
         seconds, tables = now - self.began, self.tables
         sizes = np.diff(self.levels).tolist()
-        counts = self.states, int(self.fired.sum()), frontier, len(self.levels) - 2
+        counts = self.states, int(self.fired.sum()), frontier, depth
         return Progress(
             *counts, seconds, len(tables.values), tables.entry_count, estimate_total_states(sizes)
         )

@@ -111,6 +111,18 @@ def test_random_models_match_reference(
     assert_matches_reference(model, first=first, max_states=max_states, max_depth=max_depth)
 
 
+@pytest.mark.parametrize("batch_rows", [4, 1 << 15])
+def test_progress_matches_reference(batch_rows: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(memory, "BATCH_ROWS", batch_rows)
+    monkeypatch.setattr(search, "PROGRESS_INTERVAL", 0)
+    monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
+    model, expected, actual = TwoPhase(3).model(), set(), set()
+    reference.explore(model, observe=lambda p: expected.add((p.states, p.frontier, p.depth)))
+    compiled.explore(model, observe=lambda p: actual.add((p.states, p.frontier, p.depth)))
+    assert len(actual) > 10
+    assert actual <= expected
+
+
 def test_multi_batch_scenario_matches_reference() -> None:
     model = ideal_config(load_scenario("hunt-child-above-parent")).model()
     expected = summary(reference.explore(model))

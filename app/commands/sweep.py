@@ -75,7 +75,7 @@ AXIS_OPTIONS = (
         "worlds",
         multiple=True,
         type=click.Choice([*WORLDS, BOTH_WORLDS]),
-        help="Whether client messages are queued or delivered instantly (repeatable).",
+        help="Network assumptions, as in `check` (repeatable).",
     ),
     click.option(
         "--in-flight",

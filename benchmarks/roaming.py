@@ -52,7 +52,7 @@ def row_of(key: str) -> dict[str, Any]:
     }
 
 
-def differences(_: str) -> str:
+def differences() -> str:
     """Return a table of the scenarios on which replay or matching changes a result."""
     violated = {key: row["violated"] for key, row in json.loads(RESULTS.read_text()).items()}
     baseline = {
@@ -91,7 +91,7 @@ HANDOFFS = {
 CONTENDERS = ("phoenix", "modular", "mft-pubsub", "mft-pubsub-r")
 
 
-def handoffs(_: str) -> str:
+def handoffs() -> str:
     """Return a table of worst-case message counts and causal chains, on an ideal network."""
     lines = [
         "| | " + " | ".join(f"`{protocol}`" for protocol in CONTENDERS) + " |",
@@ -115,9 +115,6 @@ def handoffs(_: str) -> str:
 
 def format_chain(chain: Chain | None) -> str:
     return "∞" if chain is None else " + ".join(map(str, chain))
-
-
-PARTS = {"roaming": differences, "handoffs": handoffs}
 
 
 def main() -> None:

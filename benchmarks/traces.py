@@ -15,7 +15,7 @@ from pathlib import Path
 HERE = Path(__file__).parent
 sys.path.insert(0, str(HERE.parent / "tests"))
 
-from readme import shortest  # noqa: E402
+from doc_parts.verdicts import shortest_counterexamples  # noqa: E402
 
 from roamcheck import check, load  # noqa: E402
 from roamcheck.checker.traces.replay import Execution, build_trace  # noqa: E402
@@ -35,7 +35,7 @@ def main() -> None:
         kept.add(f"{name}.jsonl")
         check(system).traces[prop].save(TRACES / f"{name}.jsonl")
     wanted: dict[tuple[str, str], list[str]] = {}
-    for (protocol, prop), (_, scenario) in shortest("printed").items():
+    for (protocol, prop), (_, scenario) in shortest_counterexamples("printed").items():
         wanted.setdefault((scenario, protocol), []).append(prop)
     for (scenario, protocol), properties in sorted(wanted.items()):
         result = check(load(scenario, protocol=protocol))

@@ -1,6 +1,6 @@
 """Time a user-written model against its Promela twin, from source file to verdict.
 
-    python benchmarks/whole_command.py && python benchmarks/readme.py --only speed
+    python benchmarks/whole_command.py && python benchmarks/update_docs.py --only speed
 
 The tools alternate, so that a change in machine load affects both. Each runs on one core with its
 default reductions. Spin's time includes `spin -a` and gcc. roamcheck's includes starting Python and

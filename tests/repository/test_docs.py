@@ -12,13 +12,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-import readme
+import update_docs
+from doc_parts.transcripts import without_elapsed_time
 
+from roamcheck import check, load
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS
 from roamcheck.spec.properties import PROPERTIES
 
 ROOT = Path(__file__).parent.parent.parent
-README = ROOT / "README.md"
 DOCS = sorted((ROOT / "docs").rglob("*.md"))
 PAGES = {
     str(page.relative_to(ROOT)): page.read_text(encoding="utf-8")
@@ -44,20 +45,28 @@ def run_in_shell(command: str, cwd: Path) -> subprocess.CompletedProcess[str]:
 @pytest.mark.slow
 def test_generated_parts_are_up_to_date():
     process = subprocess.run(
-        [sys.executable, str(ROOT / "benchmarks" / "readme.py"), "--check"], check=False
+        [sys.executable, str(ROOT / "benchmarks" / "update_docs.py"), "--check"], check=False
     )
-    assert process.returncode == 0, "run: python benchmarks/readme.py"
+    assert process.returncode == 0, "run: python benchmarks/update_docs.py"
 
 
-@pytest.mark.parametrize("name", ["README.md", "FINDINGS.md", "docs/guides/large.md"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        "README.md",
+        "docs/performance.md",
+        "docs/findings/evaluation.md",
+        "docs/findings/repair-checks.md",
+    ],
+)
 def test_published_figures_match_the_stored_results(name: str) -> None:
-    parts = ("speed", "engines", "evaluation", "deliveries", "runs")
-    assert readme.regenerated(PAGES[name], parts) == PAGES[name]
+    prefixes = tuple(update_docs.GENERATORS.keys() - {"$"})  # transcripts are in the slow tier
+    assert update_docs.regenerate(PAGES[name], prefixes) == PAGES[name]
 
 
 def test_transcripts_drop_elapsed_time_but_keep_simulated_time() -> None:
     output = "200 runs of at most 1.5 s\nall 9 states; 1.40 s\n"
-    assert readme.without_elapsed_time(output) == "200 runs of at most 1.5 s\nall 9 states\n"
+    assert without_elapsed_time(output) == "200 runs of at most 1.5 s\nall 9 states\n"
 
 
 def test_no_page_installs_roamcheck_from_pypi() -> None:
@@ -66,7 +75,8 @@ def test_no_page_installs_roamcheck_from_pypi() -> None:
 
 
 def test_readme_or_findings_links_to_every_page() -> None:
-    assert [page for page in DOCS if f"]({page.relative_to(ROOT)}" not in PAGES["README.md"]] == []
+    index = PAGES["README.md"] + PAGES["FINDINGS.md"]
+    assert [page for page in DOCS if f"]({page.relative_to(ROOT)}" not in index] == []
 
 
 def test_the_readme_is_short():
@@ -175,6 +185,12 @@ def test_readme_findings_are_reproducible(command, folder):
     assert run_in_shell(command, folder).returncode == 1
 
 
+def test_retry_example_needs_durable_state() -> None:
+    model = ROOT / "examples" / "retry.py"
+    check(model).assert_violated("at_most_once").assert_holds("completes")
+    assert check(load(model, params={"durable": True})).ok
+
+
 def test_documented_scenarios_are_valid(tmp_path):
     page = FENCED.findall(PAGES["docs/guides/scenarios.md"])
     blocks = [text for kind, text in page if kind == "toml"]
@@ -192,6 +208,8 @@ def test_documented_scenarios_are_valid(tmp_path):
         ("README.md", "from phone import call\n\n\n", 0, 1),
         ("docs/tutorial.md", "", 1, 0),
         ("docs/guides/tests.md", "", 5, 0),
+        ("docs/guides/timers.md", "", 1, 0),
+        ("docs/guides/recipes.md", "", 2, 0),
     ],
 )
 @pytest.mark.integration

@@ -1,0 +1,1 @@
+"""Generators of the manual's transcripts and tables, called by `update_docs.py`."""

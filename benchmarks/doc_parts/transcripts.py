@@ -1,0 +1,88 @@
+"""Command output, counterexample charts and source files, as Markdown code blocks."""
+
+import json
+import os
+import re
+import shlex
+import sys
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from unittest.mock import patch
+
+import click
+
+from roamcheck.app.cli import commands
+from support.commands import roamcheck
+
+from .tables import ROOT
+
+
+def run(*arguments: str, cwd: str = ".") -> str:
+    """Run roamcheck and return its standard output. Exit if there is none."""
+    with patch.dict(os.environ, COLUMNS="100", NO_COLOR="1"):
+        process = roamcheck(*arguments, cwd=cwd)
+    if not process.stdout:
+        sys.exit(f"roamcheck {shlex.join(arguments)} printed nothing:\n{process.stderr}")
+    return process.stdout.rstrip()
+
+
+def without_elapsed_time(output: str) -> str:
+    """Remove the elapsed time that ends a summary line, since it differs from run to run."""
+    return re.sub(r";\s+\d+\.\d+\s+s *$", "", output, flags=re.MULTILINE)
+
+
+def transcript(program: str, *arguments: str) -> str:
+    """Return a command and its output, without the elapsed time."""
+    assert program == "roamcheck", program
+    with TemporaryDirectory() as scratch:
+        for folder in ("traces", "examples"):
+            Path(scratch, folder).symlink_to(ROOT / folder)
+        output = without_elapsed_time(run(*arguments, cwd=scratch))
+    return f"```\n$ roamcheck {shlex.join(arguments)}\n{output}\n```"
+
+
+def counterexample_chart(scenario: str, prop: str, cited_lines: str, *options: str) -> str:
+    """Return the command, length and Mermaid chart of a shortest counterexample.
+
+    The trace must execute `cited_lines` ("Alg. 6 l.28, Alg. 4 l.20"), which the prose blames.
+    """
+    command = ["check", scenario, "--property", prop, *options]
+    with TemporaryDirectory() as scratch:
+        output = run(*command, "--no-reduction", "--traces", ".", "--json", "-", cwd=scratch)
+        result = json.loads(output)["properties"][prop]
+        assert result["verdict"] == "violated", command
+        executed = executed_lines(run("replay", result["trace"], cwd=scratch))
+        chart = run("replay", result["trace"], "--to", "mermaid", cwd=scratch)
+    for line in filter(None, cited_lines.split(", ")):
+        assert line in executed, f"{scenario}: the counterexample does not execute {line}"
+    caption = f"`roamcheck {shlex.join(command)}`: {result['length']} steps."
+    return f"{caption}\n\n```mermaid\n{chart}\n```"
+
+
+def executed_lines(replay_output: str) -> set[str]:
+    """Return the papers' lines in the legend of a replay, each in the form "Alg. 6 l.28"."""
+    lines = set()
+    legend = re.findall(r"^ +\d+[a-z]+  \w+ (Alg\. \d+) l\.([\d–, ]+)$", replay_output, re.M)
+    for algorithm, ranges in legend:
+        for first, last in re.findall(r"(\d+)(?:–(\d+))?", ranges):
+            lines |= {f"{algorithm} l.{n}" for n in range(int(first), int(last or first) + 1)}
+    return lines
+
+
+def command_help() -> str:
+    """Return a section with the help text of each command and subcommand."""
+    context = click.Context(commands)
+    sections = []
+    for name in commands.list_commands(context):
+        command = commands.get_command(context, name)
+        subcommands = sorted(command.commands) if isinstance(command, click.Group) else []
+        for path in [[name], *([name, subcommand] for subcommand in subcommands)]:
+            heading = f"{'#' * (len(path) + 1)} {' '.join(path)}"
+            sections.append(f"{heading}\n\n```text\n{run(*path, '--help')}\n```")
+    return "\n\n".join(sections)
+
+
+def source_file(path: str) -> str:
+    """Return a Python file with single blank lines between its definitions."""
+    text = (ROOT / path).read_text(encoding="utf-8").rstrip().replace("\n\n\n", "\n\n")
+    return f"```python\n{text}\n```"

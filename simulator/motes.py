@@ -19,7 +19,8 @@ from roamcheck.model.encoding import is_omitted
 from roamcheck.spec.aodv import Packet
 from roamcheck.spec.heartbeats import Heartbeat, Member, Station
 from roamcheck.spec.messages import Pub, Rep
-from roamcheck.spec.node import LATER, Close, Note, Open, parse_outcomes
+from roamcheck.spec.node import LATER, Close, Note, Open
+from roamcheck.spec.outcomes import parse_outcomes
 from roamcheck.spec.pubsub import BrokerNode, Party, SubscriberNode
 from roamcheck.spec.readings import Readings
 from roamcheck.spec.state import Owed

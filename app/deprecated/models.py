@@ -18,7 +18,7 @@ from roamcheck.model.network import Network
 from roamcheck.spec.errors import (
     ModelError,
 )
-from roamcheck.spec.node import require_hashable
+from roamcheck.spec.outcomes import require_hashable
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)

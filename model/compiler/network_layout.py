@@ -12,14 +12,10 @@ from typing import Any
 from roamcheck.model.interface import SlotSpec, Value, extend
 from roamcheck.model.network import ALL, Change, Crash, Move, Network, Restart, Tell, Walk
 from roamcheck.spec.errors import ModelError
+from roamcheck.spec.handlers import handler_error
 from roamcheck.spec.identity import attributes, identity, memoize, node_identity
 from roamcheck.spec.mutation import MutationGuard
-from roamcheck.spec.node import (
-    NodeState,
-    call_timers,
-    handler_error,
-    method_of,
-)
+from roamcheck.spec.node import NodeState, call_timers, method_of
 from roamcheck.spec.sends import FIFO, SendOrder
 from roamcheck.spec.set_order import call_order_free
 

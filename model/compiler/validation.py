@@ -8,13 +8,9 @@ from typing import Any
 
 from roamcheck.model.network import ALL, CHANGE_LISTS, NETWORK_LISTS, Change, Move, Network
 from roamcheck.spec.errors import ModelError
-from roamcheck.spec.node import (
-    METHODS,
-    missing_returns,
-    misspelled_handlers,
-    require_hashable,
-    uncalled_handlers,
-)
+from roamcheck.spec.handlers import METHODS
+from roamcheck.spec.lint import missing_returns, misspelled_handlers, uncalled_handlers
+from roamcheck.spec.outcomes import require_hashable
 
 CHOICES = {"order": ("fifo", "any"), "world": ("real", "ideal")}
 BUDGETS = ("at_most", "losses", "duplicates", "early")

@@ -1,0 +1,163 @@
+"""Call a node's handler and verify that it is a pure function.
+
+The engines memoize handlers, so each call is checked for mutation (`mutation.py`) and repeated to
+detect nondeterminism. If its input contains sets, it is repeated under their iteration orders
+(`set_order.py`), and different results become alternative outcomes.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from inspect import signature
+from typing import Any, Final
+
+from .errors import HandlerError, ModelError, RoamcheckError
+from .identity import SET, identity, is_copy, node_identity
+from .mutation import MutationGuard
+from .outcomes import (
+    HandlerCall,
+    Outcome,
+    format_outcomes,
+    parse_outcomes,
+)
+from .sends import FIFO, SendOrder
+from .set_order import MAX_ORDERS, SetView, convert_sets, order_error, try_orders
+
+PARAMETERS: Final = {  # of each handler, after self
+    "start": "",
+    "receive": "sender, message",
+    "timers": "",
+    "timeout": "name",
+    "link_up": "other",
+    "opened": "other, instead_of",
+    "open_failed": "other",
+    "link_down": "other",
+    "returned": "other, message",
+    "restart": "",
+    "noted": "word",
+    "sent": "sender, to, message",
+    "arrived": "sender, to, message",
+}
+METHODS: Final = tuple(PARAMETERS)
+REQUIRED_HANDLERS: Final = ("receive", "timeout", "noted")  # must exist if their event occurs
+MAY_DEFER: Final = ("receive", "timeout")  # only these may return LATER
+MAY_BRANCH: Final = ("start", "receive", "timeout")  # these may have several outcomes
+
+
+def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> list[Outcome]:
+    """Return a handler's outcomes under every order of the sets in its node and arguments.
+
+    Raises HandlerError if it raises, and ModelError if it is not a pure function.
+    """
+    guard = MutationGuard(node, where.arguments)
+    call = partial(call_handler, where, getattr(node, where.event), where.arguments, node)
+    try:
+        outcomes = call()
+    except HandlerError:
+        guard.verify(where)
+        if SET in guard.encoding:  # raise the same exception under every hash seed
+            try_orders(call_on_views(where, node))
+        raise
+    guard.verify(where)
+    if SET in guard.encoding:
+        outcomes = outcomes_in_any_order(where, node, order, outcomes)
+    else:
+        require_repeatable(where, outcomes, call())
+    guard.verify(where)
+    return outcomes
+
+
+def outcome_key(outcome: Outcome) -> str:
+    return node_identity(outcome[0]) + identity(outcome[1])
+
+
+def require_repeatable(where: HandlerCall, first: list[Outcome], second: list[Outcome]) -> None:
+    if is_copy((*first,), (*second,)) or [*map(outcome_key, first)] == [*map(outcome_key, second)]:
+        return
+    if format_outcomes(first) == format_outcomes(second) or " at 0x" in format_outcomes(first):
+        raise ModelError(
+            f"{where} returns a different object on each call, in {format_outcomes(first)};"
+            " define functions and sentinels outside the handler, and use frozen dataclasses"
+            " with eq=True for data"
+        )
+    raise ModelError(
+        f"{where} is not deterministic: it returned {format_outcomes(first)}, then"
+        f" {format_outcomes(second)}; use only self and the arguments, and yield alternatives"
+    )
+
+
+def call_on_views(where: HandlerCall, node: Any) -> partial[list[Outcome]]:
+    """Return the call with copies of its node and arguments whose set order can be chosen."""
+    view = convert_sets(node, SetView, is_node=True)
+    arguments = convert_sets(where.arguments, SetView)
+    return partial(call_handler, where, getattr(view, where.event), arguments, view)
+
+
+def outcomes_in_any_order(
+    where: HandlerCall, node: Any, order: SendOrder, native: list[Outcome]
+) -> list[Outcome]:
+    """Merge the outcomes of all set orders. `native` are those of the interpreter's own order."""
+
+    def keyed(outcomes: list[Outcome], is_strict: bool) -> dict[str, Outcome]:
+        return {
+            outcome_key((after, order.normalize(sends, is_strict))): (after, sends)
+            for after, sends in outcomes
+        }
+
+    def agree(results: list[list[Outcome]], is_strict: bool) -> bool:
+        return len({frozenset(keyed(outcomes, is_strict)) for outcomes in results}) == 1
+
+    def is_broadcast(results: list[list[Outcome]]) -> bool:
+        are_reordered = [*map(outcome_key, results[0])] != [*map(outcome_key, results[1])]
+        return are_reordered and agree(results, where.event in MAY_BRANCH)
+
+    results, is_complete = try_orders(call_on_views(where, node), is_broadcast)
+    if len(results) == 1:
+        require_repeatable(where, native, results[0])
+        return native
+    can_branch = where.event in MAY_BRANCH and is_complete
+    if not can_branch and not agree([*results, native], False):
+        if is_complete:
+            raise order_error(where, "but only start, receive and timeout may have alternatives")
+        raise order_error(where, f"which has more than {MAX_ORDERS} orders")
+    if any(results) and not all(results):
+        raise order_error(where, "which decides whether it returns LATER")
+    merged = [*results[0]]
+    if can_branch:
+        known = keyed(merged, True)
+        for outcomes in results[1:]:
+            new = {key: each for key, each in keyed(outcomes, True).items() if key not in known}
+            known |= new
+            merged += new.values()
+        if not keyed(native, False).keys() <= keyed(merged, False).keys():
+            require_repeatable(where, native, merged)
+    return [
+        (convert_sets(after, frozenset, type(after) is type(node)), convert_sets(sends, frozenset))
+        for after, sends in merged
+    ]
+
+
+def call_handler(
+    where: HandlerCall | str, handler: Any, arguments: tuple[Any, ...], node: Any
+) -> list[Outcome]:
+    """Return the handler's outcomes. Raises HandlerError if it raises, ModelError on misuse."""
+    try:
+        return parse_outcomes(handler(*arguments), node, where)
+    except (Exception, SystemExit) as error:
+        raise handler_error(where, handler, arguments, error) from error
+
+
+def handler_error(
+    where: HandlerCall | str, handler: Any, arguments: tuple[Any, ...], error: BaseException
+) -> BaseException:
+    """Return the error to raise for a failed call: a wrong signature is misuse, not a bug."""
+    name = str(where).partition("(")[0].rpartition(".")[2]
+    is_bounce_loop = isinstance(error, RecursionError) and name == "returned"
+    if isinstance(error, RoamcheckError | MemoryError) or is_bounce_loop:
+        return error
+    try:
+        signature(handler).bind(*arguments)
+    except TypeError:
+        expected = ", ".join(filter(None, ("self", PARAMETERS.get(name, "..."))))
+        return ModelError(f"{where}: wrong signature; expected def {name}({expected})")
+    return HandlerError(str(where), error)

@@ -91,7 +91,7 @@ def field_to_data(value: Any, name: str) -> JSON:
 def _optional_fields(cls: type) -> frozenset[str]:
     """Return the fields that are omitted while empty, so that adding one keeps older digests."""
     return (
-        frozenset(field.name for field in fields(cls) if field.metadata.get("seldom"))
+        frozenset(field.name for field in fields(cls) if field.metadata.get("omit_if_empty"))
         if is_dataclass(cls)
         else frozenset()
     )

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
-from .node import Sends
+from .node import Answer, Sends
 
 
 class Packet(NamedTuple):
@@ -178,7 +178,7 @@ class Router:
 
     # ---- handlers --------------------------------------------------------------------------------
 
-    def receive(self, sender: str | None, message: Any) -> Any:
+    def receive(self, sender: str | None, message: Packet | Rreq | Rrep | Rerr) -> Answer[Router]:
         """Handle a message. A packet without a sender comes from the application."""
         match message:
             case Packet(to, event) if to == self.me:
@@ -199,7 +199,7 @@ class Router:
                 router, lost = self.without(lambda to, r: to in numbers and r.hop == sender, False)
                 return router.told(lost, numbers)
 
-    def told(self, lost: Iterable[tuple[str, int]], numbers: dict[str, int]) -> Any:
+    def told(self, lost: Iterable[tuple[str, int]], numbers: dict[str, int]) -> Answer[Router]:
         """Update the `lost` routes with a route error's sequence numbers, and propagate the
         error.
         """
@@ -211,7 +211,7 @@ class Router:
                 router = router.with_route(to, route._replace(number=newer))
         return router, router.to_all(Rerr(tuple(unreachable))) if unreachable else ()
 
-    def is_asked(self, sender: str, m: Rreq) -> Any:
+    def is_asked(self, sender: str, m: Rreq) -> Answer[Router]:
         """Handle a route request: reply if a fresh enough route is known, otherwise forward it."""
         latest_requests = dict(self.heard)
         if m.origin == self.me or latest_requests.get(m.origin, 0) >= m.request:
@@ -228,13 +228,15 @@ class Router:
         known = max(m.known, route.number if route else 0)
         return router, router.to_all(m._replace(known=known, hops=m.hops + 1), but=sender)
 
-    def is_answered(self, sender: str, m: Rrep) -> Any:
+    def is_answered(self, sender: str, m: Rrep) -> Answer[Router]:
         """Handle a route reply: forward it or, at the origin, send the buffered events."""
         router = self.learns(m.target, Route(sender, m.hops + 1, m.number))
         if m.origin != self.me:
             hop = router.way(m.origin)
-            should_forward = router is not self and hop is not None
-            return router, [(hop, m._replace(hops=m.hops + 1))] if should_forward else ()
+            is_new = router is not self
+            return router, [
+                (hop, m._replace(hops=m.hops + 1))
+            ] if is_new and hop is not None else ()
         hop = router.way(m.target)
         events = [event for to, events, _ in router.waiting if to == m.target for event in events]
         if hop is None or not events:
@@ -248,7 +250,7 @@ class Router:
         routes = {f"route to {to}": LIFE for to, route in self.routes if route.valid}
         return routes | {f"answer about {to}": ANSWER for to, _, _ in self.waiting}
 
-    def timeout(self, name: str) -> Any:
+    def timeout(self, name: str) -> Answer[Router]:
         """Retry a route discovery, or expire a route that was not used."""
         kind, to = name.split(" to " if name.startswith("route to ") else " about ", 1)
         if kind == "answer":
@@ -261,14 +263,14 @@ class Router:
     def link_up(self, other: str) -> Router:
         return replace(self, near=tuple(sorted({*self.near, other})))
 
-    def link_down(self, other: str) -> Any:
+    def link_down(self, other: str) -> Answer[Router]:
         """Invalidate the routes through `other` and broadcast a route error."""
         router, unreachable = self.without(lambda _, route: route.hop == other)
         if other in router.near:
             router = replace(router, near=tuple(b for b in router.near if b != other))
         return router, router.to_all(Rerr(unreachable)) if unreachable else ()
 
-    def returned(self, other: str, _: Any) -> Any:
+    def returned(self, other: str, _: Any) -> Answer[Router]:
         """Treat a failed delivery as a link failure."""
         return self.link_down(other)
 

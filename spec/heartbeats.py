@@ -64,7 +64,7 @@ class Member:
     missed: int = 0  # consecutive rounds without a new heartbeat
     last: BrokerId | None = None  # at a leader, its previous next hop
     # the leader's first round, under the reading priority = oldest
-    since: int = field(default=0, metadata={"seldom": True})
+    since: int = field(default=0, metadata={"omit_if_empty": True})
 
     def takes(self, beat: Heartbeat | Senior, now: int, misses: int, readings: Readings) -> bool:
         """Return whether to accept a heartbeat: it has a newer round or a better leader."""

@@ -83,7 +83,7 @@ class Pub:
     event: EventId
     sent_for: tuple[SubscriberId, ...] = ()
     # under matching = first-broker: the subscribers that the publisher's broker matched
-    matched: tuple[SubscriberId, ...] = field(default=(), metadata={"seldom": True})
+    matched: tuple[SubscriberId, ...] = field(default=(), metadata={"omit_if_empty": True})
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +94,7 @@ class Mig:
     previous: BrokerId
     t: int = 0
     h: int = 0
-    anew: bool = field(default=False, metadata={"seldom": True})
+    anew: bool = field(default=False, metadata={"omit_if_empty": True})
 
 
 @dataclass(frozen=True, slots=True)

@@ -110,15 +110,15 @@ class Protocol:
     names_subscribers: bool = True  # entries are (f, z, s), not (f, z)
     hops: bool = True  # timestamps count hops
     spins: bool = False  # its paper prescribes the reading flush = spin
-    asks: bool = False  # a broker may send FILTERS unsolicited
+    sends_unsolicited_filters: bool = False  # a broker may send FILTERS unsolicited
     broker: type[Broker] = Broker  # the local state of a broker
     # the handler for a link going down, called before any message is returned
-    fall: str | None = None
+    on_link_down: str | None = None
     returned: str = "returns.on_return"  # the handler for an undelivered PUB or REP
     # handlers for the messages of optional layers
     layers: Mapping[type, Any] = field(default_factory=dict)
     # reversing a next hop over an existing link can count as a migration (reading reroot)
-    turns_migrate: bool = True
+    reroot_migrates: bool = True
 
     def printed(self) -> dict[str, str]:
         """Return the readings in which this protocol's paper differs from TR19."""
@@ -269,11 +269,11 @@ PROTOCOLS: dict[str, Protocol] = {
             timestamps=True,
             queues=True,
             hops=False,
-            asks=True,
+            sends_unsolicited_filters=True,
             broker=ArrowBroker,
-            fall="mftr_alg1_turns.on_link_down",
+            on_link_down="mftr_alg1_turns.on_link_down",
             returned="mftr_alg2_events.on_return",
-            turns_migrate=False,
+            reroot_migrates=False,
             layers={Got: custody.on_got, Done: custody.on_done},
         ),
     )
@@ -303,7 +303,7 @@ class Behaviour:
 
     handlers: dict[type, Handler]
     migrate: Migrate | None
-    fall: LinkDown | None
+    on_link_down: LinkDown | None
     on_return: Handler
     clients: ModuleType
 
@@ -323,7 +323,7 @@ def behaviour(protocol: Protocol, algorithms: Mapping[str, ModuleType] | None = 
     return Behaviour(
         {**{kind: function(path) for kind, path in protocol.handlers.items()}, **protocol.layers},
         function(protocol.migrate) if protocol.migrate else None,
-        function(protocol.fall) if protocol.fall else None,
+        function(protocol.on_link_down) if protocol.on_link_down else None,
         function(protocol.returned),
         modules["clients"],
     )

@@ -282,7 +282,7 @@ class BrokerNode(Party[Broker]):
 
     def dropped(self, other: str) -> Broker:
         """Return the local state after the link to `other` has gone down."""
-        i, on_link_down = self.own.unlinked(other), self.family.acts.fall  # type: ignore[arg-type]
+        i, on_link_down = self.own.unlinked(other), self.family.acts.on_link_down  # type: ignore[arg-type]
         return i if on_link_down is None else on_link_down(i, other, self.family.rules)  # type: ignore[arg-type]
 
     def returned(self, other: str, message: Message) -> tuple[Self, Sends]:

@@ -48,7 +48,7 @@ class Broker:
     # Ghost variable for instantaneous client links: the messages in flight to subscribers that have
     # left without b_i noticing.
     unreached: tuple[tuple[SubscriberId, tuple[Message, ...]], ...] = field(
-        default=(), metadata={"seldom": True}
+        default=(), metadata={"omit_if_empty": True}
     )
 
     @classmethod
@@ -210,7 +210,7 @@ class Subscriber:
     owed: tuple[EventId, ...]  # events that must be delivered to it
     received: tuple[EventId, ...]  # in order of arrival
     # missed events whose replay it declined on reattaching
-    unwanted: tuple[EventId, ...] = field(default=(), metadata={"seldom": True})
+    unwanted: tuple[EventId, ...] = field(default=(), metadata={"omit_if_empty": True})
 
 
 @dataclass(frozen=True, slots=True)

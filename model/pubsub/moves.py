@@ -262,7 +262,7 @@ def turn(world: World, b: BrokerId) -> ScenarioAction:
 
     Depending on the reading reroot, b also runs the migration algorithm.
     """
-    migrates = world.protocol.turns_migrate and world.rules.readings.reroot == "every-changed-hop"
+    migrates = world.protocol.reroot_migrates and world.rules.readings.reroot == "every-changed-hop"
     migrates |= "reroot-is-nothing" in world.rules.readings.removed
     reason = "the heartbeat of a new leader has reached its neighbour"
     reason = reason if may_merge(world.scenario) else PermanentReason(reason)

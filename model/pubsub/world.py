@@ -231,7 +231,7 @@ class World(NodeLayout):
         if node_name not in self.broker:
             return [node_name], [(node_name, sender)] if sender is not None else []
         reads, appends = self.broker_accesses(
-            node_name, may_query=self.protocol.asks and sender in self.broker
+            node_name, may_query=self.protocol.sends_unsolicited_filters and sender in self.broker
         )
         return reads, [*appends, *(self.subscriber if sender in self.publisher else ())]
 

@@ -45,7 +45,7 @@ class ArrowBroker(Broker):
     # P_i: the next hop (a neighbour, s or LOST) of each known subscriber s
     directions: tuple[tuple[SubscriberId, Interface], ...] = ()
     # A_i, where P_i(s) = s: the sequence number with which s attached; omitted if it is 1
-    came: tuple[tuple[SubscriberId, int], ...] = field(default=(), metadata={"seldom": True})
+    came: tuple[tuple[SubscriberId, int], ...] = field(default=(), metadata={"omit_if_empty": True})
     # this broker's role on each link after the BMIG handshake: JOINER if it opened it, else HOST
     greeted: tuple[tuple[BrokerId, str], ...] = ()
     # acknowledged-links: i's end of each link that is in use

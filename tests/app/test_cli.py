@@ -135,7 +135,7 @@ def test_options_override_the_file(tmp_path):
         (["check", "free-star", "--radio", "loud"], ["reliable"]),
         (
             ["check", "free-star", "--mutant", "nobody"],
-            ["no mutant is called 'nobody'", "roamcheck list mutants"],
+            ["unknown mutant 'nobody'", "roamcheck list mutants"],
         ),
         (["check"], ["MODEL"]),
         (["frobnicate"], ["frobnicate"]),

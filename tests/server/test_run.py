@@ -114,7 +114,7 @@ def test_summary_includes_the_verdicts_of_check(tmp_path: Path) -> None:
     [
         (["broker-migration", "--fault", "loss=0.1"], "the model allows no losses"),
         (["broker-migration", "--fault", "rain=1"], "expected one of half-open=200ms"),
-        (["broker-migration", "--mutant", "none@b1"], "no mutant is called 'none'"),
+        (["broker-migration", "--mutant", "none@b1"], "unknown mutant 'none'"),
         (["broker-migration", "--mutant", "tr19-1-l34-no-flush@b9"], "the scenario has no node b9"),
         (["broker-migration", "--protocol", "phoenix"], "phoenix does not support migrate"),
         (

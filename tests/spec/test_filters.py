@@ -161,7 +161,10 @@ def test_describe_formats_filters() -> None:
         ),
         (
             {"a": {}},
-            "a = {}: expected an operator; operators are eq, ne, lt, le, gt, ge, in, prefix, exists",
+            (
+                "a = {}: expected an operator; operators are eq, ne, lt, le, gt, ge, in, prefix,"
+                " exists"
+            ),
         ),
         (
             {"a": {"like": 1}},

@@ -109,7 +109,7 @@ def reachable_functions(protocol: Protocol) -> frozenset[Function]:
     """Return the algorithm functions that the protocol can call, directly or indirectly."""
     entry_points = [
         *protocol.handlers.values(),
-        *(path for path in (protocol.migrate, protocol.fall, protocol.returned) if path),
+        *(path for path in (protocol.migrate, protocol.on_link_down, protocol.returned) if path),
     ]
     pending = [_function(*path.split(".")) for path in entry_points]
     pending += [f for f in vars(ALGORITHMS["clients"]).values() if isinstance(f, FunctionType)]

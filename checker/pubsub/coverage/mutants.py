@@ -132,7 +132,7 @@ def _row(mutant: Mutant) -> dict[str, Any]:
 def apply(name: str) -> Mapping[str, ModuleType]:
     """Return the mutated algorithm modules, for `ScenarioConfig.model`. Raises MutantError."""
     if name not in MUTANTS:
-        raise MutantError(f"no mutant is called {name!r}; `roamcheck list mutants` names them")
+        raise MutantError(f"unknown mutant {name!r}; see `roamcheck list mutants`")
     mutant = MUTANTS[name]
     return recompile(
         lambda module, text: mutated_source(mutant, text) if module == mutant.module else text

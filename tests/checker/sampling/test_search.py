@@ -540,7 +540,7 @@ def test_search_exit_codes(args: list[str], code: int, tmp_path: Path) -> None:
     [
         (["nosuch"], "no such file and no bundled scenario"),
         (["hunt-far-move", "--property", "nosuch"], "unknown property 'nosuch'"),
-        (["hunt-far-move", "--mutant", "nosuch", "--compare", "0"], "no mutant is called 'nosuch'"),
+        (["hunt-far-move", "--mutant", "nosuch", "--compare", "0"], "unknown mutant 'nosuch'"),
         (["hunt-far-move", "--examples", "0"], "not in the range"),
         (["hunt-far-move", "--strategy", "luck"], "'luck' is not one of"),
         (

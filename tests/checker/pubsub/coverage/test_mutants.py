@@ -90,7 +90,7 @@ def test_rows_list_every_mutant_with_its_kill() -> None:
 
 
 def test_unknown_or_mismatched_mutant_is_rejected() -> None:
-    with pytest.raises(MutantError, match="no mutant is called 'nobody'"):
+    with pytest.raises(MutantError, match="unknown mutant 'nobody'"):
         apply("nobody")
     mutant = next(iter(MUTANTS.values()))
     for changed in (

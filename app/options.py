@@ -61,7 +61,7 @@ class EnumerationOptions(TypedDict):
     overlay: str
     kinds: str | None
     leaders: str
-    commute: bool
+    unordered: bool
     where: tuple[str, ...]
     at_most: int | None
     yes: bool

@@ -58,7 +58,7 @@ def is_satisfiable(solver: z3.Solver, assumptions: Sequence[z3.BoolRef]) -> bool
     """Return whether `assumptions` extend to a solution. Raises Undecided or KeyboardInterrupt."""
     check_interrupt()
     result = solver.check(*assumptions)
-    if result == z3.symbol:
+    if result == z3.unknown:
         raise Undecided(
             f"Z3 could not decide whether a scenario exists: {solver.reason_unknown()}; narrow"
             " the bounds"

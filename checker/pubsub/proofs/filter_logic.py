@@ -228,7 +228,7 @@ def find_event(
         *(z3.Not(encode(f)) for f in excluded),
     )
     result = solver.check()
-    if result == z3.symbol:
+    if result == z3.unknown:
         raise Undecided(f"Z3 returned unknown: {solver.reason_unknown()}")
     if result == z3.unsat:
         return None

@@ -296,7 +296,7 @@ class Oracle:
                 self._solver.set("timeout", max(1, int(1000 * (self.deadline - time.monotonic()))))
             self._solver.add(*expressions)
             result = self._solver.check()
-            if result == z3.symbol:
+            if result == z3.unknown:
                 raise Undecided(f"Z3 returned unknown: {self._solver.reason_unknown()}")
             return self._solver.model() if result == z3.sat else None
         finally:

@@ -142,7 +142,7 @@ def main() -> int:
                 for contender, mean in means.items()
             )
             print(f"{scenario.name}: {', '.join(cells)}", flush=True)
-    if options.record:
+    if options.keep:
         results = {"schedules": options.schedules, "steps": STEPS, "scenarios": rows}
         RESULTS.write_text(json.dumps(results, indent=1) + "\n", encoding="utf-8")
     return 0

@@ -92,7 +92,7 @@ def main() -> int:
     options = parser.parse_args()
     before = (
         json.loads(RESULTS.read_text(encoding="utf-8"))["bounds"]
-        if options.record and RESULTS.exists()
+        if options.keep and RESULTS.exists()
         else []
     )
     known = {
@@ -120,9 +120,9 @@ def main() -> int:
                 **compare(candidate),
             }
         rows.append(row)
-        if options.record:  # include the stored rows that are still to come
+        if options.keep:  # include the stored rows that are still to come
             save_results([*rows, *before[len(rows) :]], options.most)
-    if options.record:
+    if options.keep:
         save_results(rows, options.most)
     compared = [row for row in rows if "counted" in row]
     scenarios, skipped, mismatches = (

@@ -171,7 +171,7 @@ def main() -> None:
             row["processor"] = round(row["tabled"]["processor"] / row["spark"]["processor"], 3)
             rows.append(row)
             print(json.dumps(row, indent=1), flush=True)
-    if args.record:
+    if args.keep:
         versions = {
             name: metadata.version(name)
             for name in ("roamcheck", "numpy", "numba", "pyspark", "pyarrow")

@@ -384,7 +384,7 @@ def main() -> int:
         print(f"error: {error}", file=sys.stderr)
         return 2
     print_table(rows)
-    if args.record:
+    if args.keep:
         save_results(rows, {} if reason is None else {"spin": reason})
     return 0
 

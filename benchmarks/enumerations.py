@@ -68,7 +68,7 @@ def main() -> None:
     parser.add_argument("--of", nargs="+", default=[], metavar="READINGS=FILE")
     parser.add_argument("--keep", action="store_true")
     args = parser.parse_args()
-    files = dict(pair.split("=", 1) for pair in args.max_examples) or {
+    files = dict(pair.split("=", 1) for pair in args.of) or {
         readings: str(run_enumeration(readings, args.workers)) for readings in READINGS
     }
     summaries = {readings: summary(Path(path)) for readings, path in files.items()}
@@ -78,7 +78,7 @@ def main() -> None:
             f"{readings}: {totals['scenarios']:,} scenarios, {totals['violating']:,} violate,"
             f" {causes:,} causes, {totals['seconds']:,.0f} s"
         )
-    if args.record:
+    if args.keep:
         manifest = {
             "bounds": " ".join(BOUNDS),
             "protocol": "mft-pubsub",

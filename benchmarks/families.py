@@ -298,7 +298,7 @@ def run(pairs: list[tuple[Family, str]], options: argparse.Namespace) -> None:
                 f" {row['undecided']} undecided"
             )
             print(f"{' '.join(row_key(row))}: {counts}, {row['seconds']} s", flush=True)
-            if options.record:
+            if options.keep:
                 store_row(row)
 
 

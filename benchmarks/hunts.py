@@ -172,7 +172,7 @@ def main() -> int:
         if name in HUNTS:
             caught, total = map(int, row["found_within_2000"].split(" of "))
             missed += caught < 0.9 * total or max(row["shrunk_beyond_shortest"]) > 2
-    if args.record and args.names and RESULTS.exists():  # what was measured of the others stays
+    if args.keep and args.names and RESULTS.exists():  # what was measured of the others stays
         before = json.loads(RESULTS.read_text(encoding="utf-8"))
         if before["seeds"] == args.seeds:
             results = {
@@ -193,7 +193,7 @@ def main() -> int:
         "hypothesis": version("hypothesis"),
         "python": platform.python_version(),
     }
-    if args.record:
+    if args.keep:
         record = {
             "examples": EXAMPLES,
             "seeds": args.seeds,

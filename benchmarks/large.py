@@ -216,7 +216,7 @@ def main() -> int:
     for row in rows(options.networks, options.examples, tuple(options.protocol or CONTENDERS)):
         finished.append(row)
         print(f"{row['brokers']} brokers, {row['budget']}: {row['found']}", flush=True)
-        if options.record:
+        if options.keep:
             record = {
                 "networks": options.networks,
                 "examples": options.examples,

@@ -49,7 +49,7 @@ def main() -> int:
                 )
     seconds = round(time.monotonic() - started, 1)
     print(f"{seconds} s in all")
-    if args.record:
+    if args.keep:
         versions = {
             "roamcheck": __version__,
             "python": platform.python_version(),

@@ -84,7 +84,7 @@ def main() -> int:
                 f"  {result['seconds']:4.2f} s  {result['without']:5.2f} s  {world} {key}",
                 flush=True,
             )
-    if args.record:
+    if args.keep:
         RESULTS.write_text(json.dumps(results, indent=1) + "\n", encoding="utf-8")
     return 0
 

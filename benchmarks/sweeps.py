@@ -260,7 +260,7 @@ def main() -> None:
     }
     machine = {"python": platform.python_version(), **versions, "cores": os.cpu_count()}
     record = {"master": args.master, **measure(args.every, args.master), **machine}
-    if args.record:
+    if args.keep:
         RESULTS.write_text(json.dumps(record, indent=1) + "\n", encoding="utf-8")
 
 

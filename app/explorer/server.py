@@ -72,7 +72,7 @@ def parse_query() -> tuple[Execution, str]:
     """Return the execution and the selected property in the request's URL. Raises ValueError."""
     query = bottle.request.query
     steps = tuple(int(step) for step in query.run.split(".") if step)
-    return Execution(steps, int(query.get("from") or 0)), query.max_examples
+    return Execution(steps, int(query.get("from") or 0)), query.of
 
 
 def build_app(explorer: Explorer, token: str) -> bottle.Bottle:

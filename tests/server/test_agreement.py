@@ -118,7 +118,7 @@ def test_values_arrive_with_their_exact_types(tmp_path):
     @dataclass(frozen=True)
     class Doubled:
         n: int
-        record_event: str = field(default="", compare=False)
+        note: str = field(default="", compare=False)
 
         def __post_init__(self):
             object.__setattr__(self, "n", 2 * self.n)

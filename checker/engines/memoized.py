@@ -48,11 +48,11 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self.invariants_by_slot: list[list[tuple[str, MemoizedFunction]]] = [
             [] for _ in self.value_ids
         ]
-        for of in model.properties:
-            for predicate in of.predicates if of.kind in PER_STATE_KINDS else ():
+        for prop in model.properties:
+            for predicate in prop.predicates if prop.kind in PER_STATE_KINDS else ():
                 function = self.memoized[id(predicate)]
                 for slot in set(function.reads):
-                    self.invariants_by_slot[slot].append((of.name, function))
+                    self.invariants_by_slot[slot].append((prop.name, function))
 
     def stop_for_compiled_engine(self, threshold: int) -> None:
         """Stop at about `threshold` states if the compiled engine is expected to be faster."""

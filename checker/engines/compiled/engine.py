@@ -98,7 +98,7 @@ def explore(
                         safety_model, None, None, False, workers, wide, reduce, previous=search
                     )
                     if is_reduction_worthwhile(trial):
-                        search = make_search(reduce=True, known=trial)
+                        search = make_search(reduce=True, previous=trial)
                         search.quiescence = (
                             None if model.declares_quiescence else QuiescenceChecker(model)
                         )

@@ -65,8 +65,8 @@ class Manifest:
             if marker != self.format_name and stored.get("version") == self.about.get("version"):
                 raise CheckpointError(
                     f"{path}: not a checkpoint of {self.owner_description}: expected format"
-                    f" {self.format_name!r}, got {marker!r}; use the engine that wrote it or another"
-                    " folder"
+                    f" {self.format_name!r}, got {marker!r}; use the engine that wrote it or"
+                    " another folder"
                 )
             logs = [
                 file.name for file in self.folder.glob("*.bin") if file.stem in body.get("logs", ())

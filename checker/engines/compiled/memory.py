@@ -112,7 +112,7 @@ class MemoryManager:
             self.movable = movable_bytes(search)
 
     def _spill(self, search: StateGraph, budget: int) -> None:
-        """Move data to files until at most `room` bytes of it remain in memory."""
+        """Move data to files until at most `budget` bytes of it remain in memory."""
         logs = [*search.logs.values(), search.edge_reactions]
         for log in logs:
             log.spill()

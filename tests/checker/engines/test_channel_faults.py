@@ -107,9 +107,9 @@ def results_by_engine(net: Network, **limits: Any) -> list[tuple[Any, list[int |
 
     results = []
     for engine in (reference.explore, auto.explore, compiled.explore):
-        found = load(net).with_model(partial(explore, engine))
-        paths = map(path_of, found.verdicts.values())
-        results.append((found.counts, [None if path is None else path.length for path in paths]))
+        result = load(net).with_model(partial(explore, engine))
+        paths = map(path_of, result.verdicts.values())
+        results.append((result.counts, [None if path is None else path.length for path in paths]))
     return results
 
 

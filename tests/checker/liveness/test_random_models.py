@@ -241,27 +241,27 @@ def reaches(slot: int, goal: object) -> Predicate:
     return Predicate((slot,), lambda values: None if values[0] == goal else Violation("not done"))
 
 
-def requeue(at: StepContext) -> None:
+def requeue(context: StepContext) -> None:
     """Move the first job to the end of the queue without doing it."""
-    at[0] = (*at[0][1:], at[0][0])
+    context[0] = (*context[0][1:], context[0][0])
 
 
-def send_once(at: StepContext) -> Disabled | None:
-    if at[0]:
+def send_once(context: StepContext) -> Disabled | None:
+    if context[0]:
         return Disabled("it was sent")
-    at[0] = True
-    return at.send(1, "word")
+    context[0] = True
+    return context.send(1, "word")
 
 
-def publish(at: StepContext) -> Disabled | None:
-    if at[0] == 2:
+def publish(context: StepContext) -> Disabled | None:
+    if context[0] == 2:
         return Disabled("a move is left")
-    at[0] += 1
-    return at.send(1, 1)
+    context[0] += 1
+    return context.send(1, 1)
 
 
-def count_message(at: StepContext) -> None:
-    at[2] += 1
+def count_message(context: StepContext) -> None:
+    context[2] += 1
 
 
 RECEIVE = Step("receive", (), StepKind.PROTOCOL, count_message, Footprint(1, (2,)))

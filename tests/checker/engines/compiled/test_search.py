@@ -366,7 +366,9 @@ def test_objects_that_differ_only_by_address_get_distinct_keys() -> None:
         pass
 
     model, first, second = counter(3), Token(), Token()
-    step = replace(model.steps[0], act=lambda at: at.update({0: second if at[0] else first}))
+    step = replace(
+        model.steps[0], act=lambda context: context.update({0: second if context[0] else first})
+    )
     model = replace(model, steps=(step,), properties=())
     assert compiled.explore(model).counts.states == 3
 
@@ -375,9 +377,9 @@ def test_step_is_evaluated_once_per_distinct_input() -> None:
     model, heads = lossy_channel(3, 1), list[SlotItem | None]()
     deliver = model.steps[0]
 
-    def act(at: StepContext) -> Disabled | None:
-        heads.append(at.head)
-        return deliver.act(at)
+    def act(context: StepContext) -> Disabled | None:
+        heads.append(context.head)
+        return deliver.act(context)
 
     assert (
         compiled.explore(

@@ -97,11 +97,11 @@ def test_large_edge_logs_spill_to_disk(
     """Without a memory limit, they stay in memory once the disk is full."""
     want, written, write = summary(compiled.explore(PEERS)), [], store.write
 
-    def write_or_fail(file: Any, at: int, values: Any) -> None:
+    def write_or_fail(file: Any, offset: int, values: Any) -> None:
         if full is not None and len(written) >= full:
-            raise store.StoreError("no room")
+            raise store.StoreError("disk full")
         written.append(len(values))
-        write(file, at, values)
+        write(file, offset, values)
 
     monkeypatch.setattr(store, "write", write_or_fail)
     monkeypatch.setattr(memory, "MAX_RESIDENT_EDGE_BYTES", 0)
@@ -366,9 +366,9 @@ class ImpureAction:
     def __init__(self, act: Any) -> None:
         self.act, self.calls = act, 0
 
-    def __call__(self, at: Any) -> Any:
+    def __call__(self, context: Any) -> Any:
         self.calls += 1
-        return self.act(at) if self.calls % 3 else Disabled("forgotten")
+        return self.act(context) if self.calls % 3 else Disabled("forgotten")
 
 
 def test_debug_mode_finds_a_step_that_is_not_pure() -> None:
@@ -391,7 +391,7 @@ def test_exception_in_a_budget_cost_is_reported_as_a_failed_step() -> None:
         "spend",
         (),
         StepKind.ENVIRONMENT,
-        lambda at: None,
+        lambda context: None,
         Footprint(reads=(1,)),
         cost=(0, lambda left: left // 0),
     )

@@ -14,11 +14,7 @@ from dataclasses import replace
 from time import monotonic
 
 from roamcheck.checker.liveness.graph import PRUNED, Adjacency, ListGraph, cyclic_sccs
-from roamcheck.checker.liveness.properties import (
-    LIVENESS,
-    LivenessResult,
-    check_liveness,
-)
+from roamcheck.checker.liveness.properties import LIVENESS, LivenessResult, check_liveness
 from roamcheck.checker.liveness.recurrence import check_recurrence
 from roamcheck.checker.verdict import (
     BASIC_KINDS,
@@ -217,22 +213,17 @@ class ReferenceSearch:
         """Check the safety and reachability properties that apply to the new state i."""
         kinds = {*PER_STATE_KINDS}
         if self.quiescent[i]:
-            kinds |= (
-                {PropertyKind.QUIESCENT, PropertyKind.RUN}
-                if self.is_budget_spent(i)
-                else {PropertyKind.QUIESCENT}
-            )
+            kinds.add(PropertyKind.QUIESCENT)
+            if self.is_budget_spent(i):
+                kinds.add(PropertyKind.RUN)
         self.check_kinds(i, kinds)
 
     def check_kinds(self, i: int, kinds: set[PropertyKind]) -> None:
         """Check the properties of the given kinds in state i, recording first violations."""
         for prop in self.model.properties:
-            violation = (
-                self.first_violation(prop, self.states[i])
-                if prop.kind in kinds and prop.name not in self.counterexamples
-                else None
-            )
-            if violation is not None:
+            if prop.kind not in kinds or prop.name in self.counterexamples:
+                continue
+            if (violation := self.first_violation(prop, self.states[i])) is not None:
                 self.counterexamples[prop.name] = Counterexample(*self.path(i), None, violation)
                 if self.first and prop.required:
                     raise StopSearch
@@ -306,14 +297,8 @@ class ReferenceSearch:
     ) -> Exploration:
         """Return the counts and verdicts so far."""
         states, depth = len(self.states), max(0, self.depth(len(self.states) - 1))
-        counts = Counts(
-            states,
-            sum(self.fired),
-            depth,
-            sum(self.quiescent),
-            self.unfair_cycles,
-            self.waiting_cycles,
-        )
+        cycles = self.unfair_cycles, self.waiting_cycles
+        counts = Counts(states, sum(self.fired), depth, sum(self.quiescent), *cycles)
         by_action = count_by_action(self.model, self.fired)
         liveness, not_shortest = self.liveness, self.liveness.merge_into(self.counterexamples)
         supports = (

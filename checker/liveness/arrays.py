@@ -8,7 +8,7 @@ from functools import cache
 import numpy as np
 
 from roamcheck.checker.engines.compiled import scc
-from roamcheck.checker.engines.compiled.kernels.arrays import Integers, Mask
+from roamcheck.checker.engines.compiled.kernels.arrays import Integers, Mask, StateVectors
 from roamcheck.checker.engines.compiled.predicates import failing_rows, group_rows
 from roamcheck.model.interface import Model, Predicate, Value, step_input
 
@@ -27,7 +27,7 @@ class ArrayGraph(ExploredGraph):
         self,
         model: Model,
         values: list[Value],
-        rows: Integers,
+        rows: StateVectors,
         edges: Sequence[Integers],
         depth: Callable[[int], int],
         path: Callable[[int], Path],

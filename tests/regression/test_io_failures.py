@@ -17,7 +17,7 @@ import pytest
 
 from roamcheck.checker.engines import auto, reference, system_memory
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.engines.compiled import memory, store
+from roamcheck.checker.engines.compiled import memory, shard
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Violated
 from support.ideal_world import ideal_config
@@ -115,7 +115,7 @@ def test_small_search_needs_no_files(limit, tmp_path):
 
 @pytest.mark.parametrize("detected", ["by Python", "by the system"])
 def test_compiled_engine_returns_partial_results_when_out_of_memory(detected, monkeypatch):
-    grow = store.Shard.grow
+    grow = shard.Shard.grow
 
     def fail(part):
         if detected == "by Python" and part.count > 600:
@@ -123,7 +123,7 @@ def test_compiled_engine_returns_partial_results_when_out_of_memory(detected, mo
         grow(part)
         monkeypatch.setattr(memory, "available", lambda: 0 if detected == "by the system" else 1e12)
 
-    monkeypatch.setattr(store.Shard, "grow", fail)
+    monkeypatch.setattr(shard.Shard, "grow", fail)
     result = compiled.explore(ideal_config(load_scenario("peers-c")).model())
     assert (
         result.stopped

@@ -199,10 +199,10 @@ def reversible_reactions(search: StateGraph) -> Mask:
 
 def select_edges(first: int, degree: U16, edges: U32, reaction: U16, wanted: U8) -> ReactionEdges:
     """Return the edges with a `wanted` reaction, for the block of states starting at `first`."""
-    buffers = (
+    source, target, labels = (
         np.empty(len(edges), np.uint32),
         np.empty(len(edges), np.uint32),
         np.empty(len(edges), np.uint16),
     )
-    count = write_selected_edges(first, degree, edges, reaction, wanted, *buffers)
-    return ReactionEdges(*(column[:count].copy() for column in buffers))
+    count = write_selected_edges(first, degree, edges, reaction, wanted, source, target, labels)
+    return ReactionEdges(source[:count].copy(), target[:count].copy(), labels[:count].copy())

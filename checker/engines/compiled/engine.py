@@ -11,6 +11,7 @@ from time import monotonic
 
 import numpy as np
 
+from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.verdict import (
     BASIC_KINDS,
@@ -32,7 +33,7 @@ from .quiescence import QuiescenceChecker
 from .reduction.heuristic import is_reduction_worthwhile
 from .reduction.proviso import run_to_completion
 from .reduction.shortest_paths import shorten
-from .search import CompiledSearch, StopSearch
+from .search import CompiledSearch
 from .store import StoreError
 from .termination import Cycles, check_termination, no_cycles
 from .warmup import load

@@ -162,7 +162,8 @@ class BatchExpander(StateGraph):
             candidates.truncate(row, step)
             return candidates.count_by_step(rows, steps)
         self.fired_by_range = fired.copy()
-        return self.fired_by_range.sum(axis=0)
+        total: I64 = self.fired_by_range.sum(axis=0)
+        return total
 
     def resolve_misses(self, batch: Chunk, misses: list[list[int]], resolved: set[int]) -> None:
         """Evaluate and memoize each missed (row, step, key) whose key is not yet in `resolved`."""

@@ -13,7 +13,8 @@ from .kernels import visited
 from .kernels.arrays import I32, U16, U32, Integers, StateVectors
 from .kernels.graph import compact_states, mark_parents
 from .kernels.rows import materialise
-from .store import Chunk, Shard, concatenate_chunks, shard_addresses
+from .shard import Shard, shard_addresses
+from .store import Chunk, concatenate_chunks
 from .workers import MIN_PARALLEL_CHEAP_ROWS
 
 
@@ -57,11 +58,12 @@ def rebuild(search: BatchExpander, state_ids: Integers) -> Chunk:
     needed, position = np.flatnonzero(wanted), np.empty(search.states, np.uint32)
     position[needed] = np.arange(len(needed), dtype=np.uint32)
     first = chunk_from_rows(search, initial_rows(search))
-    buffers = [
-        np.empty((len(needed), *array.shape[1:]), array.dtype)
-        for array in (first.rows, first.fingerprints, first.busy)
-    ]
-    states = Chunk(buffers[0], buffers[1], buffers[2], 0)
+    states = Chunk(
+        np.empty((len(needed), *first.rows.shape[1:]), first.rows.dtype),
+        np.empty((len(needed), search.width), np.uint64),
+        np.empty(len(needed), np.uint16),
+        0,
+    )
     states.rows[: len(first)], states.fingerprints[: len(first)], states.busy[: len(first)] = (
         first.rows,
         first.fingerprints,

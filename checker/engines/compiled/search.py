@@ -15,6 +15,7 @@ from time import monotonic
 
 import numpy as np
 
+from roamcheck.checker.engines.reference import PROGRESS_INTERVAL, StopSearch
 from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.verdict import Progress
 from roamcheck.model.interface import Model
@@ -31,12 +32,7 @@ from .state_graph import StateGraph
 from .store import Chunk, SpilledChunk, concatenate_chunks
 from .tables import COMMIT_VIEW
 
-PROGRESS_INTERVAL = 0.1  # seconds
 MAX_PENDING_BATCHES = 2
-
-
-class StopSearch(Exception):
-    """A limit, a violation or a failed step ends the search early."""
 
 
 class CompiledSearch(BatchExpander):
@@ -147,12 +143,16 @@ class CompiledSearch(BatchExpander):
         exceeds_limit = n > self.max_states
         n = min(n, self.max_states)
         new = NewStates(
-            Chunk(table, fingerprints, busy, 0).part(0, n), np.ones(n, np.uint8), None, None, n
+            Chunk(table, fingerprints, busy, 0).part(0, n),
+            np.ones(n, np.uint8),
+            np.zeros(n, np.uint32),
+            np.zeros(n, np.uint16),
+            n,
         )
         SafetyChecker(self, candidates, new).finish()
         n = new.kept
-        self.parent.extend(np.zeros(n, np.uint32))
-        self.arrival.extend(np.zeros(n, np.uint16))
+        self.parent.extend(new.parents[:n])
+        self.arrival.extend(new.arrivals[:n])
         self.update_digest(fingerprints[:n])
         self.states, self.quiescent = n, int(np.count_nonzero(busy[:n] == 0))
         self.frontier = [new.states.part(0, n)]

@@ -9,6 +9,7 @@ from pathlib import Path
 from time import monotonic
 
 import numpy as np
+from numpy.typing import DTypeLike
 
 from roamcheck.checker.verdict import Counterexample, Progress, StepFailed
 from roamcheck.model.interface import Model, State, fire, state_after
@@ -85,7 +86,7 @@ class StateGraph:
         self.frontier: list[Chunk | SpilledChunk] = []
         self.quiescence: QuiescenceChecker | None = None  # unless the model declares idle slots
 
-    def row_type(self) -> type[np.uint16 | np.uint32]:
+    def row_type(self) -> DTypeLike:
         """Return the narrowest dtype that holds every value id."""
         return np.uint16 if len(self.tables.values) <= 1 << 16 else np.uint32
 

@@ -51,7 +51,8 @@ Row = Sequence[int]  # the id of each slot's value
 SlotSet = frozenset[Slot]
 Messages = tuple[SlotItem, ...]
 # A property's index, a predicate, and the slots that it reads.
-Check = tuple[int, Callable[[tuple[Value, ...]], Violation | bool | None], tuple[Slot, ...]]
+Check = tuple[int, Callable[[tuple[Value, ...]], Violation | None], tuple[Slot, ...]]
+BUDGET_SPENT = Violation("the budget is spent")  # lets the budget be memoized like a predicate
 COMMIT_VIEW = 1  # used by the committing thread while others expand
 
 
@@ -60,7 +61,7 @@ class CheckGroup(NamedTuple):
 
     slots: tuple[Slot, ...]
     # Each predicate with its check id.
-    functions: list[tuple[int, Callable[[tuple[Value, ...]], Violation | bool | None]]]
+    functions: list[tuple[int, Callable[[tuple[Value, ...]], Violation | None]]]
     node: int
     # For two slots, the root of a trie that takes them in reverse order; otherwise -1.
     reversed_node: int
@@ -161,7 +162,7 @@ class Tables:
         self._single: list[list[int]] = [[] for _ in slots]  # invariants that read one slot
         self._constant: list[int] = []  # invariants that read no slot
         self.budget_check = self._add_check(
-            -1, model.budget, lambda values: model.spent(values) or None
+            -1, model.budget, lambda values: BUDGET_SPENT if model.spent(values) else None
         )
         self._constrained_slots = {
             slot for constraint in model.constraints for slot in constraint.reads
@@ -578,7 +579,7 @@ class Tables:
         self,
         prop: int,
         slots: tuple[Slot, ...],
-        function: Callable[[tuple[Value, ...]], Violation | bool | None],
+        function: Callable[[tuple[Value, ...]], Violation | None],
     ) -> int:
         """Register a predicate on `slots` that returns None if it holds; return its check id."""
         node = self.lookup.new_node() if slots else int(function(()) is not None)
@@ -600,7 +601,7 @@ class Tables:
         node: int,
         slots: tuple[Slot, ...],
         prop: int,
-        functions: list[tuple[int, Callable[[tuple[Value, ...]], Violation | bool | None]]],
+        functions: list[tuple[int, Callable[[tuple[Value, ...]], Violation | None]]],
         members: tuple[int, int] = (0, 0),
     ) -> int:
         lo, hi = self.check_slots.extend(slots)

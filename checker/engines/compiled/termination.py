@@ -205,7 +205,7 @@ def enabled_steps(
 
 def budget_spent(search: BatchExpander, rows: StateVectors) -> Mask:
     """Return a mask of the rows in which the environment's budget is spent."""
-    group = np.zeros(len(rows), np.int64)  # rows with equal budgets share a group
+    group: Integers = np.zeros(len(rows), np.int64)  # rows with equal budgets share a group
     for slot in search.model.budget:
         group = dense_ranks(group * len(search.tables.values) + rows[:, slot])
     first = np.zeros(group.max(initial=0) + 1, np.int64)
@@ -226,7 +226,8 @@ def dense_ranks(values: Integers) -> Integers:
         return np.unique(values, return_inverse=True)[1]
     occurs = np.zeros(size, bool)
     occurs[values] = True
-    return (np.cumsum(occurs) - 1)[values]
+    ranks: Integers = (np.cumsum(occurs) - 1)[values]
+    return ranks
 
 
 def components(edges: ProtocolEdges, group: Mask) -> tuple[I64, int]:

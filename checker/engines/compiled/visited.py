@@ -11,7 +11,7 @@ import numpy as np
 from .candidates import Candidates
 from .kernels import visited
 from .kernels.arrays import I64, Mask
-from .store import Shard, shard_addresses
+from .shard import Shard, shard_addresses
 
 
 class VisitedSet:

@@ -25,7 +25,7 @@ from .kernels import visited
 from .kernels.jit import compiling
 from .reduction.proviso import run_to_completion
 from .search import CompiledSearch
-from .store import shard_addresses
+from .shard import shard_addresses
 from .termination import check_termination
 
 

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from roamcheck.checker.engines.compiled.engine import collision_bound
-from roamcheck.checker.engines.compiled.search import StopSearch
 from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.engines.compiled.termination import Cycles, no_cycles
+from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.scratch import scratch

@@ -22,8 +22,8 @@ import numpy as np
 from roamcheck.checker.engines.compiled.estimate import estimate_total_states
 from roamcheck.checker.engines.compiled.kernels.arrays import StateVectors
 from roamcheck.checker.engines.compiled.manifest import CheckpointError
-from roamcheck.checker.engines.compiled.search import StopSearch
 from roamcheck.checker.engines.compiled.store import StoreError
+from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.spark.failures import package_versions
 from roamcheck.checker.verdict import Counterexample, Progress, StepFailed

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from roamcheck.checker.engines.compiled.search import CompiledSearch, StopSearch
+from roamcheck.checker.engines.compiled.search import CompiledSearch
+from roamcheck.checker.engines.reference import StopSearch
 
 SAMPLE_STATES = 5_000  # rounded up to a whole level
 MAX_FULLY_EXPANDED_RATIO = 0.93  # in the last sampled level

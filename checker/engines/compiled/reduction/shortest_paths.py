@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from roamcheck.checker.engines.compiled.search import CompiledSearch, StopSearch
+from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.engines.compiled.store import StoreError
+from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import PropertyKind
 

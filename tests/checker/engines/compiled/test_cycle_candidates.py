@@ -14,8 +14,9 @@ from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import cycle_candidates, scc
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled.reduction.proviso import run_to_completion
-from roamcheck.checker.engines.compiled.search import CompiledSearch, StopSearch
+from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.engines.compiled.termination import dense_ranks
+from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration
 from roamcheck.model.interface import (

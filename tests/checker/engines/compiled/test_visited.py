@@ -12,7 +12,7 @@ import pytest
 from roamcheck.checker.engines.compiled.kernels import visited
 from roamcheck.checker.engines.compiled.reconstruct import with_each_shard_loaded
 from roamcheck.checker.engines.compiled.search import Candidates
-from roamcheck.checker.engines.compiled.store import (
+from roamcheck.checker.engines.compiled.shard import (
     INITIAL_SHARD_CAPACITY,
     MAX_LOAD_FACTOR,
     shard_addresses,

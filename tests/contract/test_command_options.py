@@ -181,7 +181,9 @@ FORMS = [
             "warned": "at-most",
             "reaches": {
                 SESSION: "master conf",
-                f"{CHECKER}.pubsub.sweep.driver.run_sweep": f"{CONFIG} {SAMPLING} generate enumerate",
+                f"{CHECKER}.pubsub.sweep.driver.run_sweep": (
+                    f"{CONFIG} {SAMPLING} generate enumerate"
+                ),
             },
         },
         network={

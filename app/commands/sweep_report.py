@@ -248,7 +248,7 @@ def print_verdicts(verdicts: list[dict[str, Any]]) -> None:
         columns = list(dict.fromkeys(column for _, column in cells))
         names = [name for name in PROPERTIES if any(row["property"] == name for row in rows)]
         report.table(
-            ["property", *map("\n".join, columns)],
+            ["property", *map(" ".join, columns)],
             [
                 [name, *(format_verdict_cell(cells.get((name, column), [])) for column in columns)]
                 for name in names

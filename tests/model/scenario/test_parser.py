@@ -521,8 +521,8 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         "{ ge = 30 }",
         "{ ge = true }",
         (
-            "12: [filters] hot.value.ge = true: of the wrong type for ge; an order is between"
-            " numbers or between strings"
+            "12: [filters] hot.value.ge = true: of the wrong type for ge; only numbers and"
+            " strings can be ordered"
         ),
     ),
     (

@@ -628,8 +628,7 @@ def test_single_protocol_report_has_readings_and_radios_as_columns(
     title, _, *table = capsys.readouterr().out.strip().splitlines()
     assert title == "protocol modular, world real, client-links=queued:"
     assert [re.split("  +", line.strip()) for line in table] == [
-        ["printed", "printed", "amended"],
-        ["property", "reliable", "silent:1", "reliable"],
+        ["property", "printed reliable", "printed silent:1", "amended reliable"],
         ["delivered", "1 of 6 (9), 2?", "2 of 6 (9), 2?", "3 of 6 (9), 2?"],
     ]
     print_verdicts([*rows, verdict_row("phoenix", "printed", "reliable", 4)])

@@ -113,7 +113,7 @@ def main() -> int:
             "labelled": candidate.labelled,
         }
         if candidate.labelled <= (
-            options.most if bounds.ordered or len(bounds.kinds) > 1 else options.internal_action
+            options.most if bounds.ordered or len(bounds.kinds) > 1 else options.alone
         ):
             row = known.get(json.dumps({**row, "enumerated": 0, "counted": 0})) or {
                 **row,

@@ -368,8 +368,8 @@ def main() -> int:
     )
     args = parser.parse_intermixed_args()
     try:
-        if args.first:
-            print(json.dumps(asdict(run_once(args.first, args.scenarios[0]))))
+        if args.one:
+            print(json.dumps(asdict(run_once(args.one, args.scenarios[0]))))
             return 0
         reason = spin.missing() if "spin" in args.only else None
         if reason is not None:

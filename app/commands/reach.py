@@ -90,7 +90,7 @@ def reach_one(
     if not lines.quiet:
         report.say(f"{config.scenario.name}: {text}: {result.verdict}")
         report.say(f"  {result.method}")
-        report.say(f"  orderings tried: {result.solutions:,}, executable: {result.replayed:,}")
+        report.say(f"  orderings tried: {result.solutions:,} ({result.replayed:,} ran unchanged)")
         if path is not None:
             report.say(f"  {path}")
         if result.trace is not None and tell != "none":

@@ -128,7 +128,7 @@ def search(
     With --guide z3 and --reach, Z3 looks for a run of a scenario that reaches a condition, and no
     property is checked.
 
-    Exit code: 1 a property is violated, 2 bad input, 3 nothing was found, 4 what was found does
+    Exit code: 1 a property is violated, 2 bad input, 3 no violation found, 4 a trace does
     not replay, 130 interrupted.
     """
     validate_options(targets, options)

@@ -67,7 +67,7 @@ def reach(
         assert length == len(result.steps), "the last step must meet the goal"
         trace = witness_trace(config, model, result.steps, "z3", seed)
         return ReachResult(
-            config, text, REACHABLE, "replayed an ordering found by Z3", trace, *counts
+            config, text, REACHABLE, "found by Z3-guided search and replayed", trace, *counts
         )
     explored = auto.explore(
         with_monitor(world, model, goal), max_states=max_states, first=True, observe=observe

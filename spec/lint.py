@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator
 from difflib import get_close_matches
+from functools import lru_cache
 from inspect import getsource
 from textwrap import dedent
 from types import GeneratorType, MemberDescriptorType
@@ -13,6 +14,18 @@ from typing import Any
 from .handlers import METHODS, PARAMETERS
 from .identity import attributes
 from .mutation import nested_code
+
+
+def class_errors(kind: type) -> tuple[str, ...]:
+    """Return an error for each misspelled handler and each missing return in a node class."""
+    bodies = tuple(getattr(getattr(kind, name, None), "__code__", None) for name in METHODS)
+    return (*misspelled_handlers(kind), *_cached_missing_returns((kind, bodies)))
+
+
+@lru_cache(256)
+def _cached_missing_returns(key: tuple[type, object]) -> tuple[str, ...]:
+    """Scan a class once. The key includes its handlers' code, in case one is patched."""
+    return tuple(missing_returns(key[0]))
 
 
 def misspelled_handlers(kind: type) -> Iterator[str]:

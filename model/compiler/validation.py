@@ -9,7 +9,10 @@ from typing import Any
 from roamcheck.model.network import ALL, CHANGE_LISTS, NETWORK_LISTS, Change, Move, Network
 from roamcheck.spec.errors import ModelError
 from roamcheck.spec.handlers import METHODS
-from roamcheck.spec.lint import missing_returns, misspelled_handlers, uncalled_handlers
+from roamcheck.spec.lint import (
+    class_errors,
+    uncalled_handlers,
+)
 from roamcheck.spec.outcomes import require_hashable
 
 CHOICES = {"order": ("fifo", "any"), "world": ("real", "ideal")}
@@ -32,7 +35,7 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
     for kind in dict.fromkeys(type(node) for nodes in initial_nodes for node in nodes.values()):
         if is_dataclass(kind) and not kind.__dataclass_params__.frozen:  # type: ignore[attr-defined]
             raise ModelError(f"{kind.__name__} can change: write @dataclass(frozen=True)")
-        for problem in (*misspelled_handlers(kind), *missing_returns(kind)):
+        for problem in class_errors(kind):
             raise ModelError(problem)
         if not any(callable(getattr(kind, method, None)) for method in METHODS):
             raise ModelError(f"{kind.__name__} is no node: it has none of {', '.join(METHODS)}")

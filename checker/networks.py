@@ -20,6 +20,7 @@ from roamcheck.model.compiler.properties import (
     compile_constraint,
     compile_properties,
     function_label,
+    lambda_location,
     partially_applied_properties,
 )
 from roamcheck.model.compiler.steps import BranchLimitExceeded
@@ -144,6 +145,10 @@ class NetworkSystem(System):
         selected = self.selected or known
         return replace(model, properties=tuple(p for p in model.properties if p.name in selected))
 
+    def label(self, name: str) -> str:
+        location = lambda_location(self.network, name)
+        return f"{name} at {location}" if location else super().label(name)
+
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
         for prop in () if model is None else model.properties:
             if prop.vacuity_note and not prop.predicates:
@@ -152,6 +157,8 @@ class NetworkSystem(System):
         holding = {name for name, verdict in verdicts.items() if isinstance(verdict, Holds)}
         if model is not None and exploration is not None and exploration.complete:
             yield from coverage_warnings(model, exploration)
+        for compiler in self.compilers:
+            yield from compiler.handler_warnings()
         for compiler in self.compilers if holding else ():
             for name, scope in partially_applied_properties(compiler):
                 if name in holding:
@@ -159,7 +166,8 @@ class NetworkSystem(System):
             for node, peer in islice(compiler.deferred_timers.items(), 1):
                 yield (
                     f"the timer of {node} for {peer} fired only while no message was in flight"
-                    " between them; Network(early=N) allows N premature timeouts"
+                    " between them; Network(early=N) allows N premature timeouts, and early=0"
+                    " accepts this assumption without a warning"
                 )
 
     # ---- traces ----------------------------------------------------------------------------------

@@ -76,7 +76,7 @@ def to_data(value: Any) -> JSON:
         return data
     if isinstance(value, tuple):
         return [to_data(item) for item in value]
-    raise TypeError(f"a {type(value).__name__} has no place in a state")
+    raise TypeError(f"a {type(value).__name__} cannot be stored in a state")
 
 
 def field_to_data(value: Any, name: str) -> JSON:
@@ -143,7 +143,7 @@ def _tagged(value: Any) -> Any:
         ]
     if isinstance(value, tuple):
         return ["()", *map(_tagged, value)]
-    raise TypeError(f"a {type(value).__name__} has no place in a state")
+    raise TypeError(f"a {type(value).__name__} cannot be stored in a state")
 
 
 # ---- parsing messages ----------------------------------------------------------------------------
@@ -158,7 +158,7 @@ def message_from_data(data: object) -> Message:
         raise InvalidMessage(
             ("kind",),
             None if kind is None else show(kind),
-            "no kind of message",
+            "unknown message kind",
             f"kinds are {', '.join(sorted(set(KINDS.values())))}",
         )
     keys = table.keys()
@@ -228,7 +228,7 @@ def _parse_field(hint: Any, path: tuple[str, ...], data: object) -> object:
         return message_from_data(data)
     if hint is bool:
         if not isinstance(data, bool):
-            raise InvalidMessage(path, show(data), "not a truth value", "true or false")
+            raise InvalidMessage(path, show(data), "not a boolean", "true or false")
         return data
     if get_origin(hint) is tuple:
         if not isinstance(data, list):

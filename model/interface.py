@@ -81,6 +81,7 @@ class SlotSpec:
     append: Callable[[Value, tuple[SlotItem, ...]], Value] = field(
         default=extend, compare=False, repr=False
     )
+    nonempty_guard: str = ""  # the unmet condition of a step that finds nothing to dequeue here
 
 
 @dataclass(frozen=True, slots=True)
@@ -321,7 +322,8 @@ def fire(model: Model, step: Step, state: State) -> State | Disabled:
         channel = state[takes]
         assert isinstance(channel, tuple)
         if not channel:
-            return Disabled(f"{model.layout.slots[takes].name} is not empty")
+            spec = model.layout.slots[takes]
+            return Disabled(spec.nonempty_guard or f"{spec.name} is not empty")
         head, after[takes] = channel[0], channel[1:]
     context = evaluate_step(
         step, step.footprint, head, (state[slot] for slot in step.footprint.reads)

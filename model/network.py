@@ -21,6 +21,13 @@ from .iterables import materialize
 ALL = inf  # an unlimited budget for losses, duplicates, early or at_most
 
 
+class DefaultBudget(int):
+    """A budget that the user did not set. A check warns if it relied on such a default."""
+
+
+DEFAULT_EARLY = DefaultBudget(0)
+
+
 class Move:
     """An action of the environment."""
 
@@ -158,7 +165,7 @@ class Network:
     losses: float = 0
     loss_told: bool = False  # each lost message is passed to its sender's `returned`
     at_once: Iterable[tuple[str, str]] = ()  # synchronous links: delivery in the sending step
-    early: float = 0  # the budget for peer timers that fire while a message is in flight
+    early: float = DEFAULT_EARLY  # how often a peer timer may fire while a message is in flight
     world: str = "real"  # each end detects a disconnect separately; "ideal": both at once
     ground: Any = None  # the environment state, which only moves read and write
     settles: Iterable[MoveFunction] = ()  # fair moves that repeat while enabled

@@ -152,4 +152,7 @@ def save_traces(result: Result, folder: TraceFolder | None, infix: str = "") -> 
     stem = result.system.trace_stem
     if folder is None or stem is None:
         return {}
-    return {name: folder.save(t, f"{stem}.{infix}{name}") for name, t in result.traces.items()}
+    return {
+        name: folder.save(t, f"{stem}.{infix}{name}".replace("<lambda>", "lambda"))
+        for name, t in result.traces.items()
+    }

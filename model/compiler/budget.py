@@ -37,11 +37,15 @@ class BudgetCost:
         if isinstance(self.resource, str):
             n = getattr(budget, self.resource)
             spent: NetworkBudget = replace(budget, **{self.resource: n - 1})
-            return spent if n else Disabled(f"{self.resource} are left", permanent=True)
+            return (
+                spent
+                if n
+                else Disabled(f"the `{self.resource}` budget is not used up", permanent=True)
+            )
         if self.resource not in budget.moves:
-            return Disabled("it has not happened yet", permanent=True)
+            return Disabled("the move has not happened yet", permanent=True)
         if self.after in budget.moves:
-            return Disabled("what comes before it has happened")
+            return Disabled("the previous move in its list has happened")
         return replace(budget, moves=tuple(n for n in budget.moves if n != self.resource))  # type: ignore[no-any-return]
 
     def is_independent_of(self, other: BudgetCost) -> bool:

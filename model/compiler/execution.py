@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from roamcheck.model.interface import Disabled
 from roamcheck.model.network import Change
 from roamcheck.spec.errors import (
     ModelError,
@@ -160,11 +161,19 @@ class StepExecution:
 
     # ---- links -----------------------------------------------------------------------------------
 
-    def has_half_open_link(self, *pairs: Sequence[Any]) -> bool:
-        """Return whether an end of one of these links has yet to detect a disconnect."""
-        return any(
-            self.values.get(("fallen", *end)) for u, v, *_ in pairs for end in ((u, v), (v, u))
-        )
+    def pending_detection(
+        self, change: Change, ends: Sequence[Channel] | None = None
+    ) -> Disabled | None:
+        """Return why the change must wait for a half-open link, or None.
+
+        `ends` defaults to both ends of each link that the change closes or opens.
+        """
+        if ends is None:
+            ends = [end for u, v, *_ in (*change.falls, *change.opens) for end in ((u, v), (v, u))]
+        for u, v in ends:
+            if self.values.get(("fallen", u, v)):
+                return Disabled(f"{u} has detected that its link to {v} is down")
+        return None
 
     def return_to_sender(self, node: str, other: str, message: Any) -> None:
         """Pass an undelivered message to the sender's `returned`, now or in a later step."""

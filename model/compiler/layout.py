@@ -112,7 +112,9 @@ class NodeLayout(ABC):
         for event, *arguments in calls:
             state, sends = self.react_deterministically(name, state, event, *arguments)
             if sends:
-                raise ModelError(f"{name}.{event} sends {list(sends)}; it can only take note")
+                raise ModelError(
+                    f"{name}.{event} sends {list(sends)}; this handler may only update its node"
+                )
         return self.unwrap_node(state)  # type: ignore[no-any-return]
 
     def wrap_node(self, name: SlotName, value: Any) -> Any:
@@ -169,3 +171,13 @@ class NodeLayout(ABC):
 def has_tag(name: SlotName, *tags: str) -> bool:
     """Return whether the slot is a bookkeeping slot with one of these tags."""
     return len(name) == 3 and not isinstance(name, str) and name[0] in tags
+
+
+def nonempty_guard(name: SlotName) -> str:
+    """Describe the condition that a channel or return queue holds a message."""
+    match name:
+        case (u, v):
+            return f"a message from {u} to {v} is in flight"
+        case ("back", u, v):
+            return f"a message from {u} to {v} is waiting to be returned"
+    return ""

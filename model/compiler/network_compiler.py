@@ -21,6 +21,7 @@ from roamcheck.model.network import (
     ALL,
     Change,
     Crash,
+    DefaultBudget,
     Move,
     Network,
     Restart,
@@ -131,27 +132,45 @@ class NetworkCompiler(NetworkLayout):
         channels = [channel for channel in adjacent if channel in self.slot]
         reads, appends = self.handler_accesses(node)
 
-        def act(slots: SlotValues, _: Any) -> Iterator[Outcome]:
-            for name in self.timers(slots[node]):
+        crashed, no_timer = Disabled(f"{node} is running"), Disabled(f"{node} has an active timer")
+        deferred = self.factory.deferral(node, "timeout")
+
+        def is_busy(slots: SlotValues, name: str) -> bool:
+            return name != node and any(slots[channel] for channel in channels if name in channel)
+
+        def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
+            outcomes: list[Outcome] = []
+            timers = self.timers(slots[node])
+            for name in timers:
                 try:
-                    yield from expire(slots, name)
+                    outcomes.extend(expire(slots, name))
                 except HandlerError as error:  # the node's other timers can still fire
-                    yield Outcome(slots, {}, name, error=error)
+                    outcomes.append(Outcome(slots, {}, name, error=error))
+            if outcomes:
+                yield from outcomes
+            elif not timers:
+                yield no_timer if slots[node].up else crashed
+            elif any(is_busy(slots, name) == early for name in timers):
+                yield deferred
+            elif early:
+                yield Disabled(f"a message is in flight between {node} and a peer that it awaits")
+            else:
+                yield Disabled(f"no message is in flight between {node} and {' or '.join(timers)}")
 
         def expire(slots: SlotValues, name: str) -> Iterator[Outcome]:
-            busy = name != node and any(slots[channel] for channel in channels if name in channel)
+            busy = is_busy(slots, name)
             if busy:
                 self.observe_channels()
-                if not self.net.early:
+                if isinstance(self.net.early, DefaultBudget):
                     self.deferred_timers[node] = name
             if busy == early:
                 for after in StepExecution(self, slots).call_branching(node, "timeout", name):
                     yield after.outcome(name)
 
-        def dynamic_footprint(value: Value) -> Footprint | Disabled:
-            timers = self.timers(self.wrap_node(node, value))
+        def dynamic_footprint(state: NodeState) -> Footprint | Disabled:
+            timers = self.timers(state)
             if timers == {}:
-                return Disabled(f"{node} waits for something")
+                return no_timer if state.up else crashed
             adjacent = [
                 channel
                 for channel in channels
@@ -182,7 +201,9 @@ class NetworkCompiler(NetworkLayout):
             down = [name for name in self.nodes if name in slots and not slots[name].up]
             change, rest = serve(node, slots[requests], slots[node].links, down)
             execution = StepExecution(self, {**slots, requests: rest})
-            if not execution.has_half_open_link(*change.falls, *change.opens):
+            if disabled := execution.pending_detection(change):
+                yield disabled
+            else:
                 yield from (after.outcome() for after in execution.apply_change(change))
 
         @cache
@@ -233,13 +254,28 @@ class NetworkCompiler(NetworkLayout):
                     )
                 else:
                     input_slot, accesses = self.move_input_slot(move), self.all_accesses()
-                    effect = partial(self.evaluate_move, move)
+                    effect = partial(self.change_or_guard, move)
                     yield from self.factory.change_steps(
                         action, arguments, kind, input_slot, effect, cost, max_accesses=accesses
                     )
 
-    def move_outcomes(self, move: Move, slots: SlotValues, _: object) -> Iterator[Outcome]:
-        return (after.outcome() for after in self.apply_move(move, StepExecution(self, slots)))
+    def change_or_guard(self, move: Callable[[Any], object], argument: object) -> Change | str:
+        """Evaluate a function move. Its reason for refusing is rephrased as an unmet condition."""
+        result = self.evaluate_move(move, argument)
+        if isinstance(result, str):
+            return f"the move returns a Change (it returns {result!r})"
+        return result
+
+    def move_outcomes(
+        self, move: Move, slots: SlotValues, _: object
+    ) -> Iterator[Outcome | Disabled]:
+        execution = StepExecution(self, slots)
+        if disabled := unmet_precondition(move, execution):
+            yield disabled
+        elif outcomes := [after.outcome() for after in self.apply_move(move, execution)]:
+            yield from outcomes
+        elif isinstance(move, Tell):
+            yield self.factory.deferral(move.to, "receive")
 
     def move_accesses(self, move: Move) -> Accesses:
         """Return the slots that a built-in move reads, and those that it appends to."""
@@ -250,22 +286,19 @@ class NetworkCompiler(NetworkLayout):
 
     def apply_move(self, move: Move, execution: StepExecution) -> Iterator[StepExecution]:
         """Yield each branch of a built-in move, or none if it is disabled."""
+        if unmet_precondition(move, execution):
+            return
         match move:
-            case Restart(who) if not execution.values[who].up:
+            case Restart(who):
                 execution.reset(who)
                 execution.values[who] = replace(execution.values[who], up=True)
                 yield from execution.call_branching(who, "start")
-            case Tell(who) if execution.values[who].up:
-                yield from execution.apply_change(change_of(move))
-            case Crash(who) if execution.values[who].up:
+            case Crash(who):
                 execution.values[who] = replace(execution.values[who], up=False)
                 execution.values["wish", who, ""] = ()
                 yield execution
-            case Walk(who, leaves, joins) if execution.values[who].up:
-                links, change = execution.values[who].links, change_of(move)
-                possible = leaves in (None, *links) and joins not in links
-                if possible and not execution.has_half_open_link(*change.falls, *change.opens):
-                    yield from execution.apply_change(change)
+            case _:
+                yield from execution.apply_change(change_of(move))
 
     def evaluate_move(self, move: Callable[[Any], object], argument: object) -> Change | str:
         change = super().evaluate_move(move, argument)
@@ -331,6 +364,23 @@ class NetworkCompiler(NetworkLayout):
             except HandlerError:
                 return False  # the node's timeout step reports it
         return not value or isinstance(value, NetworkBudget) or self.names[slot] in (GROUND, ORIGIN)
+
+
+def unmet_precondition(move: Move, execution: StepExecution) -> Disabled | None:
+    """Return why a built-in move cannot start, or None."""
+    nodes = execution.values
+    match move:
+        case Restart(node) if nodes[node].up:
+            return Disabled(f"{node} has crashed")
+        case Tell(node) | Crash(node) | Walk(node) if not nodes[node].up:
+            return Disabled(f"{node} is running")
+        case Walk(node, leaves, joins):
+            if leaves is not None and leaves not in nodes[node].links:
+                return Disabled(f"{node} is linked to {leaves}")
+            if joins in nodes[node].links:
+                return Disabled(f"{node} is not linked to {joins}")
+            return execution.pending_detection(change_of(move))
+    return None
 
 
 def move_label(move: Any) -> tuple[str, Arguments]:

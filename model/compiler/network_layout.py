@@ -10,7 +10,17 @@ from itertools import permutations
 from typing import Any
 
 from roamcheck.model.interface import SlotSpec, Value, extend
-from roamcheck.model.network import ALL, Change, Crash, Move, Network, Restart, Tell, Walk
+from roamcheck.model.network import (
+    ALL,
+    Change,
+    Crash,
+    DefaultBudget,
+    Move,
+    Network,
+    Restart,
+    Tell,
+    Walk,
+)
 from roamcheck.spec.errors import ModelError
 from roamcheck.spec.handlers import handler_error
 from roamcheck.spec.identity import attributes, identity, memoize, node_identity
@@ -33,6 +43,7 @@ from .layout import (
     Origin,
     SlotName,
     has_tag,
+    nonempty_guard,
 )
 from .validation import (
     flatten_moves,
@@ -51,6 +62,7 @@ class NetworkLayout(NodeLayout):
         self.net, self.initial_nodes = net, validate_network(net)
         self.reactions: dict[tuple[object, ...], tuple[tuple[NodeState, Any], ...]] = {}
         self.moves, self.predecessors = flatten_moves(net.moves)
+        self.events_seen: set[tuple[str, str]] = set()  # (node, handler), defined or not
         self.may = list(net.may)
         nodes, moves = dict(self.initial_nodes[0]), (*net.settles, *self.moves, *self.may)
         for move in moves:
@@ -132,7 +144,8 @@ class NetworkLayout(NodeLayout):
         """Yield the slot values of each initial state before `start` is called."""
         net = self.net
         moves = tuple(range(len(self.moves)))
-        budget = NetworkBudget(moves, net.at_most, net.losses, net.duplicates, net.early)
+        early = 0 if isinstance(net.early, DefaultBudget) else net.early  # digests include types
+        budget = NetworkBudget(moves, net.at_most, net.losses, net.duplicates, early)
         shared: dict[SlotName, Any] = dict.fromkeys(self.names, ())
         shared |= {name: False for name in self.names if has_tag(name, "fallen")}
         shared |= {
@@ -169,6 +182,7 @@ class NetworkLayout(NodeLayout):
         self, node_name: str, state: NodeState, event: str, *arguments: Any
     ) -> tuple[tuple[NodeState, Any], ...]:
         """Return `Place.react` for this network, memoized by the identity of its inputs."""
+        self.events_seen.add((node_name, event))
         key = node_name, event, self.policy.has_dialling, identity(state), *map(identity, arguments)
         if (outcomes := self.reactions.get(key)) is not None:
             return outcomes
@@ -186,8 +200,8 @@ class NetworkLayout(NodeLayout):
             if not self.has_handler(node_name, "returned"):
                 raise
             raise ModelError(
-                f"{node_name}.returned sends on and on to somebody who is no neighbour, so that it comes"
-                " back for ever: keep it until a link opens"
+                f"{node_name}.returned keeps resending to a disconnected peer, so the message"
+                " bounces forever; store it until the link is up"
             ) from None
         return outcomes
 
@@ -204,7 +218,7 @@ class NetworkLayout(NodeLayout):
             raise handler_error(where, state.node.timers, (), error) from error
         if not isinstance(timers, Mapping) or not all(isinstance(name, str) for name in timers):
             kind = type(state.node).__name__
-            raise ModelError(f"{kind}.timers() answers {timers!r}: {{name: seconds}} is meant")
+            raise ModelError(f"{kind}.timers() must return {{name: seconds}}, got {timers!r}")
         return timers
 
     def restarted_state(self, name: str, state: Any, origin: Origin | None = None) -> Any:
@@ -212,8 +226,23 @@ class NetworkLayout(NodeLayout):
             return replace(state, node=self.initial_nodes[origin.index if origin else 0][name])
         restarted, sends = self.react_deterministically(name, state, "restart")
         if sends:
-            raise ModelError(f"{name}.restart() sends {list(sends)}: let start() do it")
+            raise ModelError(f"{name}.restart() must not send, got {list(sends)}; use start()")
         return restarted
+
+    def handler_warnings(self) -> Iterator[str]:
+        """Yield a warning for each node that seems to define `link_up` in place of `opened`."""
+        for name in self.nodes:
+            events = {event for node, event in self.events_seen if node == name}
+            only_opens = "opened" in events and "link_up" not in events
+            if (
+                only_opens
+                and self.has_handler(name, "link_up")
+                and not self.has_handler(name, "opened")
+            ):
+                yield (
+                    f"{name}.link_up was never called: it runs on the node that accepts a link;"
+                    f" for links that {name} opens, define opened(self, other, instead_of)"
+                )
 
     def move_input_slot(self, move: Any) -> SlotName:
         """Return the slot that a function move's parameter names. Raises ModelError."""
@@ -222,11 +251,14 @@ class NetworkLayout(NodeLayout):
         if names == ["ground"] and (self.net.ground is not None or "ground" not in self.nodes):
             if self.net.ground is None:
                 name = getattr(move, "__name__", move)
-                raise ModelError(f"{name} asks for the ground, but the network has none")
+                raise ModelError(
+                    f"{name} reads `ground`, but there is none; pass Network(ground=...)"
+                )
             return GROUND
         if len(names) != 1 or names[0] not in self.nodes:
             raise ModelError(
-                f"{move!r} is no move: a Move, or a function of `ground` or of one node"
+                f"{move!r} is not a valid move: expected a function with one parameter,"
+                " named `ground` or after a node"
             )
         return names[0]
 
@@ -236,7 +268,9 @@ class NetworkLayout(NodeLayout):
         change = call_order_free(name, move, argument, change_key)
         guard.verify(name)
         if not isinstance(change, Change | str):
-            raise ModelError(f"{name} answers {change!r}: a Change, or a text that says why not")
+            raise ModelError(
+                f"{name} must return a Change or a string that says why not, got {change!r}"
+            )
         if isinstance(change, Change):
             validate_change(change, name, self.nodes, GROUND in self.slot)
         return change
@@ -318,10 +352,7 @@ class NetworkLayout(NodeLayout):
         if self.channels_are_sets:
             append = partial(append_distinct, append_unordered)
         return tuple(
-            SlotSpec(
-                slot_label(name),
-                self.append_function(name, append),
-            )
+            SlotSpec(slot_label(name), self.append_function(name, append), nonempty_guard(name))
             for name in self.names
         )
 

@@ -17,7 +17,7 @@ from types import CodeType
 from typing import Any
 
 from roamcheck.model.interface import Predicate, Property, PropertyKind
-from roamcheck.model.network import Net
+from roamcheck.model.network import Net, Network
 from roamcheck.spec.errors import ModelError
 from roamcheck.spec.violation import Violation
 
@@ -37,26 +37,42 @@ KINDS = {
 }
 
 
+Declaration = tuple[PropertyKind, tuple[PropertyFunction, ...]]
+
+
 def compile_properties(compiler: NetworkCompiler) -> Iterator[Property]:
-    """Yield the network's properties, numbering repeated names. Raises ModelError."""
-    names: Counter[str] = Counter()
-    for prop in declared_properties(compiler):
-        names[prop.name] += 1
-        count = names[prop.name]
-        yield prop if count == 1 else replace(prop, name=f"{prop.name} ({count})")
+    """Yield the network's properties. Raises ModelError."""
+    for name, (kind, funcs) in declared_properties(compiler.net):
+        yield make_property(compiler, name, kind, *funcs) if funcs else Property(name, kind, ())
 
 
-def declared_properties(compiler: NetworkCompiler) -> Iterator[Property]:
-    """Yield the network's properties, grouped by `Network` keyword."""
-    net = compiler.net
-    for keyword, property_kind in KINDS.items():
-        for func in getattr(net, keyword):
-            yield make_property(compiler, function_label(func), property_kind, func)
-    for trigger, response in net.leads_to:
-        name = f"{function_label(trigger)} leads to {function_label(response)}"
-        yield make_property(compiler, name, PropertyKind.LEADS_TO, trigger, response)
+def declared_properties(net: Network) -> Iterator[tuple[str, Declaration]]:
+    """Yield each property's name, kind and functions. Repeated names are numbered."""
+    declarations: list[Declaration] = [
+        (kind, (func,)) for keyword, kind in KINDS.items() for func in getattr(net, keyword)
+    ]
+    declarations += [(PropertyKind.LEADS_TO, tuple(pair)) for pair in net.leads_to]
     if net.rests:
-        yield Property("rests", PropertyKind.TERMINATION, ())
+        declarations.append((PropertyKind.TERMINATION, ()))
+    counts: Counter[str] = Counter()
+    for kind, funcs in declarations:
+        name = " leads to ".join(map(function_label, funcs)) if funcs else "rests"
+        counts[name] += 1
+        yield (name if counts[name] == 1 else f"{name} ({counts[name]})"), (kind, funcs)
+
+
+def lambda_location(net: Network, name: str) -> str | None:
+    """Return "FILE:LINE" if the named property is a lambda.
+
+    This is only for display: traces and JSON store the name, which must survive edits of the file.
+    """
+    _, funcs = dict(declared_properties(net)).get(name, (None, ()))
+    for func in funcs:
+        function = getattr(func, "func", func)
+        if function.__name__ == "<lambda>":
+            code = unwrap(function).__code__
+            return f"{code.co_filename.rpartition('/')[2]}:{code.co_firstlineno}"
+    return None
 
 
 def make_property(
@@ -81,7 +97,7 @@ def function_label(func: Any) -> str:
     function = getattr(func, "func", func)
     if not callable(func) or not hasattr(function, "__name__"):
         raise ModelError(
-            f"{func!r} is no question: a function that answers True, False or what is wrong"
+            f"{func!r} is not a property: expected a function that returns True, False or a string"
         )
     return str(function.__name__) + (f"({keywords})" if keywords else "")
 
@@ -92,7 +108,7 @@ def required_parameters(func: PropertyFunction) -> dict[str, type | None]:
     try:
         params = signature(func, eval_str=True).parameters.values()
     except NameError as error:
-        raise ModelError(f"{name}: an annotation cannot be read: {error}") from None
+        raise ModelError(f"{name}: cannot resolve an annotation: {error}") from None
     return {p.name: class_of(p.annotation) for p in params if p.default is p.empty}
 
 
@@ -119,8 +135,8 @@ def class_parameters(compiler: NetworkCompiler, *funcs: PropertyFunction) -> lis
         for name, kind in required_parameters(func).items():
             node = compiler.nodes.get(name)
             if node is not None and kind is not None and name not in nodes_of_class(compiler, kind):
-                problem = f"{name} is a node, a {type(node).__name__} and no {kind.__name__}"
-                raise ModelError(f"{function_label(func)}: {problem}: call the parameter otherwise")
+                problem = f"node {name} is a {type(node).__name__}, not a {kind.__name__}"
+                raise ModelError(f"{function_label(func)}: {problem}; rename the parameter")
             if name == "net" or node is not None:
                 continue
             if kind is None:
@@ -190,7 +206,7 @@ def partially_applied_properties(compiler: NetworkCompiler) -> Iterator[tuple[st
                 checked = " and ".join(name for name in named if name in instances)
                 yield (
                     function_label(func),
-                    f"asked of {checked} alone, and not of each {kind.__name__}",
+                    f"checked only for {checked}, not for each {kind.__name__}",
                 )
 
 
@@ -259,8 +275,8 @@ def evaluate(
         code = getattr(unwrap(getattr(func, "func", func)), "__code__", None)
         if result is not None or property_kind is None or code is None or not has_assert(code):
             raise ModelError(
-                f"{function_label(func)} returned {result!r}; a property must return True, False or a text"
-                " that describes the violation, or use assert"
+                f"{function_label(func)} returned {result!r}; a property must return True, False"
+                " or a text that describes the violation, or use assert"
             )
         result = True
     if property_kind is PropertyKind.REACHABILITY:
@@ -308,9 +324,7 @@ class LazyNet(Net):
 
     def __getattr__(self, name: str) -> Any:
         if name not in NET_ATTRIBUTES:
-            raise AttributeError(
-                f"{name!r}: a question sees {', '.join(NET_ATTRIBUTES)} of the network"
-            )
+            raise AttributeError(f"net has no attribute {name!r}, only {', '.join(NET_ATTRIBUTES)}")
         object.__setattr__(self, name, value := NET_ATTRIBUTES[name](self.compiler, self.values))
         return value
 

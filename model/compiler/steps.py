@@ -34,9 +34,10 @@ from roamcheck.spec.identity import ExactTuple, distinct, is_same, memoize
 from .channels import Removal
 from .execution import Outcome, StepExecution
 from .hints import StepKey
-from .layout import BUDGET, GROUND, Accesses, Channel, NodeLayout, SlotName
+from .layout import BUDGET, GROUND, Accesses, Channel, NodeLayout, SlotName, nonempty_guard
 
 OUTCOME_CACHE_SIZE = 100_000
+NO_DEFERRAL = "no receiver in this step returns LATER"
 Arguments = tuple[tuple[str, str], ...]
 Cost = Callable[[Any], Value | Disabled]  # maps a budget to what remains of it
 DynamicFootprint = Callable[[Any], Footprint | Disabled]
@@ -82,7 +83,10 @@ class StepFactory:
         serves: SlotName | None = None,
         cost: Cost | None = None,
     ) -> Iterator[Step]:
-        """Yield one step per possible outcome of `act`, up to the action's branch limit."""
+        """Yield one step per possible outcome of `act`, up to the action's branch limit.
+
+        `act` yields its outcomes, or one Disabled, or nothing if a receiver returns LATER.
+        """
 
         def outcomes(key: tuple[Any, ...]) -> Outcomes:
             head, values = key[1], zip(key[0], key[2:], strict=True)
@@ -90,7 +94,7 @@ class StepFactory:
                 self.layout.names[slot]: self.layout.wrap_node(self.layout.names[slot], value)
                 for slot, value in values
             }
-            return tuple(act(slots, head))
+            return tuple(act(slots, head)) or (Disabled(NO_DEFERRAL),)
 
         limit = self.branch_limits.get(action, 1)
         if limit > 1:
@@ -100,9 +104,11 @@ class StepFactory:
             results = outcomes(ExactTuple((tuple(slots), slots.head, *slots.values())))
             if len(results) > limit:
                 raise BranchLimitExceeded(len(results), action)
-            outcome = results[choice] if choice < len(results) else Disabled("it can happen now")
+            outcome = results[choice if choice < len(results) else 0]
             if isinstance(outcome, Disabled):
                 return outcome
+            if choice >= len(results):
+                return Disabled(f"the action has at least {choice + 1} alternative outcomes")
             if outcome.error is not None:
                 raise outcome.error.with_traceback(None)
             for slot in slots:
@@ -158,6 +164,12 @@ class StepFactory:
             )
             yield step
 
+    def deferral(self, node: str, handler: str) -> Disabled:
+        """Return the unmet condition of a step in which calling this handler has no outcome."""
+        if any(sender == node for sender, _ in self.policy.synchronous):
+            return Disabled(f"neither {node}.{handler} nor an at_once receiver returns LATER")
+        return Disabled(f"{node}.{handler} does not return LATER")
+
     # ---- messages --------------------------------------------------------------------------------
 
     def deliver(
@@ -168,6 +180,7 @@ class StepFactory:
         With `duplicate`, the message also stays in flight.
         """
         u, v = channel
+        deferred = self.deferral(v, "receive")
         keeps_message = duplicate or self.keeps_delivered
         takes_head = self.policy.is_fifo and not duplicate
 
@@ -185,8 +198,8 @@ class StepFactory:
             execution.notify_arrival(u, v, message)
             if ("in doubt", u, v) in self.layout.slot:
                 execution.append(("in doubt", u, v), message)
-            for after in execution.call_branching(v, "receive", u, message):
-                yield after.outcome(fairness_key)
+            branches = execution.call_branching(v, "receive", u, message)
+            yield from [after.outcome(fairness_key) for after in branches] or [deferred]
 
         reads, appends = self.layout.handler_accesses(v, u)
         kind = StepKind.LOSS if duplicate else StepKind.PROTOCOL
@@ -201,22 +214,29 @@ class StepFactory:
     def lose(self, channel: Channel, cost: Cost | None) -> Iterator[Step]:
         """Yield the steps that lose a message in flight, and return it under `loss_told`."""
         (u, v), is_reported = channel, self.policy.reports_losses
+        link_is_down = Disabled(f"the link between {u} and {v} is up")
+        is_empty = Disabled(nonempty_guard(channel))
 
         def report_loss(execution: StepExecution, message: Any) -> Iterator[Outcome]:
             if is_reported:
                 execution.call(u, "returned", v, message)
             yield from (after.outcome(message) for after in execution.deliver_synchronous())
 
-        def lose_from_fifo(slots: SlotValues, _: Any) -> Iterator[Outcome]:
+        def lose_from_fifo(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
             messages = slots[channel]
-            for k, message in enumerate(() if slots.get(("fallen", u, v)) else messages):
+            if not messages or slots.get(("fallen", u, v)):
+                yield link_is_down if messages else is_empty
+                return
+            for k, message in enumerate(messages):
                 if not k or not is_same(message, messages[k - 1]):
                     execution = StepExecution(self.layout, slots)
                     execution.values[channel] = messages[:k] + messages[k + 1 :]
                     yield from report_loss(execution, message)
 
-        def lose_from_unordered(slots: SlotValues, message: Any) -> Iterator[Outcome]:
-            if not slots.get(("fallen", u, v)):
+        def lose_from_unordered(slots: SlotValues, message: Any) -> Iterator[Outcome | Disabled]:
+            if slots.get(("fallen", u, v)):
+                yield link_is_down
+            else:
                 execution = StepExecution(self.layout, slots)
                 execution.append(channel, Removal(message))
                 yield from report_loss(execution, message)
@@ -254,8 +274,10 @@ class StepFactory:
             messages = distinct(value)[: 1 if self.policy.is_fifo else None]
             if len(messages) > limit:
                 raise BranchLimitExceeded(len(messages), DISTINCT_MESSAGES)
+            if not messages:
+                return Disabled(nonempty_guard(channel))
             if number >= len(messages):
-                return Disabled(f"so many messages are on their way to {channel[1]}")
+                return Disabled(f"the channel holds at least {number + 1} distinct messages")
             return replace(narrowed, message=messages[number])
 
         def act_on_message(
@@ -298,7 +320,7 @@ class StepFactory:
     def detect_disconnect(self, channel: Channel, arguments: Arguments) -> Iterator[Step]:
         """Yield the steps in which the channel's sender detects that its link is down."""
         (u, v), flag = channel, ("fallen", *channel)
-        disabled = Disabled(f"{u} has yet to notice that its link to {v} has fallen")
+        disabled = Disabled(f"{u} has an undetected disconnect from {v}")
 
         def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
             if not slots[flag]:
@@ -326,7 +348,7 @@ class StepFactory:
         cost: Cost | None = None,
         serves: SlotName | None = None,
         awaited_ends: Sequence[Channel] | None = None,
-        deferred_reason: str = "it can happen now",
+        deferred_reason: str = NO_DEFERRAL,
         *,
         max_accesses: Accesses,
     ) -> Iterator[Step]:
@@ -367,13 +389,10 @@ class StepFactory:
             execution = StepExecution(self.layout, slots)
             if change.ground is not None:
                 execution.values[GROUND] = change.ground
-            if awaited_ends is None and execution.has_half_open_link(*change.falls, *change.opens):
-                yield Disabled("what has fallen there has been noticed")
+            ends = None if awaited_ends is None else ends_to_await(change)
+            if disabled := execution.pending_detection(change, ends):
+                yield disabled
                 return
-            for u, v in ends_to_await(change):
-                if slots.get(("fallen", u, v)):
-                    yield Disabled(f"{u} has noticed that its link to {v} has fallen")
-                    return
             happened = False
             for after in execution.apply_change(change):
                 happened = True

@@ -34,11 +34,13 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
         validate_nodes(nodes)
     for kind in dict.fromkeys(type(node) for nodes in initial_nodes for node in nodes.values()):
         if is_dataclass(kind) and not kind.__dataclass_params__.frozen:  # type: ignore[attr-defined]
-            raise ModelError(f"{kind.__name__} can change: write @dataclass(frozen=True)")
+            raise ModelError(f"{kind.__name__} is mutable; declare it with @dataclass(frozen=True)")
         for problem in class_errors(kind):
             raise ModelError(problem)
         if not any(callable(getattr(kind, method, None)) for method in METHODS):
-            raise ModelError(f"{kind.__name__} is no node: it has none of {', '.join(METHODS)}")
+            raise ModelError(
+                f"{kind.__name__} is not a node: it defines none of {', '.join(METHODS)}"
+            )
     for name, node in [item for nodes in initial_nodes for item in nodes.items()]:
         require_hashable(node, name)
         for problem in uncalled_handlers(node):
@@ -64,9 +66,9 @@ def validate_nodes(nodes: Mapping[str, Any]) -> None:
     """Raise ModelError for an invalid node name, or a node that was constructed wrongly."""
     for name, node in nodes.items():
         if not isinstance(name, str):
-            raise ModelError(f"a node is called {name!r}: names are text, such as 'n{name}'")
+            raise ModelError(f"node names must be strings, such as 'n{name}', got {name!r}")
         if not name:
-            raise ModelError("a node has no name: it is called ''")
+            raise ModelError("node names must not be empty")
         if isinstance(node, type):
             raise ModelError(
                 f"{name} is the class {node.__name__} itself: write {node.__name__}(…)"
@@ -75,7 +77,7 @@ def validate_nodes(nodes: Mapping[str, Any]) -> None:
             value, annotation = getattr(node, field.name), str(field.type)
             if isinstance(value, str) and annotation.startswith("tuple[") and "|" not in annotation:
                 raise ModelError(
-                    f"{name}: {field.name}={value!r} is text, and no tuple: write ({value!r},)"
+                    f"{name}: {field.name}={value!r} is a string, not a tuple; write ({value!r},)"
                 )
 
 
@@ -88,21 +90,21 @@ def validate_keywords(net: Network) -> None:
         value = getattr(net, name)
         is_count = isinstance(value, int) and not isinstance(value, bool) and value >= 0
         if not is_count and value != ALL:
-            raise ModelError(f"{name}={value!r}: a number from 0 on, or ALL, is meant")
+            raise ModelError(f"{name} must be a non-negative integer or ALL, got {value!r}")
     for name in (*NETWORK_LISTS, "at_once", *(() if net.links is None else ("links",))):
         value = getattr(net, name)
         if isinstance(value, Move | str) or not isinstance(value, Iterable):
             text = getattr(value, "__name__", repr(value))
-            raise ModelError(f"{name}={text}: a list is meant, {name}=[…]")
+            raise ModelError(f"{name} must be a list, got {text}; write {name}=[…]")
     for pair in net.leads_to:
         if not isinstance(pair, tuple | list) or len(pair) != 2:
-            raise ModelError("leads_to holds pairs: leads_to=[(first, then)]")
+            raise ModelError(f"leads_to must contain pairs (trigger, response), got {pair!r}")
     initial_nodes = [net.nodes] if isinstance(net.nodes, Mapping) else net.nodes
     if not isinstance(initial_nodes, list | tuple) or not all(
         isinstance(nodes, Mapping) for nodes in initial_nodes
     ):
         raise ModelError(
-            "nodes are given by name: {'a': A(), 'b': B()}, or a list of such mappings"
+            "nodes must be a mapping like {'a': A(), 'b': B()}, or a list of such mappings"
         )
 
 
@@ -131,7 +133,8 @@ def flatten_moves(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:
         sequence = entry if isinstance(entry, list | tuple) else [entry]
         if not all(isinstance(move, Move) or callable(move) for move in sequence):
             raise ModelError(
-                f"{entry!r} is no move: Tell, Walk, LinkUp, LinkDown, Crash or Restart"
+                f"{entry!r} is not a valid move: expected Tell, Walk, LinkUp, LinkDown, Crash,"
+                " Restart or a function"
             )
         for position, move in enumerate(sequence):
             predecessors.append(len(flat) - 1 if position else None)

@@ -173,7 +173,7 @@ def retransmit(world: World, channel: Channel, early: bool = False) -> Iterator[
         elif slots.get(("fallen", *channel)):
             yield Disabled(f"the link between {u} and {v} is up")
         elif not early and (slots[channel] or slots[reverse]):
-            yield Disabled(f"nothing of the link between {u} and {v} is under way")
+            yield Disabled(f"no message is in flight between {u} and {v}")
         else:
             execution.call(u, "timeout", v)
             if not early:

@@ -57,7 +57,7 @@ def bind_properties(world: World, names: tuple[str, ...]) -> Iterator[Property]:
                 if SUBSCRIBER_PREDICATES.get(info.name) is p.delivered
                 else ()
             )
-            vacuity_note = "nothing was owed to anybody attached in the end" if premise else None
+            vacuity_note = "no event was due to an attached subscriber" if premise else None
             yield Property(
                 info.name,
                 PROPERTY_KINDS[info.scope],

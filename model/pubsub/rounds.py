@@ -120,7 +120,7 @@ class HeartbeatRounds:
     def next_period(self, overlay: HeartbeatOverlay) -> HeartbeatOverlay | str:
         """period: begin the next round, which ages all relative round numbers."""
         if not overlay.idle:
-            return "the round is at its end"
+            return "the current round is complete"
         oldest = -self.rules.misses - 2
         members = tuple(
             [
@@ -141,7 +141,7 @@ class HeartbeatRounds:
             and all(self.is_deferred(overlay, channel) for channel, _ in overlay.air)
         )
         if overlay.half or not all_deferred:
-            return "all that is in the air waits for the second half of the round"
+            return "every heartbeat in flight waits for the second half of the round"
         return replace(overlay, half=True)
 
     def lose_or_delay(
@@ -196,7 +196,7 @@ class HeartbeatRounds:
             if not beats:
                 return f"a heartbeat of {u} is on its way to {b}"
             if late is None and self.is_deferred(overlay, channel):
-                return f"{b} has waited for its next hop in vain"
+                return f"{b} has stopped waiting for its next hop"
             beat, i = beats[0], overlay.member(b)
             after = overlay.without_head(channel)
             if late is not None:

@@ -115,7 +115,7 @@ class MessageCodec:
         if isinstance(kind, type):
             return kind
         if name not in self.by_name:
-            raise ValueError(f"no kind is called {name!r}")
+            raise ValueError(f"unknown kind {name!r}")
         return self.by_name[name]
 
 
@@ -157,7 +157,7 @@ def build(kind: Any, parts: Mapping[str, Any]) -> Any:
         return value
     names = field_names(kind) or ()
     if parts.keys() != set(names):
-        raise ValueError(f"{kind.__name__} has {', '.join(names) or 'no fields'}")
+        raise ValueError(f"expected the fields {[*names]}, got {[*parts]}")
     return kind(**parts)
 
 

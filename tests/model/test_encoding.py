@@ -164,9 +164,9 @@ def test_to_data_uses_field_names() -> None:
 
 def test_unsupported_state_types_are_rejected() -> None:
     for value in (1.5, [1], {"a": 1}, object()):
-        with pytest.raises(TypeError, match="has no place in a state"):
+        with pytest.raises(TypeError, match="cannot be stored in a state"):
             to_data(value)
-        with pytest.raises(TypeError, match="has no place in a state"):
+        with pytest.raises(TypeError, match="cannot be stored in a state"):
             digest((value,))  # type: ignore[arg-type]
 
 
@@ -174,9 +174,9 @@ def test_unsupported_state_types_are_rejected() -> None:
     ("data", "path", "problem"),
     [
         (1, (), "not a table"),
-        ({}, ("kind",), "no kind of message"),
-        ({"kind": "HELLO"}, ("kind",), "no kind of message"),
-        ({"kind": ["PUB"]}, ("kind",), "no kind of message"),
+        ({}, ("kind",), "unknown message kind"),
+        ({"kind": "HELLO"}, ("kind",), "unknown message kind"),
+        ({"kind": ["PUB"]}, ("kind",), "unknown message kind"),
         ({"kind": "REP", "event": "e1"}, (), "subscriber is missing"),
         ({"kind": "REP", "event": "e1", "subscriber": "s1", "h": 1}, ("h",), "unknown key"),
         ({"kind": "REP", "event": 1, "subscriber": "s1"}, ("event",), "not a name"),

@@ -301,7 +301,7 @@ def lit(p: Lamp) -> bool:
             with_receive(assigns_without_return),
             "Mine.receive discards its result; write `return replace(node, n=word)`",
         ),
-        (Network({"a": node(timers=lambda self: None)}), "answers None: {name: seconds} is meant"),
+        (Network({"a": node(timers=lambda self: None)}), "must return {name: seconds}, got None"),
         (
             with_receive(lambda self, _, m: replace(self, n=[])),
             "field n: [] is a list, which is mutable",
@@ -313,10 +313,10 @@ def lit(p: Lamp) -> bool:
         ),
         (with_receive(lambda self, _, m: replace(self, n=next(TICKS))), "is not deterministic"),
         (Network({}), "the network has no nodes"),
-        (Network({"a": 3}), "int is no node"),
-        (Network({1: Reader()}), "a node is called 1: names are text"),
+        (Network({"a": 3}), "int is not a node"),
+        (Network({1: Reader()}), "node names must be strings"),
         (Network({"a": Reader}), "a is the class Reader itself: write Reader(…)"),
-        (Network({"a": Reader("hey")}), "a: got='hey' is text, and no tuple: write ('hey',)"),
+        (Network({"a": Reader("hey")}), "a: got='hey' is a string, not a tuple; write ('hey',)"),
         (
             with_receive(discards_result),
             "Mine.receive discards its result; write `return replace(node, n=word)`",
@@ -324,36 +324,36 @@ def lit(p: Lamp) -> bool:
         (with_receive(async_receive), "write `def` instead of `async def`"),
         (Network({"a": node(recieve=lambda self, _, m: None)}), "did you mean receive?"),
         (Network({"a": Reader()}, [("a", "z")]), "there is no node 'z', only a"),
-        (Network({"a": Reader()}, ["ab"]), "links are pairs of names"),
+        (Network({"a": Reader()}, ["ab"]), "links must contain pairs"),
         (Network({"a": Reader()}, moves=[Tell("z", 1)]), "there is no node 'z', only a"),
-        (Network({"a": Reader()}, moves=["a"]), "'a' is no move"),
+        (Network({"a": Reader()}, moves=["a"]), "'a' is not a valid move"),
         (Network({"a": Heart(), "reader": Heart()}), "has no method `receive`"),
         (Network({"a": Reader()}, always=[arrives]), "there is no node 'reader', only a and `net`"),
         (
             Network({"a": Reader()}, always=[lambda a: None]),
             "returned None; a property must return True, False or",
         ),
-        (Network({"a": Reader()}, always=[True]), "True is no question"),
-        (Network({"p": Reader()}, always=[lit]), "lit: p is a node, a Reader and no Lamp"),
-        (Network({"a": MutableNode()}), "Loose can change: write @dataclass(frozen=True)"),
+        (Network({"a": Reader()}, always=[True]), "True is not a property"),
+        (Network({"p": Reader()}, always=[lit]), "lit: node p is a Reader, not a Lamp"),
+        (Network({"a": MutableNode()}), "is mutable; declare it with @dataclass(frozen=True)"),
         (Network({"a": Reader()}, order="random"), "choose from fifo, any"),
-        (Network({"a": Reader()}, losses=-1), "a number from 0 on, or ALL"),
-        (Network({"a": Reader()}, losses="ALL"), "a number from 0 on, or ALL"),
-        (Network({"a": Reader()}, moves=Tell("a", "x")), "a list is meant, moves=[…]"),
-        (Network({"a": Reader()}, always=arrives), "always=arrives: a list is meant"),
-        (Network({"a": Reader()}, leads_to=[arrives, done]), "leads_to holds pairs"),
-        (Network([Reader(), Reader()]), "nodes are given by name"),
+        (Network({"a": Reader()}, losses=-1), "a non-negative integer or ALL"),
+        (Network({"a": Reader()}, losses="ALL"), "a non-negative integer or ALL"),
+        (Network({"a": Reader()}, moves=Tell("a", "x")), "write moves=[…]"),
+        (Network({"a": Reader()}, always=arrives), "always must be a list, got arrives"),
+        (Network({"a": Reader()}, leads_to=[arrives, done]), "leads_to must contain pairs"),
+        (Network([Reader(), Reader()]), "nodes must be a mapping"),
         (
             Network(
                 {"a": EndlessResender(), "c": Reader()}, [], [Tell("a", "x"), Walk("a", None, "c")]
             ),
-            "a.returned sends on and on to somebody who is no neighbour",
+            "a.returned keeps resending to a disconnected peer",
         ),
         (
             Network({"a": node(start=lambda self: LATER)}),
             "only receive and timeout can be deferred",
         ),
-        (Network({"": Reader()}), "a node has no name"),
+        (Network({"": Reader()}), "must not be empty"),
         (with_receive(lambda self, who, m: (self, [(who, m)])), "cannot send to None"),
     ],
 )
@@ -384,7 +384,7 @@ class PeerTimerSender:
 @pytest.mark.parametrize(
     ("net", "note"),
     [
-        (Network({"p": Lamp(), "q": Lamp()}, always=[lit]), "lit was asked of p alone"),
+        (Network({"p": Lamp(), "q": Lamp()}, always=[lit]), "lit was checked only for p"),
         (Network({"p": Lamp()}, always=[lit]), None),
         (
             Network({"a": PeerTimerSender(), "reader": Reader()}, always=[two_at_once]),
@@ -437,7 +437,7 @@ def handed_over(net: Any) -> bool:
 def test_node_hands_over_with_close_and_open() -> None:
     nodes = {"a": Inn(("reader",)), "b": Inn(), "reader": Roamer()}
     net = Network(nodes, [("a", "reader")], [Tell("reader", "go")], at_last=[handed_over])
-    assert verdicts(net) == {"went_over": ("Holds", None)}
+    assert verdicts(net) == {"handed_over": ("Holds", None)}
 
 
 @dataclass(frozen=True)

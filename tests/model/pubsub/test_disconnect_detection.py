@@ -53,9 +53,9 @@ def test_message_sent_on_a_half_open_link_is_returned() -> None:
 
 def test_reconnect_waits_until_both_ends_have_detected_the_disconnect() -> None:
     run = cut()
-    assert run.refused("migrate b2 b1") == "b2 has noticed that its link to b1 has fallen"
+    assert run.refused("migrate b2 b1") == "b2 has detected that its link to b1 is down"
     run.do("notice b2 b1")
-    assert run.refused("migrate b2 b1") == "b1 has noticed that its link to b2 has fallen"
+    assert run.refused("migrate b2 b1") == "b1 has detected that its link to b2 is down"
     run.do("notice b1 b2", "migrate b2 b1")
     assert run["(overlay)"].links == (("b1", "b2"),)
     assert run.settle()["s1"].received == ("e1",)

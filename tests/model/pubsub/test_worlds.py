@@ -95,7 +95,7 @@ def test_reattach_waits_for_the_broker_to_detect_the_detach() -> None:
         ("b: detach s1", "c: attach s1 b2 after b"),
         assume=REAL,
     ).do("detach s1")
-    assert run.refused("attach s1 b2") == "b2 has noticed that its link to s1 has fallen"
+    assert run.refused("attach s1 b2") == "b2 has detected that its link to s1 is down"
     assert run.do("notice b2 s1", "attach s1 b2")["s1"].attached
 
 
@@ -161,7 +161,7 @@ def test_broker_detects_a_publishers_detach_separately() -> None:
         ("b: detach p1", "c: attach p1 b1 after b"),
         assume=REAL,
     ).do("detach p1")
-    assert run.refused("attach p1 b1") == "b1 has noticed that its link to p1 has fallen"
+    assert run.refused("attach p1 b1") == "b1 has detected that its link to p1 is down"
     assert run.do("notice b1 p1", "attach p1 b1").quiescent
 
 
@@ -279,7 +279,7 @@ def test_doubtful_delivery_causes_duplicates_in_both_engines() -> None:
 
 def test_vacuous_verdict_has_a_note() -> None:
     assert check(scenario_system(config_with({}))).verdicts["delivered"] == Holds(
-        "nothing was owed to anybody attached in the end"
+        "no event was due to an attached subscriber"
     )
 
 

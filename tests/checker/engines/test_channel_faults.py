@@ -127,7 +127,7 @@ class MissingReturn:
 @pytest.mark.parametrize("engine", ["reference", "tabled"])
 def test_timers_returning_none_is_a_model_error(engine: str) -> None:
     """Treating None as "no timers" would let every property hold."""
-    with pytest.raises(ModelError, match="answers None"):
+    with pytest.raises(ModelError, match=r"timers\(\) must return .* got None"):
         check(Network({"a": MissingReturn()}, []), engine=engine)
 
 

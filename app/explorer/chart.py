@@ -18,6 +18,7 @@ from roamcheck.checker.traces.fates import DELIVERED, DROPPED, FATE_TEXTS, LOST,
 from .view import Arrow, Row, TraceView, truncate
 
 Point = tuple[float, float]
+NEARBY_ARROWS = 12  # how many earlier and later arrows a label avoids; keeps the layout fast
 FATE_LABELS = {LOST: "lost", DROPPED: "dropped", RETURNED: "returned"}
 # Arrowheads by id and size: message, highlighted message, return, next hop, wrong next hop.
 MARKERS = "".join(
@@ -54,6 +55,13 @@ class Box(NamedTuple):
             2 * abs(self.x - other.x) < self.width + other.width
             and 2 * abs(self.y - other.y) < self.height + other.height
         )
+
+    def is_crossed_by(self, start: Point, end: Point) -> bool:
+        """Return whether a line segment touches the box, by the separating axis test."""
+        dx, dy = end[0] - start[0], end[1] - start[1]
+        bounds = Box(start[0] + dx / 2, start[1] + dy / 2, abs(dx), abs(dy))
+        offset = abs((self.x - bounds.x) * dy - (self.y - bounds.y) * dx)
+        return self.overlaps(bounds) and 2 * offset < self.width * abs(dy) + self.height * abs(dx)
 
 
 class OccupiedSpace:
@@ -156,7 +164,7 @@ class Chart:
         crosses = [
             Box(x - direction * gap, y + shift, 14, 14)
             for gap in range(20, self.pitch // 2 + 1, 15)
-            for shift in (0, -18, 18)
+            for shift in (0, 18, -18)
         ]
         box = self.space.reserve_first_free(crosses) or crosses[0]
         return box.x, box.y
@@ -182,11 +190,23 @@ class Chart:
         if index in self.labels:
             self.space.release(self.labels.pop(index)[1])
         scale = 1.15 if self.view.arrows[index].is_highlighted else 1  # bold
+        nearby = self.nearby_arrows(index)
         for text in texts:
-            boxes = self.label_positions(index, scale * text_width(text) + 4)
+            # A label on top of another arrow would seem to belong to that arrow.
+            boxes = sorted(
+                self.label_positions(index, scale * text_width(text) + 4),
+                key=lambda box: any(box.is_crossed_by(*segment) for segment in nearby),
+            )
             if box := self.space.reserve_first_free(boxes):
                 self.labels[index] = text, box
                 return
+
+    def nearby_arrows(self, index: int) -> list[tuple[Point, Point]]:
+        """Return the segments of the arrows, sent at about the same time, that share its rows."""
+        top, bottom = self.starts[index][1], self.tips[index][1]
+        window = range(max(0, index - NEARBY_ARROWS), min(len(self.tips), index + NEARBY_ARROWS))
+        segments = ((self.starts[other], self.tips[other]) for other in window if other != index)
+        return [(start, tip) for start, tip in segments if start[1] <= bottom and tip[1] >= top]
 
     def label_positions(self, index: int, width: float) -> Iterator[Box]:
         """Yield boxes along an arrow, best first: beside a steep one, otherwise above or below."""

@@ -122,7 +122,7 @@ def idle_nodes_note(view: TraceView) -> str:
 def step_items(view: TraceView) -> Iterator[str]:
     """Yield a clickable list item for each step."""
     for number, row in enumerate(view.rows):
-        mark = " <i>◆ point of no return</i>" if number == view.point_of_no_return else ""
+        mark = " <i>◆ critical step</i>" if number == view.point_of_no_return else ""
         markup = f"<b>{number or ''}</b><span><em>{escape(row.brief)}</em>{mark}</span>"
         title = escape(row.headline)
         yield f'<li><button data-step="{number}" title="{title}">{markup}</button></li>'

@@ -99,10 +99,7 @@ def describe_last_location(evidence: Evidence, event: str) -> str:
         DELIVERED: f"{last.receiver} received it in step {last.ended_at} and did not forward it.",
         LOST: f"the radio lost it in step {last.ended_at}.",
         DROPPED: f"it was dropped with their link in step {last.ended_at}.",
-        RETURNED: (
-            f"their link went down in step {last.ended_at}, it was returned, and {last.sender}"
-            " did not resend it."
-        ),
+        RETURNED: (f"their link went down, it was returned, and {last.sender} did not resend it."),
     }.get(last.fate, "it is still in flight.")
 
 

@@ -6,7 +6,7 @@ from itertools import combinations
 import pytest
 
 from roamcheck import Network, Tell, Walk, check
-from roamcheck.app.explorer.chart import Chart, fit_chart
+from roamcheck.app.explorer.chart import Box, Chart, fit_chart
 from roamcheck.app.explorer.export import view_of
 from roamcheck.app.explorer.labels import message_labels
 from roamcheck.app.explorer.view import INITIAL_ROW, Row
@@ -36,7 +36,7 @@ def dropped_burst(size):
     def delivered(a, b, c):
         return c.has_received or not a.has_sent
 
-    moves = [[Tell("a", size), Walk("c", leaves="a"), Tell("b", 0)]]
+    moves = [[Tell("a", size), Walk("c", leaves="a", joins=None), Tell("b", 0)]]
     network = Network(dict.fromkeys("abc", Node()), moves=moves, at_rest=[delivered])
     return check(network).traces["delivered"]
 
@@ -50,6 +50,13 @@ def test_labels_stay_inside_the_chart_and_never_overlap(size):
         assert all(box.width / 2 <= box.x <= chart.width - box.width / 2 for box in boxes)
         assert not any(first.overlaps(second) for first, second in combinations(boxes, 2))
         assert chart.svg().count("<title>") == size
+
+
+def test_box_is_crossed_only_by_a_segment_that_touches_it():
+    diagonal = (0, 0), (100, 100)
+    assert Box(55, 50, 20, 10).is_crossed_by(*diagonal)
+    assert not Box(80, 50, 20, 10).is_crossed_by(*diagonal)
+    assert not Box(120, 120, 20, 10).is_crossed_by(*diagonal)
 
 
 def test_short_labels_keep_the_field_that_distinguishes_messages():

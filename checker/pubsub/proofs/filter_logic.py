@@ -221,18 +221,21 @@ def find_event(
     def encode(f: Filter) -> z3.BoolRef:
         return z3.And([attributes[c.attribute].satisfies(c) for c in f.constraints])
 
-    solver = new_solver()
-    solver.add(
+    context = z3.Context()  # a fresh one, so that the witness does not depend on earlier queries
+    solver = new_solver(context=context)
+    formula = z3.And(
         *(rule for a in attributes.values() for rule in a.domain_constraints()),
         *map(encode, matching),
         *(z3.Not(encode(f)) for f in excluded),
     )
+    solver.add(formula.translate(context))
     result = solver.check()
     if result == z3.unknown:
         raise Undecided(f"Z3 returned unknown: {solver.reason_unknown()}")
     if result == z3.unsat:
         return None
-    values = ((a.name, a.value(solver.model())) for a in attributes.values())
+    model = solver.model().translate(z3.main_ctx())
+    values = ((a.name, a.value(model)) for a in attributes.values())
     witness: Attributes = tuple((name, value) for name, value in values if value is not None)
     if order == "values" and not (
         all(matches(f, witness) for f in matching)

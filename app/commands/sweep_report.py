@@ -28,7 +28,7 @@ from roamcheck.spec.properties import PROPERTIES
 from .sweep import NONE, SPARK_OPTIONS, add_options, require_pyarrow
 
 if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
+    from roamcheck.checker.spark.session import SparkSession
 
 MAX_PRINTED_ROWS = 20  # the JSON output and the trace files are complete
 HEADING_PREFIXES = {  # by column, for the heading of a verdict table

@@ -26,7 +26,7 @@ from .failures import summarize_error
 from .gateway import Gateway, spark_home
 
 if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
+    from pyspark.sql import SparkSession as SparkSession
 
 DEFAULT_MASTER = "local[*]"
 MAX_TASK_ATTEMPTS = 4

@@ -145,6 +145,15 @@ class NodeLayout(ABC):
 
     # ---- links -----------------------------------------------------------------------------------
 
+    def synchronous_closure(self, *names: str) -> list[str]:
+        """Return these nodes and all that they can reach over synchronous links."""
+        reached = list(dict.fromkeys(names))
+        for u in reached:  # the list grows during the loop
+            reached += [
+                v for v in self.nodes if (u, v) in self.policy.synchronous and v not in reached
+            ]
+        return reached
+
     def split_by_detection(
         self, falls: Sequence[Channel], cuts: Sequence[Channel] = ()
     ) -> tuple[list[Channel], list[Channel]]:

@@ -277,15 +277,6 @@ class NetworkLayout(NodeLayout):
 
     # ---- footprints ------------------------------------------------------------------------------
 
-    def synchronous_closure(self, *names: str) -> list[str]:
-        """Return these nodes and all that they can reach over synchronous links."""
-        reached = list(dict.fromkeys(names))
-        for u in reached:  # the list grows during the loop
-            reached += [
-                v for v in self.nodes if (u, v) in self.policy.synchronous and v not in reached
-            ]
-        return reached
-
     @property
     def observers(self) -> list[str]:
         """The monitors and the nodes that accept notes."""

@@ -199,7 +199,8 @@ class StepFactory:
             if ("in doubt", u, v) in self.layout.slot:
                 execution.append(("in doubt", u, v), message)
             branches = execution.call_branching(v, "receive", u, message)
-            yield from [after.outcome(fairness_key) for after in branches] or [deferred]
+            outcomes = [after.outcome(fairness_key) for after in branches]
+            yield from outcomes or (deferred,)
 
         reads, appends = self.layout.handler_accesses(v, u)
         kind = StepKind.LOSS if duplicate else StepKind.PROTOCOL
@@ -404,8 +405,7 @@ class StepFactory:
 
         flags = [("fallen", *channel) for channel in awaited_ends or ()]
         reads, appends = max_accesses
-        if awaited_ends is not None or input_slot not in reads:
-            reads = [input_slot, *flags, *reads]
+        reads = [input_slot, *flags, *reads]
         steps = self.make_steps(action, arguments, kind, act, (reads, appends), None, serves, cost)
         yield from self.with_dynamic_footprint(
             steps,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -30,7 +30,7 @@ from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.pubsub import Due
 
 from .action import ScenarioAction
-from .budget import MoveCost
+from .budget import MoveCost, ScenarioBudget
 from .commutativity import append_bounds, commute
 from .initial import initial_state
 from .moves import moves, turn
@@ -243,9 +243,9 @@ def slot_label(world: World, name: SlotName) -> str:
     return "(overlay)" if name == GROUND else "(environment)"
 
 
-def append_function(world: World, name: SlotName) -> Any:
+def append_function(world: World, name: SlotName) -> Callable[..., Value]:
     """Return the function that appends to a slot."""
-    if name in world.nodes:
+    if isinstance(name, str):
         return partial(world.append_to_node, name)
     return keep_latest_event if name[0] == "in doubt" else extend
 
@@ -262,8 +262,9 @@ def is_idle(world: World, slot: Slot, value: Value) -> bool:
 def is_budget_spent(world: World, values: tuple[Value, ...]) -> bool:
     """Return whether every listed move has fired and every mandatory budget is used up."""
     (budget,) = values
-    fired = len(budget.fired) == len(world.scenario.moves)  # type: ignore[attr-defined]
-    return fired and budget.spent(world.rules.readings.losses_left)  # type: ignore[attr-defined]
+    assert isinstance(budget, ScenarioBudget)
+    fired = len(budget.fired) == len(world.scenario.moves)
+    return fired and budget.spent(world.rules.readings.losses_left)
 
 
 def build(world: World, properties: Collection[str] | None = None) -> Model:

@@ -149,7 +149,7 @@ class HeartbeatRounds:
     ) -> HeartbeatOverlay | str:
         """miss, delay: remove the channel's first heartbeat, and keep it for later if `late`."""
         if channel not in dict(overlay.air):
-            return f"a heartbeat of {channel[0]} is on its way to {channel[1]}"
+            return f"a heartbeat of {channel[0]} is in flight to {channel[1]}"
         after = overlay.without_head(channel)
         delayed = [(channel, dict(overlay.air)[channel][0])] if late else []
         return replace(after, late=tuple(sorted([*overlay.late, *delayed])))
@@ -194,7 +194,7 @@ class HeartbeatRounds:
                     sorted({beat for other, beat in overlay.late if other == channel})[late:]
                 )
             if not beats:
-                return f"a heartbeat of {u} is on its way to {b}"
+                return f"a heartbeat of {u} is in flight to {b}"
             if late is None and self.is_deferred(overlay, channel):
                 return f"{b} has stopped waiting for its next hop"
             beat, i = beats[0], overlay.member(b)

@@ -20,6 +20,7 @@ from math import isfinite, nan
 from typing import Any
 
 from roamcheck.model.compiler.channels import sort_key
+from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.spec.errors import ModelError
 from roamcheck.spec.identity import attributes, is_same, memoize
@@ -183,8 +184,9 @@ def field_names(kind: type) -> tuple[str, ...] | None:
     return getattr(kind, "_fields", None)
 
 
-def network_definitions(layout: NetworkLayout) -> list[Any]:
+def network_definitions(layout: NodeLayout) -> list[Any]:
     """Return the classes and constants that the network's nodes and moves can send."""
+    assert isinstance(layout, NetworkLayout), "scenarios have a fixed set of message types"
     nodes = [node for initial in layout.initial_nodes for node in initial.values()]
     return definitions(nodes, layout.moves, layout.may, layout.net.settles, layout.net.ground)
 

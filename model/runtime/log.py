@@ -11,7 +11,6 @@ from typing import Any, Final, NamedTuple
 
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.layout import NodeLayout, SlotName
-from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.text import digest_text
 from roamcheck.model.encoding import field_to_data, message_from_data, to_data
 from roamcheck.model.pubsub.world import World
@@ -124,7 +123,6 @@ def log_codec(layout: NodeLayout) -> LogCodec:
             lambda before, after: changed_fields(before.own, after.own, field_to_data),
             lambda node, name: field_to_data(node.own, name),
         )
-    assert isinstance(layout, NetworkLayout)
     codec = MessageCodec(network_definitions(layout))
 
     def field(node: Any, name: str) -> Any:

@@ -15,7 +15,7 @@ class Sender:
     words: tuple[str, ...]
 
     def start(self) -> Any:
-        return self, [("reader", word) for word in self.words]
+        return self, [("reader", message) for message in self.words]
 
 
 @dataclass(frozen=True)
@@ -24,8 +24,8 @@ class Reader:
 
     got: tuple[str, ...] = ()
 
-    def receive(self, _: str | None, word: str) -> Any:
-        return None if word == "hello" else replace(self, got=(*self.got, word))
+    def receive(self, _: str | None, message: str) -> Any:
+        return None if message == "hello" else replace(self, got=(*self.got, message))
 
 
 @dataclass(frozen=True)
@@ -67,8 +67,8 @@ class Listener:
 
     got: frozenset[str] = frozenset()
 
-    def receive(self, _: str | None, word: str) -> Any:
-        return Listener(self.got | {word})
+    def receive(self, _: str | None, message: str) -> Any:
+        return Listener(self.got | {message})
 
 
 @dataclass(frozen=True)
@@ -107,19 +107,19 @@ class Lamp:
 
     on: bool = False
 
-    def receive(self, _: str | None, word: str) -> Any:
-        return Lamp(word == "on")
+    def receive(self, _: str | None, message: str) -> Any:
+        return Lamp(message == "on")
 
 
-def assigns_without_return(node: Any, _: str | None, word: str) -> Any:
+def assigns_without_return(node: Any, _: str | None, message: str) -> Any:
     """A `receive` that stores its result in a variable and does not return it."""
-    now = replace(node, n=word)  # noqa: F841
+    now = replace(node, n=message)  # noqa: F841
 
 
-def discards_result(node: Any, _: str | None, word: str) -> Any:
+def discards_result(node: Any, _: str | None, message: str) -> Any:
     """A `receive` without its `return`."""
-    replace(node, n=word)
+    replace(node, n=message)
 
 
-async def async_receive(node: Any, _: str | None, word: str) -> Any:
+async def async_receive(node: Any, _: str | None, message: str) -> Any:
     return node

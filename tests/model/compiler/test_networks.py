@@ -240,13 +240,13 @@ def test_fifo_duplicate_does_not_block_later_messages() -> None:
 class Alternator:
     """Sends two messages alternately, forever."""
 
-    said: int = 0
+    turn: int = 0
 
     def timers(self) -> Any:
         return {"reader": 1}
 
     def timeout(self, _: str) -> Any:
-        return Alternator(1 - self.said), [("reader", ("news", "letter")[self.said])]
+        return Alternator(1 - self.turn), [("reader", ("news", "letter")[self.turn])]
 
 
 def test_message_sent_infinitely_often_eventually_arrives() -> None:
@@ -299,7 +299,7 @@ def lit(p: Lamp) -> bool:
         (Network({"a": Reader([1])}), "a: field got: [1] is a list, which is mutable"),
         (
             with_receive(assigns_without_return),
-            "Mine.receive discards its result; write `return replace(node, n=word)`",
+            "Mine.receive discards its result; write `return replace(node, n=message)`",
         ),
         (Network({"a": node(timers=lambda self: None)}), "must return {name: seconds}, got None"),
         (
@@ -319,7 +319,7 @@ def lit(p: Lamp) -> bool:
         (Network({"a": Reader("hey")}), "a: got='hey' is a string, not a tuple; write ('hey',)"),
         (
             with_receive(discards_result),
-            "Mine.receive discards its result; write `return replace(node, n=word)`",
+            "Mine.receive discards its result; write `return replace(node, n=message)`",
         ),
         (with_receive(async_receive), "write `def` instead of `async def`"),
         (Network({"a": node(recieve=lambda self, _, m: None)}), "did you mean receive?"),
@@ -451,10 +451,10 @@ class Retransmitter:
         return self, [(other, message)]
 
 
-@pytest.mark.parametrize(("told", "verdict"), [(True, "Holds"), (False, "Violated")])
-def test_loss_told_returns_lost_messages(told: bool, verdict: str) -> None:
+@pytest.mark.parametrize(("loss_told", "verdict"), [(True, "Holds"), (False, "Violated")])
+def test_loss_told_returns_lost_messages(loss_told: bool, verdict: str) -> None:
     nodes = {"sender": Retransmitter(), "reader": Reader()}
-    net = Network(nodes, losses=2, loss_told=told, at_last=[arrives])
+    net = Network(nodes, losses=2, loss_told=loss_told, at_last=[arrives])
     assert verdicts(net)["arrives"][0] == verdict
 
 

@@ -131,7 +131,7 @@ def build_view(trace: Trace, next_steps: Sequence[TraceStep] | None = None) -> T
 
 
 def relevant_subscriber(
-    trace: Trace, messages: list[fates.TrackedMessage], subscribers: list[str]
+    trace: Trace, messages: list[fates.TrackedMessage], subscribers: Sequence[str]
 ) -> str | None:
     """Return the subscriber whose routes the page shows first."""
     values = dict(trace.violation.values) if trace.violation else {}
@@ -333,7 +333,9 @@ def build_topology(model: Model, state: State) -> Topology:
 
 def node_tables(state: State) -> dict[str, Table]:
     """Return the state of each node as a table."""
-    by_node = {v.me: node_table(v) for v in state if isinstance(v, Broker | Subscriber | Publisher)}
+    by_node: dict[str, Table] = {
+        v.me: node_table(v) for v in state if isinstance(v, Broker | Subscriber | Publisher)
+    }
     for member in state[0].members if isinstance(state[0], HeartbeatOverlay) else ():
         hop = member.hop or "nobody"
         overlay_rows: Table = [("its leader", [member.leader]), ("next hop", [hop])]

@@ -90,7 +90,9 @@ def build_app(explorer: Explorer, token: str) -> bottle.Bottle:
         try:
             return explorer.respond(render, *parse_query())
         except (ValueError, RoamcheckError, CallTimeout) as error:
-            bottle.abort(404, f"This URL does not describe an execution of the model: {error}")
+            return bottle.HTTPError(
+                404, f"This URL does not describe an execution of the model: {error}"
+            )
 
     @app.get(f"/{token}/")  # type: ignore[untyped-decorator]
     def state() -> object:

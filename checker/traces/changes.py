@@ -28,7 +28,7 @@ class Change:
         return text if self.slot.startswith("(") else f"{self.slot}: {text}"
 
 
-def display_value(value: object) -> str:
+def display_value(value: Any) -> str:
     """Format a value for display. Messages of the published protocols use their own notation."""
     return describe(value) if type(value) in KINDS else stable_str(value)
 

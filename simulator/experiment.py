@@ -83,7 +83,7 @@ class Experiment:
         self.history: list[Attachment] = []
         self.move_nodes()
         for b in brokers * (protocol != "aodv"):
-            self.schedule(rng.uniform(0, world.period), self.motes[b].wait)  # type: ignore[attr-defined]
+            self.schedule(rng.uniform(0, world.period), self.motes[b].update_timer)  # type: ignore[attr-defined]
         for p in publishers:
             phase = rng.uniform(0, 1)
             for n in range(int(world.publishes)):

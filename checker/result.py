@@ -17,7 +17,6 @@ from .html import html_details, html_table
 from .stats import Stats
 from .system import System
 from .text import format_table
-from .traces.display import display_violation
 from .traces.trace import Trace
 from .verdict import (
     Holds,
@@ -52,15 +51,6 @@ def property_name(name: PropertyName) -> str:
 def display_status(status: str) -> str:
     """Return the spelling in text output of a verdict's JSON name."""
     return DISPLAYED.get(status, status)
-
-
-def describe_failure(trace: Trace) -> str:
-    """Return a counterexample's violation in words that cannot be read as a success."""
-    violation = trace.violation
-    if violation is None:
-        return ""
-    is_condition = not violation.describes_failure and trace.property != NO_EXCEPTION
-    return "not true: " * is_condition + str(display_violation(violation))
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,7 +107,7 @@ class PropertyResult:
         length = "" if self.trace is None else str(self.trace.length)
         reason = f"but {self.reason}" if self.ok and self.reason else self.reason
         if self.failed and self.trace is not None:
-            reason = describe_failure(self.trace)
+            reason = str(self.trace.displayed_violation or "")
         return (
             display_status(self.status) + " (bounded)" * self.bounded,
             length,

@@ -8,7 +8,6 @@ from functools import partial
 
 from roamcheck.checker.failures import INDENT
 from roamcheck.checker.system import System
-from roamcheck.checker.traces.display import display_violation
 from roamcheck.checker.traces.replay import (
     Execution,
     build_trace,
@@ -95,7 +94,7 @@ class Session:
         if trace.violation is None:
             return "end of the trace"
         cycle = "" if loop is None else f"; steps {loop + 1}–{trace.length} repeat forever"
-        return f"end of the trace: {trace.outcome}: {display_violation(trace.violation)}{cycle}"
+        return f"end of the trace: {trace.outcome}: {trace.displayed_violation}{cycle}"
 
     def show(self, name: str) -> str:
         """Return the state, or the slot `name`, in full."""

@@ -51,6 +51,8 @@ _DISPLAY_CHANGES = {
 
 def display_text(stored: str) -> str:
     """Return the display form of a stored violation text. User-defined texts are unchanged."""
+    if loop := re.fullmatch(r"the way to (\S+) leads round: (.*)", stored):  # from spec/aodv.py
+        return loop.expand(r"the route to \1 has a loop: \2")
     return _DISPLAY_TEXTS.get(stored, stored)
 
 

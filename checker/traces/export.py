@@ -14,7 +14,6 @@ from roamcheck.spec.messages import KINDS
 
 from . import fates
 from .changes import display_value
-from .display import display_violation
 from .fates import DROPPED, FATE_TEXTS, RETURNED
 from .trace import Presenter, Trace, TraceStep
 
@@ -137,7 +136,7 @@ def mermaid(trace: Trace) -> str:
         lines.append("end")
     if trace.violation is not None:
         parts = (
-            f"{trace.outcome}: {display_violation(trace.violation)}",
+            f"{trace.outcome}: {trace.displayed_violation}",
             presenter.recurrence(trace),
         )
         lines.append(f"Note over {everyone}: {escape_mermaid(', '.join(filter(None, parts)))}")

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Protocol
 
-from roamcheck.checker.failures import INDENT, summarize, user_frames
+from roamcheck.checker.failures import INDENT, NO_EXCEPTION, summarize, user_frames
 from roamcheck.checker.files import write_text
 from roamcheck.checker.html import html_table
 from roamcheck.checker.text import escape_controls
@@ -132,12 +132,21 @@ class Trace:
         """What the trace shows, such as "once is violated"."""
         return f"{self.property} is {'reachable' if self.is_witness else 'violated'}"
 
+    @builtins.property
+    def displayed_violation(self) -> Violation | None:
+        """The violation, in words that cannot be read as a success."""
+        if self.violation is None:
+            return None
+        shown = display_violation(self.violation)
+        if self.is_witness or self.violation.describes_failure or self.property == NO_EXCEPTION:
+            return shown
+        return Violation(f"not true: {shown.conjunct}", shown.values)
+
     def conclusion(self) -> list[str]:
         """Return the lines that state the violation, with its values or traceback."""
-        if self.violation is None:
+        if (violation := self.displayed_violation) is None:
             return []
         error = self.steps[-1].error if self.steps else None
-        violation = display_violation(self.violation)
         return [
             f"   {self.outcome}: {violation.conjunct}",
             *(f"{INDENT}{name} = {value}" for name, value in violation.values),

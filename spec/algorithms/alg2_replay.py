@@ -30,7 +30,7 @@ def send_queued_messages(  # l.35 | WN23 l.39
         if not i.is_up(y):  # l.38 | WN23 l.42
             if rules.readings.flush == "spin":
                 raise EndlessStep(
-                    f"{i.me}: sendQueuedMessages({s}, {y}) goes round for ever, {y} is down"
+                    f"{i.me}: sendQueuedMessages({s}, {y}) never terminates: {y} is down"
                 )
             return Reaction(i)  # l.39–40 | WN23 l.43
         i = i.with_queue(s, rest)

@@ -230,7 +230,7 @@ def load_recording(path: str, target: Target | None = None) -> tuple[System, Rec
     if not isinstance(target, NetworkSystem) and not is_python(target):
         raise UsageError(
             f"{path}: is a trace of the Python network {recording.inputs['network']}; name its"
-            " file with --model FILE.py (the target of replay())"
+            " file with --model FILE.py, or in Python as the target of replay()"
         )
     system = system_for_network_trace(path, recording.inputs, target)
     # The state layout depends on two things that a file may not state: whether nodes turned out

@@ -166,8 +166,8 @@ class NetworkSystem(System):
             for node, peer in islice(compiler.deferred_timers.items(), 1):
                 yield (
                     f"the timer of {node} for {peer} fired only while no message was in flight"
-                    " between them; Network(early=N) allows N premature timeouts, and early=0"
-                    " accepts this assumption without a warning"
+                    " between them; Network(early=N) allows N premature timeouts, and an explicit"
+                    " Network(early=0) silences this warning"
                 )
 
     # ---- traces ----------------------------------------------------------------------------------

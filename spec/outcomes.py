@@ -103,7 +103,7 @@ def validate_sends(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
             continue
         if is_pair and send[0] is None:
             raise ModelError(f"{where} cannot send to None: a message from Tell has no sender")
-        raise ModelError(f"{where} sends {items!r}; expected a list of (to, message)")
+        raise ModelError(f"{where} sends the item {send!r}; expected a list of (to, message) pairs")
     return items
 
 

@@ -98,4 +98,5 @@ def with_diagnosis(exploration: Exploration, growth: str) -> Exploration:
     """Add to an unfinished search what keeps growing, unless something else stopped it."""
     if exploration.complete or exploration.failed or exploration.stopped:
         return exploration
-    return replace(exploration, stopped=f"the search did not finish{growth and f': {growth}'}")
+    hint = growth and f": if the model is unbounded, add within=; {growth}"
+    return replace(exploration, stopped=f"the search did not finish{hint}")

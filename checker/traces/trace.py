@@ -29,6 +29,12 @@ from .changes import Change, display_value
 from .display import display_violation
 from .fates import TrackedMessage, channel_slots
 
+# Why a lasso violates these kinds of property. The stored violation says only that it is infinite.
+CYCLE_FAILURES = {
+    PropertyKind.EVENTUALLY_ALWAYS: "it is false in a cycle that can repeat forever",
+    PropertyKind.LEADS_TO: "the goal is never reached in a cycle that can repeat forever",
+}
+
 
 @dataclass(frozen=True, slots=True)
 class StateView:
@@ -138,6 +144,9 @@ class Trace:
         if self.violation is None:
             return None
         shown = display_violation(self.violation)
+        for prop in self.model.properties if self.loop_start is not None else ():
+            if prop.name == self.property and prop.kind in CYCLE_FAILURES:
+                return Violation(CYCLE_FAILURES[prop.kind], shown.values)
         if self.is_witness or self.violation.describes_failure or self.property == NO_EXCEPTION:
             return shown
         return Violation(f"not true: {shown.conjunct}", shown.values)

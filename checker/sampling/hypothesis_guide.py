@@ -17,8 +17,8 @@ from typing import TypeVar
 
 from hypothesis import HealthCheck, Phase, Verbosity, given, seed, settings, target
 from hypothesis import strategies as st
-from hypothesis.database import DirectoryBasedExampleDatabase
 
+from .database import SearchDatabase
 from .random_walks import weight_groups
 from .sampler import Choices, Run, Sampler, peak_measures
 
@@ -79,15 +79,13 @@ def guided(
     while previous_runs < sampler.run_count:
         previous_runs, round_number = sampler.run_count, round_number + 1
         round_database = (
-            None
-            if database is None
-            else DirectoryBasedExampleDatabase(database / f"round-{round_number}")
+            None if database is None else SearchDatabase(database / f"round-{round_number}")
         )
         run_round(sampler, base_seed + round_number - 1, targets, round_database)
 
 
 def run_round(
-    sampler: Sampler, round_seed: int, targets: bool, database: DirectoryBasedExampleDatabase | None
+    sampler: Sampler, round_seed: int, targets: bool, database: SearchDatabase | None
 ) -> None:
     """Run one Hypothesis test against the properties that have not failed yet."""
     names = [measure.name for measure in sampler.measures] if targets else []

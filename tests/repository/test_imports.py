@@ -34,7 +34,7 @@ IMPORTED_IN = {  # the only places that may import each library
         "checker/pubsub/enumeration/",
         "checker/pubsub/solver.py",
     ),
-    "hypothesis": ("checker/sampling/hypothesis_guide.py",),
+    "hypothesis": ("checker/sampling/hypothesis_guide.py", "checker/sampling/database.py"),
     "pyspark": (
         "checker/spark/",
         "checker/sweeps/",

@@ -69,8 +69,8 @@ class ScenarioConfig:
         )
 
     def effective_scenario(self) -> Scenario:
-        """Return the scenario with this configuration's assumptions and readings written into
-        it.
+        """Return the scenario with this configuration's network assumptions and readings
+        (interpretations of ambiguous pseudocode) written into it.
         """
         unused = ABLATIONS.keys() - self.readings.removed
         readings = tuple(
@@ -79,7 +79,9 @@ class ScenarioConfig:
         return replace(self.scenario, assume=self.assume, readings=readings)
 
     def reading_values(self, include_unused: bool = False) -> dict[str, str]:
-        """Return the value of each reading that the protocol uses, or of all readings."""
+        """Return the readings (interpretations of ambiguous pseudocode) by name: those that the
+        protocol uses or, with `include_unused`, all.
+        """
         has_heartbeats = self.scenario.overlay is not None
         return self.readings.as_dict(None if include_unused else self.protocol, has_heartbeats)
 
@@ -103,8 +105,9 @@ def make_config(
 ) -> ScenarioConfig:
     """Return the scenario's configuration with the options applied. Raises UsageError.
 
-    `readings` names a set that replaces the file's readings; `reading` overrides single values. An
-    explicit assumption, given here or in the file, takes precedence over the world.
+    A reading is an interpretation of ambiguous pseudocode: `readings` names a set that replaces the
+    file's, and `reading` overrides single values. `world` names a preset of network assumptions; an
+    explicit assumption, given here or in the file, takes precedence over it.
     """
     name = scenario.protocol if protocol is None else protocol
     _require_known("protocol", name, KNOWN_PROTOCOLS)
@@ -211,7 +214,9 @@ def select_properties(
 
 
 def overlay_only(scenario: Scenario) -> Scenario:
-    """Return the scenario without clients, events and client moves. Raises UsageError."""
+    """Return the scenario without clients, events and client actions, to check only how the brokers
+    build their tree from heartbeats. Raises UsageError.
+    """
     if scenario.overlay is None:
         raise UsageError(
             f"protocol {OVERLAY} checks only the heartbeat overlay, and this scenario has none;"
@@ -243,8 +248,8 @@ def overlay_only(scenario: Scenario) -> Scenario:
 
 
 def deviates_from_paper(reading: str | None, scenario: Scenario, values: Readings) -> bool:
-    """Return whether `reading` is None or differs from its printed value, even for a single
-    move.
+    """Return whether the pseudocode option `reading` differs from what the paper prints, in
+    `values` or in a single move of the scenario. True if `reading` is None.
     """
     if reading is None or values.value(reading) != KNOWN_READINGS[reading][0]:
         return True
@@ -252,7 +257,9 @@ def deviates_from_paper(reading: str | None, scenario: Scenario, values: Reading
 
 
 def unsupported_moves(scenario: Scenario, protocol: Protocol) -> tuple[str, ...]:
-    """Return the kinds of move in the scenario that the protocol does not support."""
+    """Return the scenario's kinds of environment action, such as "migrate", that the protocol does
+    not support.
+    """
     free = scenario.free
     needed = [_move_kind(move) for move in scenario.moves]
     needed += (

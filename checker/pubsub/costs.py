@@ -146,7 +146,9 @@ class CausalGraph:
         return events
 
     def tagged_state(self, row: Row, first_node: int) -> State:
-        """Return a copy of the state whose items are numbered from `first_node`."""
+        """Decode the state vector `row`, giving its stored events and in-flight messages graph node
+        numbers from `first_node` on.
+        """
         state, numbers = self.search.state(row), count(first_node)
         tagged: list[Any] = list(state)
         self.message_nodes.clear()
@@ -208,7 +210,9 @@ class CausalGraph:
         yield 0, target_offset, sent
 
     def delivery_weight(self, step: Step, message: Message) -> int:
-        """Return the packed weight that delivering `message` adds to its chain."""
+        """Return what delivering `message` adds to a causal chain: link hops and filter matchings,
+        packed into one integer (see `unpack_chain`).
+        """
         ends = dict(step.arguments)
         inner = message.message if isinstance(message, Frame) else message
         matched = isinstance(inner, Rep | PubFor) or bool(getattr(inner, "matched", ()))
@@ -267,7 +271,7 @@ def require_countable_messages(config: ScenarioConfig) -> None:
 
 
 def unpack_chain(weight: int) -> Chain:
-    """Decode a packed path weight."""
+    """Split a path weight into its counts of client hops, broker hops and filter matchings."""
     links, rest = divmod(weight, LINK_WEIGHT)
     broker_links, matchings = divmod(rest, BROKER_LINK_WEIGHT)
     return Chain(links - broker_links, broker_links, matchings)

@@ -54,6 +54,7 @@ class ScenarioSystem(System):
 
     @property
     def world(self) -> str:
+        """The name of the preset of network assumptions."""
         return self.config.assume.world or "real"
 
     def settings(self) -> dict[str, Any]:
@@ -89,6 +90,7 @@ class ScenarioSystem(System):
         return replace(self, config=replace(config, properties=names), selected=tuple(properties))
 
     def new_world(self) -> World:
+        """Build the scenario's nodes and state layout, with the mutant applied if there is one."""
         if self.mutant is None:
             return self.config.world(self.algorithms)
         from .coverage.mutants import apply  # parses the mutant registry
@@ -179,6 +181,7 @@ class ScenarioSystem(System):
     # ---- running over sockets, and validating logs -----------------------------------------------
 
     def assuming(self, **assumptions: Any) -> Self:
+        """Return a copy with the given network assumptions replaced."""
         assume = replace(self.config.assume, **assumptions)
         assume = effective_assumptions(assume, KNOWN_PROTOCOLS[self.config.protocol])
         return replace(self, config=replace(self.config, assume=assume))

@@ -171,6 +171,7 @@ class ScenarioRecording(Recording):
         return is_same_violation(violation, self.header.violation)
 
     def correction(self, step: TraceStep) -> str | None:
+        """Describe the later model fix that may make a legacy trace diverge at `step`, if any."""
         header = self.header
         return find_correction(header.assume, step.step, step.message) if header.is_legacy else None
 
@@ -214,7 +215,7 @@ def assumptions_data(assume: Assumptions) -> dict[str, JSON]:
 
 
 def header_assumptions(assume: Assumptions) -> dict[str, JSON]:
-    """Return `assumptions_data` plus the world on which the assumptions are based."""
+    """Return the network assumptions for a trace header, with their preset's name as `world`."""
     return assumptions_data(assume) | {"world": assume.world}
 
 
@@ -242,9 +243,10 @@ def _header_data(header: Header) -> dict[str, JSON]:
 
 
 def _readings_data(header: Header) -> dict[str, JSON]:
-    """Return the readings to store in the header.
+    """Return the readings (interpretations of ambiguous pseudocode) to store in the header.
 
-    A reading that was added later is omitted at its printed value, so that older traces round-trip.
+    One added in a later release is omitted if it follows the paper, so that older traces
+    round-trip.
     """
     late = {reading.name: reading.printed for reading in ALL_READINGS if reading.omit_if_printed}
     applicable = header.readings.as_dict(header.protocol, header.scenario.overlay is not None)
@@ -392,7 +394,7 @@ def _read_header(data: dict[str, object]) -> Header:
 
 
 def _check_consistency(header: Header) -> None:
-    """Raise Problem if the fields of the header contradict each other."""
+    """Raise FieldError if the fields of the header contradict each other."""
     name, config = header.property, header.config()
     if (name is None) != (header.violation is None):
         problem = "a violation without a property" if name is None else f"missing for {name}"
@@ -456,6 +458,9 @@ def _read_scenario(data: object) -> Scenario:
 
 
 def _read_readings(data: object, protocol: str, by_messages: bool) -> Readings:
+    """Parse the header's interpretations of ambiguous pseudocode. `by_messages` says that the
+    brokers build their tree from heartbeats.
+    """
     applicable = PRINTED.as_dict(protocol, by_messages)
     if isinstance(data, dict):  # older traces list the repairs of mft-pubsub-r as readings, "in"
         data = {name: value for name, value in data.items() if name in applicable or value != "in"}
@@ -468,7 +473,9 @@ def _read_readings(data: object, protocol: str, by_messages: bool) -> Readings:
 
 
 def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
-    """Read the assumptions. A legacy header has no `world`, and `notice` only if it is `apart`."""
+    """Parse the header's network assumptions. A legacy header names no preset (`world`), and has
+    `notice` only if a link's ends notice its failure separately (`apart`).
+    """
     values = {
         name.replace("-", "_"): table.choice(name, choices)
         for name, choices in ASSUMPTIONS.items()

@@ -30,7 +30,9 @@ NEWER_TURN = (
 
 
 def upgrade_message(data: Any) -> Any:
-    """Return a legacy JSON message in the current form; 1 is the unknown arrival number."""
+    """Convert a JSON message of a legacy trace to the current form. Its route-reversal messages
+    (TURN) lack each subscriber's sequence number at arrival, so 1 is filled in.
+    """
     if not isinstance(data, dict):
         return data
     upgraded = dict(data)
@@ -51,7 +53,9 @@ def with_legacy_keys(data: Any) -> Any:
 
 
 def legacy_value(value: Any) -> Any:
-    """Return a state or message without arrival numbers, for comparison with a legacy trace."""
+    """Return a state or message without the subscribers' sequence numbers at arrival, which legacy
+    traces lack, so that it can be compared with one.
+    """
     if isinstance(value, Turn):
         names: Any = tuple(entry.subscriber for entry in value.turned)
         return Turn(names)
@@ -66,7 +70,7 @@ def legacy_value(value: Any) -> Any:
 
 
 def find_correction(assume: Assumptions, step: Step, message: Message | None) -> str | None:
-    """Return the correction that can explain a different state after `step`, if there is one."""
+    """Describe the later model fix that may make a legacy trace diverge at `step`, if any."""
     is_volatile_crash = step.action == "crash" and ("state", "volatile") in step.arguments
     if is_volatile_crash and assume.bounce == "later":
         return VOLATILE_CRASH

@@ -42,7 +42,9 @@ class CauseFinder:
         counterexample: Counterexample,
         printed: bool = True,
     ) -> Cause:
-        """Return the cause of a violation. Pass `printed=False` for mutants, to omit the lines."""
+        """Return the signature by which violations of property `name` are grouped: the failed
+        conjunct and the pseudocode lines executed. `printed=False` omits the lines, for mutants.
+        """
         if not printed:
             return Cause(config.protocol, name, counterexample.violation.conjunct, ())
         covered: set[SourceLine] = set()

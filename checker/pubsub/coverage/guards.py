@@ -34,7 +34,9 @@ class Guard:
     text: str  # the condition, in Python
 
     def name(self, margin: str = "") -> str:
-        """Return a citation such as "TR19 Alg. 6 l.24", preferring the paper `margin`."""
+        """Return a citation such as "TR19 Alg. 6 l.24". `margin` names the paper whose line numbers
+        are preferred.
+        """
         return str(
             next((lines for lines in self.printed if lines.paper == margin), self.printed[0])
         )
@@ -119,7 +121,9 @@ class _GuardInstrumenter(ast.NodeTransformer):
         self.where_clause_line: int | None = None  # in the current function
 
     def visit_FunctionDef(self, node: ast.FunctionDef) -> ast.AST:
-        """Find the function's where-clause and its variables that depend on readings."""
+        """Find the handler's precondition (the paper's where-clause) and the variables that depend
+        on readings (interpretations of ambiguous pseudocode).
+        """
         self.function = node.name
         self.readings = {
             target.id
@@ -158,7 +162,9 @@ class _GuardInstrumenter(ast.NodeTransformer):
         return self.generic_visit(node)
 
     def wrap_guard(self, test: ast.expr) -> ast.expr:
-        """Return the condition, wrapped in a recorder call if it is a guard."""
+        """Wrap the condition in a call that counts its outcomes, unless it cites no pseudocode line
+        or tests only configuration.
+        """
         names = {node.id for node in ast.walk(test) if isinstance(node, ast.Name)}
         if test.lineno not in self.tags or names <= {"rules", *self.readings}:
             return test

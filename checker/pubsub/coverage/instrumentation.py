@@ -184,7 +184,9 @@ def transcribed_ranges(module: str) -> tuple[LineRange, ...]:
 
 @cache
 def tags(module: str) -> Mapping[int, tuple[LineRange, ...]]:
-    """Map each tagged source line to its line ranges in the papers, the original paper first."""
+    """Map each source line with a tag comment, such as `l.16`, to the pseudocode lines that it
+    implements, those of the original paper first.
+    """
     by_line: dict[int, tuple[LineRange, ...]] = {}
     for line, text in enumerate(source(module).splitlines(), 1):
         if tag := _TAG.search(text):

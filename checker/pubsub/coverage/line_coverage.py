@@ -45,7 +45,9 @@ class LineCoverage:
 
 @cache
 def printed_lines(name: str) -> Mapping[str, frozenset[tuple[str, int]]]:
-    """Map each citation that the named protocol can reach to its source lines, in paper order."""
+    """Map each pseudocode line that protocol `name` can reach, such as "TR19 Alg. 6 l.24", to the
+    Python lines that implement it, in paper order.
+    """
     protocol = KNOWN_PROTOCOLS[name]
     source_lines: dict[tuple[str, int, int, int], set[tuple[str, int]]] = {}
     for module, function in reachable_functions(protocol):
@@ -111,7 +113,7 @@ class _LineInstrumenter(ast.NodeTransformer):
         return node
 
     def calls_before(self, statement: ast.stmt) -> list[ast.stmt]:
-        """Return a recorder call if the statement, excluding its body, has a tag."""
+        """Return a coverage call if the statement, excluding its body, cites a pseudocode line."""
         if isinstance(statement, ast.FunctionDef | ast.Import | ast.ImportFrom):
             return []
         body = getattr(statement, "body", None)
@@ -123,7 +125,7 @@ class _LineInstrumenter(ast.NodeTransformer):
         return self.record(statement, statement.lineno, max(statement.lineno, last))
 
     def record(self, location: ast.AST, first: int, last: int) -> list[ast.stmt]:
-        """Return a recorder call for the lines `first` to `last`, if any of them has a tag."""
+        """Return a call that marks lines `first` to `last` as covered, if any cites pseudocode."""
         if not self.tags & {*range(first, last + 1)}:
             return []
         call = ast.Call(

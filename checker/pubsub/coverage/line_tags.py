@@ -83,7 +83,9 @@ class Legend:
 
 
 def printed_lines(step: Step, state: State, margin: str) -> tuple[Lines, ...]:
-    """Return the papers' lines that `step` executes in `state`, grouped in call order."""
+    """Return the pseudocode lines that `step` executes in `state`, by algorithm in call order.
+    `margin` names the paper whose line numbers are preferred.
+    """
     by_algorithm: dict[tuple[str, str], set[int]] = {}
     for module, line in executed(step, state):
         for printed in select_numbering(executable_tags(module).get(line, ()), margin):
@@ -96,7 +98,9 @@ def printed_lines(step: Step, state: State, margin: str) -> tuple[Lines, ...]:
 
 
 def select_numbering(printed: tuple[LineRange, ...], margin: str) -> tuple[LineRange, ...]:
-    """Return the ranges in the paper `margin`, falling back to those in the original paper."""
+    """Return the pseudocode line ranges of the paper named by `margin`, or else those of the
+    original paper (WN23 is the later journal version).
+    """
     wanted = tuple(span for span in printed if span.paper == margin)
     return wanted or tuple(span for span in printed if span.paper != "WN23")
 
@@ -150,7 +154,9 @@ def _make_tracer(visited: dict[SourceLine, None]) -> Any:
 
 @cache
 def executable_tags(module: str) -> Mapping[int, tuple[LineRange, ...]]:
-    """Return `tags(module)`, with the tag of each `else:` added to its first statement."""
+    """Map source lines to the pseudocode lines that they cite. An `else:` is never traced, so its
+    citation is also given to its first statement.
+    """
     if module not in ALGORITHMS:
         return {}
     text, by_line = source(module), dict(tags(module))

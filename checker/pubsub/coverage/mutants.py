@@ -219,7 +219,9 @@ def bundled_config(
     world: str,
     properties: tuple[str, ...] = (),
 ) -> ScenarioConfig:
-    """Return the configuration of a bundled scenario; `readings` is as in `Kill`."""
+    """Return the configuration of a bundled scenario. `readings` selects interpretations of
+    ambiguous pseudocode, as "SET [NAME=VALUE ...]"; `world` names a preset of network assumptions.
+    """
     set_name, *overrides = readings.split()
     return make_config(
         load_scenario(scenario),
@@ -296,7 +298,7 @@ class KillSearch:
     skip: Callable[[str], bool] = field(default=lambda scenario: scenario.startswith("peers-"))
 
     def find(self, mutant: Mutant) -> Kill | None:
-        """Return the first kill, or None."""
+        """Return the first configuration and property that detect the mutant, or None."""
         previous_limit = 0
         for limit in self.sizes:
             for scenario in bundled_scenarios():
@@ -324,5 +326,7 @@ class KillSearch:
 
 
 def find_kill(mutant: Mutant) -> Kill | None:
-    """Return a kill on a bundled scenario of at most 12,000 states, or None."""
+    """Return a bundled scenario (up to 12,000 states) and a property that detect the mutant, or
+    None.
+    """
     return KillSearch().find(mutant)

@@ -169,6 +169,7 @@ def units_of_kind(problem: ScenarioEncoding, kind: str) -> Units:
     " concurrent| in a row|)"
 )
 def _count_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula for a phrase that counts actions, such as "two migrations concurrent"."""
     numeral = match["number"]
     number, candidates = (
         NUMBERS[numeral] if numeral in NUMBERS else int(numeral),
@@ -202,6 +203,7 @@ def _pair_constraint(problem: ScenarioEncoding, i: int, j: int, relation: str) -
 
 @_rule("an? KIND (?P<how>after|before|concurrent with) an? (?:other )?KIND")
 def _order_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: an action of one kind is before, after or concurrent with another."""
     left, right = units_of_kind(problem, match[1]), units_of_kind(problem, match[3])
     order = {
         "after": lambda i, j: problem.precedes(j, i),
@@ -252,6 +254,10 @@ def _client_placements(problem: ScenarioEncoding, role: str) -> list[list[tuple[
 
 @_rule("the moving broker (?P<how>has a child|has no child|is a leaf|is next to the leader)")
 def _moving_broker(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: a broker that migrates or merges starts at the tree position that the
+    phrase describes, such as "has a child".
+    """
+
     def predicate(b: int) -> bool:
         if match["how"] == "is next to the leader":
             return problem.parents[b] != NONE and problem.parents[problem.parents[b]] == NONE
@@ -272,6 +278,8 @@ def _broker_moves_twice(problem: ScenarioEncoding, match: re.Match[str]) -> z3.B
 
 @_rule("(?:the |a )?(?P<who>publisher|subscriber) (?P<how>inside|outside) the moving branch")
 def _client_in_moving_branch(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: a client starts inside (or outside) the subtree of a moving broker."""
+
     def is_on_requested_side(home: int, b: int) -> bool:
         return (home in problem.branch(b)) == (match["how"] == "inside")
 
@@ -288,6 +296,10 @@ def _client_in_moving_branch(problem: ScenarioEncoding, match: re.Match[str]) ->
     "(?:the |a )?(?P<who>publisher|subscriber) at (?P<where>the leader|a leaf|the moving broker)"
 )
 def _client_position(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: a client starts at the moving broker, a leader or a leaf, as the phrase
+    says.
+    """
+
     def has_position(home: int) -> z3.BoolRef:
         if match["where"] == "the moving broker":
             return _any_moving_broker(problem, lambda b: b == home)
@@ -345,6 +357,7 @@ def _subscriber_returns(problem: ScenarioEncoding, match: re.Match[str]) -> z3.B
 
 @_rule("an event matches")
 def _event_matches(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: some event matches some subscriber's filter."""
     pairs = [
         (subscription, event) for subscription in problem.subscribers for event in problem.events
     ]

@@ -38,7 +38,9 @@ class TopologyState:
 
 
 def all_moves_fire(scenario: Scenario) -> bool:
-    """Return whether some execution fires every listed move. Free moves are ignored."""
+    """Return whether some execution performs every scripted environment action (move) of the
+    scenario. Its budgets of unscripted moves are ignored.
+    """
     clients = [(client.name, client.at) for client in scenario.subscribers] + [
         (client.name, client.at) for client in scenario.publishers
     ]

@@ -221,7 +221,9 @@ def renamed_placements(candidate: Candidate, renaming: Renaming) -> Placements:
 
 
 def stabiliser(candidate: Candidate, rooted: bool) -> tuple[Renaming, ...] | None:
-    """Return the renamings that fix the placements, or None if the placements are not canonical."""
+    """Return the renamings that leave the placement of clients and events unchanged, or None if one
+    makes it lexicographically smaller. With `rooted`, tree roots must map to roots.
+    """
     size, original = candidate.size, (candidate.subscribers, candidate.publishers, candidate.events)
     counts = (size.subscribers, size.publishers, size.filters, size.events)
     symmetries = []
@@ -322,6 +324,9 @@ def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "")
 
 
 def _scenario_moves(number: int, action: Action, brokers: list[str]) -> tuple[Move, ...]:
+    """Convert an index-encoded action to scenario moves. Moving a client takes two: detach and
+    attach.
+    """
     kind, x, y = action
     name = f"move-{number + 1}"
     if kind == CLIENT_MOVE:

@@ -44,11 +44,14 @@ def diff_slot(old: Value, new: Value) -> Iterator[str]:
 
 
 def format_timestamp(value: Timestamp) -> str:
-    """Format a timestamp as "(t, h)"."""
+    """Format a timestamp as "(t, h)": sequence number and hop count."""
     return f"({value.t}, {format_hops(value.h)})"
 
 
 def _diff_broker(old: Broker, new: Broker) -> Iterator[str]:
+    """Yield a broker's changes in the papers' notation, such as N for its neighbours and C for its
+    local subscribers.
+    """
     yield from _diff_members("N", old.neighbours, new.neighbours)
     yield from _diff_members("C", old.subscribers, new.subscribers)
     yield from _diff_members("publishers", old.publishers, new.publishers)

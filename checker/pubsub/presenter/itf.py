@@ -27,7 +27,9 @@ SET_FIELDS = {  # fields that the papers treat as sets, kept as sorted tuples
 
 
 def collection_field(value: object, name: str, presenter: Presenter) -> dict[str, Any] | None:
-    """Return a field in ITF if its tuple represents a set or a map, otherwise None."""
+    """Encode field `name` of `value` in Apalache's Informal Trace Format (ITF) if its tuple
+    represents a set or a map; otherwise return None.
+    """
     item = getattr(value, name)
     if isinstance(value, Overlay) and name == "links":
         return {"#set": [{"#tup": list(pair)} for pair in item]}

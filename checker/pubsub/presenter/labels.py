@@ -8,7 +8,9 @@ from roamcheck.spec.readings import NAMED_SETS, PRINTED, named_set
 
 
 def readings_label(config: ScenarioConfig) -> str:
-    """Return the name of the set of readings in force, or "mixed"."""
+    """Return the name of the preset that equals the configuration's readings (interpretations of
+    ambiguous pseudocode), or "mixed" if none does.
+    """
     printed = KNOWN_PROTOCOLS[config.protocol].printed()
     has_overlay = config.scenario.overlay is not None
     sets = {name: named_set(name, has_overlay).with_values(printed) for name in NAMED_SETS}
@@ -16,7 +18,9 @@ def readings_label(config: ScenarioConfig) -> str:
 
 
 def readings_text(config: ScenarioConfig) -> str:
-    """Return the name of the set of readings, or how they differ from the printed values."""
+    """Describe the readings (interpretations of ambiguous pseudocode): their preset's name, or how
+    they differ from the paper as printed.
+    """
     label = readings_label(config)
     if label != "mixed":
         return label
@@ -31,7 +35,7 @@ def readings_text(config: ScenarioConfig) -> str:
 
 
 def assumptions_text(config: ScenarioConfig) -> str:
-    """Return the world and the other network assumptions in one line."""
+    """Return the network assumptions in one line, starting with their preset (the world)."""
     return f"world {config.assume.world_text()}; {network_text(config)}"
 
 

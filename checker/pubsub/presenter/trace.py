@@ -95,6 +95,9 @@ class PubSubPresenter(Presenter):
         return step_text(step, describe_lines(executed_lines(step)))
 
     def recurrence(self, trace: Trace) -> str | None:
+        """Return a clause saying that the violating state can recur forever, or None if the
+        property is not of that kind.
+        """
         info = PROPERTIES.get(trace.property or "")
         where = RECURRING_STATE.get(info.scope) if info else None
         return where and f"and {where} can recur forever as periods pass"
@@ -122,7 +125,7 @@ def executed_lines(step: TraceStep) -> tuple[Lines, ...]:
 
 
 def step_text(step: TraceStep, tag: str) -> Iterator[str]:
-    """Yield a step's headline, with `tag` for its printed lines, and its changes."""
+    """Yield a step's headline and state changes. `tag` cites the pseudocode lines it executed."""
     yield f"{step.number:>4}  {step}{f'   [{tag}]' if tag else ''}"
     for change in step.changes:
         slot, description = change.slot, change.description
@@ -237,7 +240,9 @@ def heartbeat_of(step: TraceStep) -> Heartbeat:
 
 
 def track_heartbeats(trace: Trace) -> Iterator[TrackedMessage]:
-    """Yield each heartbeat of the trace. Its fate is filled in as the iteration proceeds."""
+    """Yield each heartbeat of the trace. Whether it is delivered or lost is filled in as the
+    iteration proceeds.
+    """
     in_flight: dict[Channel, list[TrackedMessage]] = defaultdict(list)
     late: dict[Channel, list[TrackedMessage]] = defaultdict(list)
     for step in trace.steps:

@@ -104,16 +104,20 @@ class LinkEnd(NamedTuple):
 
 
 def link_end(i: ArrowBroker, z: BrokerId) -> LinkEnd:
-    """Return the abstraction of broker `i` on its link to `z`."""
+    """Abstract broker `i` on its link to neighbour `z`: whether it routes to subscriber s1 over
+    that link, has any next hop or sequence number for s1, and its role on the link.
+    """
     return LinkEnd(
         i.direction(S1) == z, i.direction(S1) is not None, bool(i.number(S1) > 0), i.role(z)
     )
 
 
 def message_letter(m: Message) -> str:
-    """Abstract a message to one letter, or to "" if it is irrelevant to s.
+    """Abstract a message to one letter, or to "" if it is irrelevant to the subscriber s.
 
-    T: TURN. C, O, -: a BMIG that lists s in C, in O or not at all. c: a claim. d: other data on s.
+    T: TURN, which reverses the route to s. C, O, -: a broker-migration message (BMIG) that lists s
+    among its children, among the others or not at all. c: a claim, a subscription message that also
+    reverses the route. d: other data on s.
     """
     match m:
         case Turn():
@@ -127,9 +131,11 @@ def message_letter(m: Message) -> str:
 
 @cache
 def violated_link_conjunct(i: LinkEnd, y: LinkEnd, outgoing: str, incoming: str) -> str | None:
-    """Return the first conjunct that the link between `i` and `y` violates, if any.
+    """Return the first violated conjunct of the invariant that link ends `i` and `y` agree on the
+    direction of a subscriber, or None.
 
-    `outgoing` is in flight to `y`, and `incoming` to `i`.
+    `outgoing` is in flight to `y` and `incoming` to `i`, one `message_letter` per message. The
+    joiner is the end that opened the link; it greets the host with a BMIG message.
     """
     if {i.role, y.role} not in ({JOINER, HOST}, {JOINER, None}):
         return "one end of a link is its joiner, the other its host or not yet greeted"
@@ -156,6 +162,9 @@ def violated_link_conjunct(i: LinkEnd, y: LinkEnd, outgoing: str, incoming: str)
 
 
 def _violated_knowledge_conjunct(sender: LinkEnd, receiver: LinkEnd, in_flight: str) -> str | None:
+    """Return the violated conjunct if a link end knows less about subscriber s than its route and
+    the messages `in_flight` (see `message_letter`) require.
+    """
     if not sender.knows and any(code in "cdCO" for code in in_flight):
         return "a broker that sends data on s knows s"
     if not sender.heard and "T" in in_flight:
@@ -171,7 +180,9 @@ def _violated_knowledge_conjunct(sender: LinkEnd, receiver: LinkEnd, in_flight: 
 
 
 def violated_broker_conjunct(i: ArrowBroker) -> str | None:
-    """Return the conjunct that the broker's own record of s violates, if any."""
+    """Return the invariant conjunct that broker `i`'s next hop for subscriber s1 violates, if
+    any.
+    """
     y = i.direction(S1)
     if y in NEIGHBOURS and i.role(cast(BrokerId, y)) is None:
         return "a next hop is a greeted neighbour, s or lost"
@@ -180,7 +191,9 @@ def violated_broker_conjunct(i: ArrowBroker) -> str | None:
 
 @cache
 def link_states(i: LinkEnd) -> tuple[tuple[LinkEnd, str, str], ...]:
-    """Return every (far end, outgoing, incoming) that satisfies the invariant together with `i`."""
+    """Return every (far end, outgoing messages, incoming messages) that satisfies the link
+    invariant together with the near end `i`.
+    """
     in_flight = [
         "".join(letters) for n in range(MAX_IN_FLIGHT + 1) for letters in product(LETTERS, repeat=n)
     ]
@@ -272,6 +285,7 @@ def induct(
 
 
 def _run(case: ProofCase, oracle: Oracle) -> tuple[ArrowBroker, Message | None, Reaction]:
+    """Run the case's transition symbolically; return (broker before, message consumed, result)."""
     i = case.shape.broker(oracle)
     try:
         reaction, m = case.react(i, oracle)
@@ -390,6 +404,9 @@ def positive_symbol(name: str, oracle: Oracle) -> Any:
 
 
 def _cases_for(world: World, shape: BrokerShape) -> Iterator[ProofCase]:
+    """Yield a proof obligation for each transition of a broker in state `shape` and each link to
+    check.
+    """
     near, can_open_link = tuple(shape.roles)[:2], len(shape.roles) < len(NEIGHBOURS)
     links = {z: link_states(link_end(shape.broker(None), z)) for z in near}
     for z in near[:1]:
@@ -476,6 +493,8 @@ def make_message(kind: str, oracle: Oracle | None) -> Message:
 
 
 def _deliver(world: World, z: Interface, kind: str) -> React:
+    """Return the transition in which a broker handles a symbolic `kind` message from sender `z`."""
+
     def react(i: ArrowBroker, oracle: Oracle) -> tuple[Reaction, Message | None]:
         if isinstance(z, str) and z == S1:
             t = positive_symbol("t", oracle)
@@ -492,10 +511,12 @@ def _deliver(world: World, z: Interface, kind: str) -> React:
 
 
 def _link_down(world: World, z: BrokerId | SubscriberId) -> React:
+    """Return the transition in which a broker loses its link to neighbour `z`."""
     return lambda i, oracle: (Reaction(BrokerNode(i, world.family).dropped(z)), None)
 
 
 def _toggle_attachment(world: World) -> React:
+    """Return the transition in which subscriber s1 attaches to or detaches from a broker."""
     return lambda i, oracle: (
         Reaction(
             BrokerNode(i, world.family).dropped(S1) if S1 in i.subscribers else i.joined_by(S1)
@@ -505,12 +526,14 @@ def _toggle_attachment(world: World) -> React:
 
 
 def _open_link(world: World, old: BrokerId | None) -> React:
+    """Return the transition in which a broker links to a new parent; `old` is its former one."""
     assert world.acts.migrate is not None
     migrate, new = world.acts.migrate, NEIGHBOURS[-1]
     return lambda i, oracle: (migrate(i.linked(new), old, new, world.rules), None)
 
 
 def _migrate(world: World, old: BrokerId) -> React:
+    """Return the transition in which a broker drops its parent `old` and links to a new one."""
     opened = _open_link(world, old)
     return lambda i, oracle: opened(
         cast(ArrowBroker, BrokerNode(i, world.family).dropped(old)), oracle
@@ -518,7 +541,9 @@ def _migrate(world: World, old: BrokerId) -> React:
 
 
 def _reroot(world: World, z: BrokerId) -> React:
-    """Return the reaction that treats reversing the existing link to `z` as a migration."""
+    """Return the transition in which a broker makes its existing neighbour `z` its parent, by
+    running the migration handler.
+    """
     migrate = world.acts.migrate
     assert migrate is not None
     return lambda i, oracle: (migrate(i, None, z, world.rules), None)

@@ -108,7 +108,9 @@ class _Attribute:
             yield z3.Implies(self.kind == kind, z3.Or([self.rank == rank for rank in ranks]))
 
     def gap_value(self, kind: int, rank: int) -> Value | None:
-        """Return a value with this odd rank, or None if the gap is empty."""
+        """Return a value between two adjacent filter constants, or None if there is none. Rank 2k +
+        1 is the gap after the k-th constant; `kind` is 1 for numbers and 2 for strings.
+        """
         index = rank // 2
         if kind == 2:
             if index < 0:
@@ -136,12 +138,15 @@ class _Attribute:
         return int(number) if number.denominator == 1 and abs(number) < 2**63 else float(number)
 
     def equals(self, kind: str, constant: Value) -> z3.BoolRef:
-        """Return the formula: the attribute equals `constant`."""
+        """Return the formula: the attribute equals `constant`, whose `kind` is "b" (Boolean), "n"
+        (number) or "s" (string).
+        """
         if kind == "b":
             return z3.And(self.kind == 0, self.truth == bool(constant))
         return z3.And(self.kind == (1 if kind == "n" else 2), self.rank == self._rank(constant))
 
     def _rank(self, constant: Value) -> int:
+        """Return twice the constant's sorted index; odd ranks stand for the gaps in between."""
         return 2 * (
             self.strings.index(constant)
             if isinstance(constant, str)

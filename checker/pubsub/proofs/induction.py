@@ -274,7 +274,9 @@ def misrouted_message(m: Message, channel: Channel | None, world: World) -> Viol
 
 
 def message_bound_violation(m: Message, clocks: Mapping[SubscriberId, int]) -> Violation | None:
-    """Check a message's timestamps and hop counts, which strengthens `timestamp-bound`."""
+    """Return a violation if a hop count h in message `m` is too low, or a sequence number t exceeds
+    its subscriber's send counter in `clocks`. Strengthens `timestamp-bound`.
+    """
     for s, t, h, min_hops in message_timestamps(m):
         if t > clocks[s]:
             return Violation(
@@ -291,7 +293,9 @@ def message_bound_violation(m: Message, clocks: Mapping[SubscriberId, int]) -> V
 
 
 def message_timestamps(m: Message) -> Iterator[tuple[SubscriberId, int, int, int]]:
-    """Yield (subscriber, t, h, minimum h) for every timestamp in the message."""
+    """Yield (subscriber, sequence number, hop count, least valid hop count) for every timestamp in
+    the message.
+    """
     match m:
         case Sub(_, s, t, h) | Uns(_, s, t, h) | Mig(s, _, t, h) | Bquery(s, t, h):
             yield s, t, h, 0

@@ -60,7 +60,9 @@ def outranks_or_equals(leader: BrokerId, other: BrokerId) -> bool:
 
 
 def round_violation(timed: TimedMember, now: int) -> str | None:
-    """Return the violated conjunct if a broker's round counters disagree with `now`."""
+    """Return the violated conjunct unless a broker's newest heartbeat round plus its missed rounds
+    equals the current round `now`. A leader's round need only be at most `now`.
+    """
     member = timed.member
     is_consistent = (
         member.newest <= now if member.hop is None else member.newest + member.missed == now
@@ -69,7 +71,9 @@ def round_violation(timed: TimedMember, now: int) -> str | None:
 
 
 def rank_violation(follower: TimedMember, hop: TimedMember, now: int) -> str | None:
-    """Return the violated conjunct if a broker's next hop does not rank above it."""
+    """Return the violated conjunct unless `hop`, the parent of `follower`, ranks above it: by newer
+    heartbeat round, then better leader, then earlier acceptance. This rules out cycles.
+    """
     child, parent = follower.member, hop.member
     if parent.hop is None:
         fresh = parent.newest == now and outranks_or_equals(parent.leader, child.leader)
@@ -197,7 +201,9 @@ def symbolic_broker(oracle: Oracle, name: BrokerId, hop: BrokerId) -> TimedMembe
 
 
 def end_period(timed: TimedMember, now: int, misses: int, oracle: Oracle) -> TimedMember:
-    """Advance a broker to the next period, assuming that it has no round or election to start."""
+    """Advance a broker to the next heartbeat period, assuming that it has no round or election to
+    start. `now` is the current round and `misses` the number of missed heartbeats tolerated.
+    """
     member = timed.member
     oracle.assume(member.newest == now if member.hop is None else member.missed <= misses)
     return timed._replace(member=replace(member, missed=member.missed + (member.hop is not None)))

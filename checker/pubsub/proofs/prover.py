@@ -266,7 +266,12 @@ def why_not_applicable(name: str, protocol: Protocol) -> str | None:
 
 
 def why_readings_unsupported(name: str, readings: Readings) -> str | None:
-    """Return why the proof does not cover these readings, or None if it does."""
+    """Return why the proof of property `name` does not cover `readings` (interpretations of
+    ambiguous pseudocode, and protocol options), or None if it does.
+
+    The proof of `arrow` (neighbours agree on a subscriber's direction) models plain links, without
+    the optional layers against message loss, `acknowledged_links` and `custody`.
+    """
     if (readings.matching, readings.replay) != ("every-broker", "wanted"):
         return "the proof needs the readings matching=every-broker and replay=wanted"
     layers = [
@@ -287,7 +292,7 @@ def record_results(proof: Proof, results: Sequence[InductionResult]) -> None:
 
 
 def total_paths(results: Sequence[InductionResult]) -> dict[str, int]:
-    """Return the path count per kind of transition, summed over all universe variants."""
+    """Return the number of symbolic paths per kind of transition, summed over `results`."""
     sums: dict[str, int] = {}
     for result in results:
         for reaction, paths in result.paths.items():
@@ -298,7 +303,9 @@ def total_paths(results: Sequence[InductionResult]) -> dict[str, int]:
 def distinct_counterexamples(
     results: Sequence[InductionResult], name: str
 ) -> tuple[StepCounterexample | LinkCounterexample, ...]:
-    """Return one counterexample per kind of transition: to the property, then its strengthening."""
+    """Return one counterexample to induction per kind of transition: first those that violate
+    property `name` itself, then those that violate its auxiliary invariants.
+    """
     first: dict[tuple[str, bool], StepCounterexample | LinkCounterexample] = {}
     for result in results:
         for example in result.counterexamples.values():
@@ -327,8 +334,8 @@ def select_protocols(names: Sequence[str], mutant: str | None) -> list[str]:
 
 
 def select_readings(label: str, values: Mapping[str, str], protocol: str) -> tuple[Readings, str]:
-    """Return the readings and their label: a named set, overridden by the protocol's published
-    readings and then by `values`. Raises UsageError.
+    """Return the readings (interpretations of ambiguous pseudocode) and their label: the preset
+    `label`, overridden by the protocol's published choices and then by `values`. Raises UsageError.
     """
     if label not in NAMED_SETS:
         raise UsageError(f"unknown set of readings {label!r}; choose from {', '.join(NAMED_SETS)}")

@@ -221,7 +221,9 @@ class Oracle:
     # ---- path enumeration ------------------------------------------------------------------------
 
     def start_path(self) -> None:
-        """Start an execution that replays the trail. Raises Undecided or KeyboardInterrupt."""
+        """Start an execution that replays the recorded branch choices. Raises Undecided or
+        KeyboardInterrupt.
+        """
         check_interrupt()
         if self.deadline is not None and time.monotonic() > self.deadline:
             raise Undecided("out of time")

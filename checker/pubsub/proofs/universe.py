@@ -121,7 +121,9 @@ def subsets(items: tuple[Any, ...]) -> tuple[tuple[Any, ...], ...]:
 def universe_config(
     protocol: Protocol, readings: Readings, assumptions: Mapping[str, str]
 ) -> ScenarioConfig:
-    """Return a configuration of the universe that enables every move the protocol supports."""
+    """Return the three-broker configuration over which proofs range, with every environment action
+    that the protocol supports enabled.
+    """
     moves = [
         {"id": "take", "do": "subscribe", "subscriber": S1, "filter": F2},
         {"id": "give-up", "do": "unsubscribe", "subscriber": S1, "filter": F1},
@@ -235,6 +237,9 @@ class Universe:
         )
 
     def _foci(self, step: Step) -> Sequence[BrokerId | None]:
+        """Return the brokers to give an arbitrary state, one at a time, when checking `step`:
+        (None,) if it involves no broker state, and () to skip it, as for a symmetric duplicate.
+        """
         names = [
             value
             for key, value in step.arguments
@@ -263,7 +268,7 @@ class Universe:
 
     @cached_property
     def overlays(self) -> tuple[Overlay, ...]:
-        """All overlays reachable from the initial one."""
+        """All broker topologies reachable from the initial one."""
         world, start = self.world, self.model.initial_states[0]
         steps = [step for step in self.model.steps if step.action in _OVERLAY_ACTIONS]
         seen: dict[Any, None] = {start[world.overlay]: None}
@@ -463,16 +468,18 @@ class Universe:
     # ---- messages --------------------------------------------------------------------------------
 
     def _recipient_lists(self) -> tuple[tuple[SubscriberId, ...], ...]:
-        """Return the possible `sent_for` lists of a PUB."""
+        """Return the possible lists of subscribers for whom a publication was sent (`sent_for`)."""
         return ((S1,), (S1, S2), ()) if self.world.rules.readings.return_to == "original" else ((),)
 
     @cached_property
     def _returnable(self) -> tuple[Message, ...]:
+        """Return the event messages that a failed link may hand back to their sender."""
         pubs = (Pub(e, sent_for) for e in EVENTS for sent_for in self._recipient_lists())
         return (*pubs, Rep(E1, S1), Rep(E2, S1))
 
     @cached_property
     def _in_flight(self) -> tuple[tuple[Message, ...], ...]:
+        """Return representative channel contents: zero, one and two event messages."""
         first, *_, last = (*self._recipient_lists(), *self._recipient_lists()[:2])
         return ((), (Pub(E1, first),), (Pub(E2, last), Rep(E1, S1)))
 
@@ -522,6 +529,7 @@ class Universe:
 
     @cached_property
     def _foreign_tables(self) -> tuple[tuple[Entry, ...], ...]:
+        """The routing tables that another broker may send in a table-transfer message (BTAB)."""
         first = [[(), (Entry(f, B1, S1),), (Entry(f, B1, S1), Entry(f, S1, S1))] for f in FILTERS]
         second = [(), (Entry(F1, B3, S2),)]
         return tuple(
@@ -530,6 +538,10 @@ class Universe:
         )
 
     def _bmig(self, oracle: Oracle) -> Bmig:
+        """Return an arbitrary broker-migration message, with symbolic timestamps for the
+        subscribers in its lists of children (C) and others (O).
+        """
+
         def stamped(s: SubscriberId, prefix: str) -> Stamped:
             return Stamped(s, *self._timestamp(s, f"{prefix}({s})", oracle, minimum=1))
 
@@ -578,7 +590,9 @@ class Universe:
 def universes(
     protocol: str, readings: Readings, algorithms: Mapping[str, ModuleType] | None, bounded: bool
 ) -> Iterator[Universe]:
-    """Yield a universe for each variant of the assumptions that affects the protocol."""
+    """Yield a symbolic state space for each variant of the network assumptions that affects the
+    protocol. With `bounded`, its integers satisfy the invariant `timestamp-bound`.
+    """
     definition = PROTOCOLS[protocol]
     for assumptions in VARIANTS:
         if definition.queues or "bounce" not in assumptions:

@@ -113,7 +113,8 @@ def find_state_violation(
 def find_timestamp_decrease(
     name: str, config: ScenarioConfig, mutant: str | None
 ) -> tuple[Witness | None, int]:
-    """Return any step that decreases some T_i(s).t, and the number of states.
+    """Return any step that lowers the sequence number that a broker stores for a subscriber, and
+    the number of states explored.
 
     This is an action property, which the engines do not check, so it has its own BFS.
     """
@@ -157,7 +158,9 @@ def successors(model: Model, state: State) -> Iterator[tuple[Step, State]]:
 
 
 def timestamp_decrease(before: object, after: object) -> Violation | None:
-    """Return a violation if some T_i(s).t is lower in `after` than in `before`."""
+    """Return a violation if the sequence number that broker i stores for a subscriber s (the
+    papers' T_i(s).t) is lower in `after` than in `before`.
+    """
     assert isinstance(before, Broker)
     assert isinstance(after, Broker)
     for s, stamp in before.timestamps:

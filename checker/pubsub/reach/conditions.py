@@ -173,7 +173,7 @@ class SameTimestamp:
     subscriber: str
 
     def initial_state(self) -> MonitorState:
-        """Return the empty set of (broker, kind, t) deliveries."""
+        """Return the empty set of (broker, message kind, sequence number) deliveries."""
         return frozenset()
 
     def observed_slots(self, world: World, step: Step) -> tuple[Slot, ...] | None:
@@ -227,7 +227,7 @@ def broken_links(step: Step, overlay: Overlay) -> frozenset[tuple[str, str]]:
 
 
 def sequence_numbers(message: Message) -> tuple[tuple[str, int], ...]:
-    """Return (subscriber, t) for each subscriber in the message; t is 0 if it carries none."""
+    """Return (subscriber, sequence number or else 0) for each subscriber in the message."""
     match message:
         case Frame(_, inner):
             return sequence_numbers(inner)

@@ -28,6 +28,9 @@ def view_queries(folder: SweepFolder) -> Iterator[tuple[str, str]]:
 
 
 def _bounce_sql() -> str:
+    """Return SQL that derives a missing `bounce` column (when undelivered messages return to their
+    sender) from `world`, the description of the network assumptions.
+    """
     patterns = {f"%bounce = {value}%": value for value in ASSUMPTIONS["bounce"]}
     patterns |= {f"{world}%": values["bounce"] for world, values in WORLDS.items()}
     cases = (f"WHEN world LIKE '{pattern}' THEN '{value}'" for pattern, value in patterns.items())
@@ -35,6 +38,9 @@ def _bounce_sql() -> str:
 
 
 def _world_sql(folder: SweepFolder) -> str:
+    """Return SQL that derives `world`, the description of the network assumptions, for rows written
+    before that column existed.
+    """
     numbers = ", ".join(map(str, _legacy_apart_jobs(folder)))
     conditions = {BROKERS_APART: f"number IN ({numbers or -1})", "together": "TRUE"}
     cases = (
@@ -47,7 +53,9 @@ def _world_sql(folder: SweepFolder) -> str:
 
 
 def _legacy_apart_jobs(folder: SweepFolder) -> list[int]:
-    """Return the e5db5db jobs with `notice = apart`, which only the plan records."""
+    """Return the numbers of the jobs, in a sweep of the old release e5db5db, in which a link's ends
+    notice its failure separately (`notice = apart`). Only the plan file records this.
+    """
     manifest, plan = folder.manifest(), folder.path / "plan" / f"{EXPLORE}.parquet"
     if manifest is None or "worlds" in manifest["asked"] or not plan.exists():
         return []

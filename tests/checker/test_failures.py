@@ -81,7 +81,9 @@ LENGTHS = {
 
 @pytest.mark.parametrize("engine", ["reference", "memoized", "compiled"])
 @pytest.mark.parametrize("handler", LENGTHS)
-def test_exception_gives_a_shortest_trace_that_replays(handler, engine, monkeypatch, tmp_path):
+def test_handler_exception_gives_a_shortest_trace_that_replays(
+    handler, engine, monkeypatch, tmp_path
+):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 0 if engine == "compiled" else 10**9)
     result = check(network(handler), engine=engine if engine == "reference" else "tabled")
     trace = result["no_exception"].trace
@@ -99,19 +101,19 @@ def test_exception_gives_a_shortest_trace_that_replays(handler, engine, monkeypa
 @pytest.mark.parametrize(
     "function", [check, lambda n: search(n, examples=30), lambda n: simulate(n, runs=20)]
 )
-def test_every_function_reports_every_kind_of_exception(function, error):
+def test_check_search_and_simulate_report_any_handler_exception_as_a_violation(function, error):
     result = function(network("timeout", error))
     assert result.exit_code == 1
     assert str(result.traces["no_exception"].violation) == f"{error.__name__}: planted"
     assert result.traces["no_exception"].length == 2
 
 
-def test_no_exception_is_listed_only_when_violated():
+def test_builtin_no_exception_property_is_listed_only_when_violated():
     result = check(network("")).assert_holds("no_exception", small)
     assert list(result) == ["small"]
 
 
-def test_exception_fails_an_assertion_about_another_property(roamcheck):
+def test_handler_exception_fails_a_pytest_assertion_that_an_invariant_holds(roamcheck):
     with pytest.raises(pytest.fail.Exception, match="no_exception is violated"):
         roamcheck(network("timeout")).holds("small")
 
@@ -123,7 +125,7 @@ def test_trace_stops_replaying_once_the_exception_is_fixed(monkeypatch, tmp_path
         replay(tmp_path / "trace.jsonl", network("timeout"))
 
 
-def test_wrong_signature_is_misuse(monkeypatch):
+def test_handler_with_a_wrong_signature_raises_model_error(monkeypatch):
     monkeypatch.setattr(Faulty, "link_down", lambda self: None)
     with pytest.raises(ModelError, match=r"expected def link_down\(self, other\)"):
         check(network(""))
@@ -147,6 +149,6 @@ def test_failed_assert_in_a_property_is_its_violation():
         (lambda a: sys.exit(0), "SystemExit"),
     ],
 )
-def test_broken_property_is_a_model_error(function, prop, message):
+def test_property_that_raises_or_returns_none_is_a_model_error(function, prop, message):
     with pytest.raises(ModelError, match=message):
         function(replace(network(""), always=[prop]))

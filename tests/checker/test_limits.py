@@ -65,26 +65,26 @@ def short_timeout(monkeypatch):
 @pytest.mark.usefixtures("short_timeout")
 class TestWatchdog:
     @pytest.mark.parametrize("message", ["spin", "block", "catch"])
-    def test_check_names_the_handler(self, message):
+    def test_check_timeout_error_names_the_hanging_handler(self, message):
         with pytest.raises(ModelError, match=r"test_limits.py:\d+: Node.receive did not return"):
             roamcheck.check(network(message))
         assert signal.getsignal(signal.SIGURG) is signal.SIG_DFL
 
     @pytest.mark.parametrize("function", ["search", "simulate"])
-    def test_sampling_names_the_handler(self, function):
+    def test_sampling_timeout_error_names_the_hanging_handler(self, function):
         with pytest.raises(ModelError, match=r"Node.receive did not return .*it is in spin"):
             getattr(roamcheck, function)(network("spin"))
 
-    def test_property_is_named_in_another_thread(self):
+    def test_timeout_error_names_a_hanging_property_outside_the_main_thread(self):
         with ThreadPoolExecutor() as pool, pytest.raises(ModelError, match="stuck did not return"):
             pool.submit(roamcheck.check, network("count", stuck)).result()
 
-    def test_slow_progress_callback_is_allowed(self):
+    def test_slow_progress_callback_does_not_trigger_the_handler_timeout(self):
         result = roamcheck.check(network("count"), progress=lambda _: threading.Event().wait(0.4))
         assert result.stats.complete
 
 
-def test_separate_calls_do_not_add_up_to_a_timeout(monkeypatch):
+def test_separate_handler_calls_do_not_add_up_to_a_timeout(monkeypatch):
     monkeypatch.setattr(watchdog, "user_calls", lambda: {0: [sys._getframe()]})
     watch, ages = watchdog.Watch(0, timeout=1), {}
     for _ in range(100):
@@ -93,7 +93,7 @@ def test_separate_calls_do_not_add_up_to_a_timeout(monkeypatch):
 
 
 @pytest.mark.parametrize("value", ["soon", "-1", "nan"])
-def test_invalid_timeout_is_refused(value, monkeypatch):
+def test_invalid_handler_timeout_variable_raises_usage_error(value, monkeypatch):
     monkeypatch.setenv(watchdog.TIMEOUT_VARIABLE, value)
     with pytest.raises(UsageError, match="must be a number of seconds"):
         roamcheck.check(network("count"))
@@ -115,7 +115,7 @@ def test_search_stops_at_the_default_memory_limit(options, monkeypatch):
 
 
 @pytest.mark.parametrize("reduce", [True, False])
-def test_max_memory_counts_values_that_cannot_move_to_files(reduce, monkeypatch):
+def test_search_stops_when_data_that_cannot_spill_to_disk_exceeds_max_memory(reduce, monkeypatch):
     sizes = iter(range(100 << 20, 1 << 40, 50 << 20))
     monkeypatch.setattr(memory, "resident", lambda: next(sizes))
     stats = roamcheck.check(counter(), max_memory=1 << 30, max_states=100, reduce=reduce).stats
@@ -133,12 +133,12 @@ def test_max_memory_counts_values_that_cannot_move_to_files(reduce, monkeypatch)
         (dict.fromkeys("abc", "1..1000"), "1,000,000,000 combinations"),
     ],
 )
-def test_empty_or_huge_grid_is_refused(params, message):
+def test_empty_or_huge_parameter_grid_is_refused(params, message):
     with pytest.raises(UsageError, match=message):
         expand_grid(params)
 
 
-def test_grid_mixes_ranges_and_values():
+def test_parameter_grid_accepts_ranges_mixed_with_single_values():
     assert [point["n"] for point in expand_grid({"n": "-1..1,ALL"})] == ["-1", "0", "1", "ALL"]
 
 
@@ -159,7 +159,7 @@ main()
 
 
 @pytest.mark.integration
-def test_check_and_plugin_run_without_posix_modules(tmp_path):
+def test_check_command_and_pytest_plugin_run_without_posix_modules(tmp_path):
     test = "def test_it(roamcheck):\n    assert roamcheck('figure-1a').result.stats.complete\n"
     (tmp_path / "test_plugin.py").write_text(test)
     command = [sys.executable, "-c", WITHOUT_POSIX, "check", "figure-1a", "--debug", "--json", "-"]

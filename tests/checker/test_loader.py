@@ -55,7 +55,7 @@ def model(top="import limits", inner="", default="=1"):
     ],
     ids=["relative", "absolute", "lazy"],
 )
-def test_package_is_loaded_and_its_edits_are_seen(source, target, has_init):
+def test_reloading_a_model_in_a_package_picks_up_edits_to_its_imports(source, target, has_init):
     for folder in ("proto", "proto/core") if has_init else ():
         write(f"{folder}/__init__.py")
     write("proto/core/net.py", source)
@@ -74,7 +74,7 @@ def test_package_is_loaded_and_its_edits_are_seen(source, target, has_init):
     [model(), model("", "import limits"), model("limits = __import__('limits')")],
     ids=["eager", "lazy", "dynamic"],
 )
-def test_helpers_of_the_same_name_stay_apart(source, monkeypatch):
+def test_two_models_each_import_their_own_helper_module_of_the_same_name(source, monkeypatch):
     for folder, step in (("good", 1), ("bad", 7)):
         write(f"{folder}/net.py", source)
         write(f"{folder}/limits.py", f"STEP = {step}")
@@ -98,7 +98,7 @@ def test_helpers_of_the_same_name_stay_apart(source, monkeypatch):
         model(default="") + "def two():\n    return build(2)",
     ],
 )
-def test_factory_may_delegate_to_a_helper(source):
+def test_loader_finds_a_model_factory_that_delegates_to_a_helper(source):
     write("limits.py", "STEP = 1")
     write("helpers.py", model(default=""))
     write("net.py", source)
@@ -106,7 +106,7 @@ def test_factory_may_delegate_to_a_helper(source):
     assert (result.system.name, result.stats.depth) == ("two", 2)
 
 
-def test_model_may_be_named_like_a_standard_module():
+def test_model_file_named_like_a_stdlib_module_loads_without_shadowing_it():
     write("limits.py", "STEP = 1")
     write("queue.py", model())
     assert check("queue.py").ok
@@ -129,7 +129,7 @@ def factory(flag=True, count=1, name="x", limit: "int | None" = None): ...
         ("name", "(1, 2)", (1, 2)),
     ],
 )
-def test_set_parses_literals_and_booleans(key, text, value):
+def test_set_flag_parses_literals_and_booleans(key, text, value):
     parsed = convert("factory", factory, key, ParamText(text))
     assert (parsed, type(parsed)) == (value, type(value))
 
@@ -137,6 +137,6 @@ def test_set_parses_literals_and_booleans(key, text, value):
 @pytest.mark.parametrize(
     ("key", "text"), [("flag", "no"), ("flag", "'false'"), ("count", "true"), ("limit", "many")]
 )
-def test_set_refuses_other_text_for_booleans_and_numbers(key, text):
+def test_set_flag_rejects_invalid_values_for_boolean_and_numeric_parameters(key, text):
     with pytest.raises(UsageError, match=f"parameter {key} must be"):
         convert("factory", factory, key, ParamText(text))

@@ -61,7 +61,7 @@ NETWORKS = {
 
 @pytest.mark.parametrize("strategy", ["hypothesis", "random", "swarm"])
 @pytest.mark.parametrize("name", NETWORKS)
-def test_search_finds_exactly_what_check_finds(name, strategy, tmp_path):
+def test_random_search_finds_the_same_violations_as_exhaustive_check(name, strategy, tmp_path):
     network = NETWORKS[name]
     exhaustive, sampled = check(network), search(network, strategy=strategy, examples=60, steps=50)
     assert sampled.traces.keys() == exhaustive.traces.keys()
@@ -81,13 +81,13 @@ def test_search_finds_and_shrinks_the_seeded_raft_bug(tmp_path):
     assert sum(server.is_leader for server in servers) == 2
 
 
-def test_example_database_is_tried_first(tmp_path):
+def test_search_tries_the_hypothesis_example_database_first(tmp_path):
     network = dialling(always=[in_order])
     assert search(network, database=tmp_path)[in_order].discovery.example > 1
     assert search(network, database=tmp_path, examples=1, seed=5)[in_order].failed
 
 
-def test_moves_in_a_list_keep_their_order():
+def test_environment_actions_in_a_nested_list_happen_in_order():
     check(dialling(always=[in_order])).assert_violated(in_order, within=2)
     check(dialling([[Tell("a", 1), Tell("a", 2)]], always=[in_order])).assert_holds()
 
@@ -113,7 +113,7 @@ def test_replay_rejects_a_truncated_or_edited_trace_and_a_weakened_property(tmp_
         replay(path, replace(call(), at_last=[rings_once]))
 
 
-def test_only_a_trace_of_the_same_model_is_overwritten(tmp_path):
+def test_saving_a_trace_overwrites_only_a_trace_of_the_same_model(tmp_path):
     (tmp_path / "copy.py").write_text((EXAMPLES / "phone.py").read_text())
     first, second = (
         check(file).traces["rings_once"] for file in (EXAMPLES / "phone.py", tmp_path / "copy.py")
@@ -122,7 +122,7 @@ def test_only_a_trace_of_the_same_model_is_overwritten(tmp_path):
     assert names == ["-t.jsonl", "-t.2.jsonl", "-t.jsonl"]
 
 
-def test_checkpoint_survives_the_discovery_of_more_branches(tmp_path):
+def test_checkpoint_resumes_after_more_nondeterministic_branches_are_discovered(tmp_path):
     system = EXAMPLES / "two_phase_commit.py"
     assert not check(system, checkpoint=tmp_path, reduce=False, max_depth=2).ok
     assert not check(system, checkpoint=tmp_path, reduce=False, max_depth=7, resume=True).ok
@@ -133,7 +133,7 @@ def test_reference_engine_checks_liveness_of_a_network():
     assert isinstance(reference.explore(model_of(call())).verdicts["rings_once"], Violated)
 
 
-def test_result_is_falsy_when_violated_and_escapes_html():
+def test_check_result_is_falsy_when_violated_and_escapes_html():
     result = check(dialling([Tell("a", "<b>")], always=[lambda a: not a.got]))
     assert not result
     assert "&lt;b&gt;" in result._repr_html_()

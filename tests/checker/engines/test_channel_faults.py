@@ -125,7 +125,7 @@ class MissingReturn:
 
 
 @pytest.mark.parametrize("engine", ["reference", "tabled"])
-def test_timers_returning_none_is_a_model_error(engine: str) -> None:
+def test_timers_method_returning_none_raises_model_error(engine: str) -> None:
     """Treating None as "no timers" would let every property hold."""
     with pytest.raises(ModelError, match=r"timers\(\) must return .* got None"):
         check(Network({"a": MissingReturn()}, []), engine=engine)
@@ -141,7 +141,9 @@ class Diary:
         return Diary((*self.received, message))
 
 
-def test_search_with_frequent_cache_misses_stays_in_python(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_search_with_frequent_cache_misses_does_not_switch_to_the_compiled_engine(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 20)
     monkeypatch.setattr(compiled, "explore", None)
     net = Network({"diary": Diary()}, [], [Tell("diary", message) for message in range(5)])

@@ -60,7 +60,9 @@ TOYS = {
 @pytest.mark.parametrize(
     "options", [{}, {"first": True}, {"max_states": 7}, {"max_depth": 3}], ids=str
 )
-def test_toy_models_match_reference(name: str, options: dict[str, Any]) -> None:
+def test_memoized_engine_matches_reference_engine_on_toy_models(
+    name: str, options: dict[str, Any]
+) -> None:
     assert_matches_reference(TOYS[name], 10**9, **options)
 
 
@@ -72,7 +74,7 @@ def test_toy_models_match_reference(name: str, options: dict[str, Any]) -> None:
     st.none() | st.integers(1, 40),
     st.none() | st.integers(0, 6),
 )
-def test_random_models_match_reference(
+def test_memoized_engine_matches_reference_engine_on_random_models(
     model: Model, threshold: int, first: bool, max_states: int | None, max_depth: int | None
 ) -> None:
     assert_matches_reference(
@@ -82,7 +84,7 @@ def test_random_models_match_reference(
 
 @given(random_models.models(), st.integers(1, 40), st.none() | st.integers(1, 40))
 @pytest.mark.integration
-def test_small_models_skip_reduction_and_a_rejected_trial_changes_nothing(
+def test_skipped_or_abandoned_partial_order_reduction_does_not_change_the_result(
     model: Model, threshold: int, max_states: int | None
 ) -> None:
     small = reference.explore(model).counts.states < threshold

@@ -103,7 +103,7 @@ LARGE = pytest.param(6, 50_816, 402_305, 19, marks=pytest.mark.slow)
     ("rms", "states", "transitions", "depth"), [(3, 288, 1_145, 10), (5, 8_832, 58_145, 16), LARGE]
 )
 @pytest.mark.integration
-def test_two_phase_commit_has_its_published_counts(
+def test_two_phase_commit_has_its_published_state_counts(
     rms: int, states: int, transitions: int, depth: int
 ) -> None:
     model = TwoPhase(rms).model()
@@ -127,11 +127,11 @@ def test_self_loops_and_parallel_edges_count_as_transitions() -> None:
     assert exploration.unfired == (3,)
 
 
-def test_an_action_that_never_fires_is_listed() -> None:
+def test_search_result_lists_an_action_that_never_fires() -> None:
     assert explore(ping_pong()).steps_by_action == {"hit": 2, "hear": 0, "close": 0}
 
 
-def test_quiescent_states_are_those_with_all_slots_idle() -> None:
+def test_quiescent_state_count_matches_naive_search() -> None:
     model = lossy_channel(2, 1)
     assert explore(model).counts.quiescent == naive.explore(model).quiescent == 6
 
@@ -183,7 +183,7 @@ def test_quiescent_property_is_checked_only_in_quiescent_states() -> None:
     ).steps == (1, 2)
 
 
-def test_run_property_is_checked_when_quiescent_with_the_budget_spent() -> None:
+def test_liveness_property_is_checked_in_quiescent_states_with_no_budget_left() -> None:
     # send, lose, send, deliver: nothing is left then
     assert (
         verified_counterexample(lossy_channel(2, 1, arrived(2, PropertyKind.RUN)), "arrived").length
@@ -194,7 +194,7 @@ def test_run_property_is_checked_when_quiescent_with_the_budget_spent() -> None:
     }
 
 
-def test_first_failing_predicate_supplies_the_violation() -> None:
+def test_property_with_several_predicates_reports_the_first_that_fails() -> None:
     one, other = (
         Predicate(
             (0,), partial(lambda text, values: Violation(text) if values[0] == 2 else None, text)
@@ -208,7 +208,7 @@ def test_first_failing_predicate_supplies_the_violation() -> None:
 # ---- footprints ----
 
 
-def test_dynamic_footprint_selects_the_enabled_receive() -> None:
+def test_step_can_choose_the_channel_it_receives_from_by_the_current_state() -> None:
     heap = 3
     mixed, late = (
         never("mixed", heap, lambda load: load == ("a", "c")),
@@ -221,7 +221,7 @@ def test_dynamic_footprint_selects_the_enabled_receive() -> None:
     assert exploration.counts.states == len(naive.explore(model).depth)
 
 
-def test_only_when_quiescent_step_is_disabled_in_busy_states() -> None:
+def test_step_that_requires_quiescence_is_disabled_in_busy_states() -> None:
     closed = never("open", 4, lambda left: left == 0)
     model = ping_pong(closed, whistle=True, closing=True)
     assert verified_counterexample(model, "open").length == 3  # hear, hit (the ball is kept), close
@@ -375,7 +375,7 @@ def test_fair_cycle_is_reported_as_the_shortest_lasso(
         pytest.param(digraph([(0, 1), (0, 2), (1, 3), (2, 3)], TERMINATES), 0, 0, id="acyclic"),
     ],
 )
-def test_unfair_and_waiting_cycles_are_counted_but_not_violations(
+def test_cycles_that_are_unfair_or_await_the_environment_do_not_violate_termination(
     model: Model, unfair: int, waiting: int
 ) -> None:
     exploration = explore(model)
@@ -454,7 +454,7 @@ def test_depth_limit_expands_only_shallower_states(bound: int, states: int, comp
     )
 
 
-def test_a_bound_that_is_not_reached_changes_nothing() -> None:
+def test_search_limit_that_is_not_reached_does_not_change_the_result() -> None:
     assert explore(counter(10, FAR), max_states=11).complete
     assert not explore(counter(10), max_states=10).complete
     assert f"the first {1000:,} states" in str(
@@ -470,7 +470,7 @@ def test_termination_is_unknown_on_a_truncated_graph() -> None:
     assert verified_counterexample(model, TERMINATES.name).steps == (0,)
 
 
-def test_first_stops_at_the_first_required_violation() -> None:
+def test_first_option_stops_the_search_at_a_violation_of_a_required_property() -> None:
     optional = replace(NEAR, name="aside", required=False)
     model = counter(10, optional, FAR, never("not ten", 0, lambda n: n == 10))
     exploration = explore(model, first=True)
@@ -506,7 +506,7 @@ def test_progress_is_reported_ten_times_a_second_at_most() -> None:
 
 
 @pytest.mark.usefixtures("clock")
-def test_interrupt_returns_partial_results() -> None:
+def test_interrupted_reference_engine_returns_partial_results() -> None:
     def interrupt(progress: Progress) -> None:
         if progress.states > 5:
             raise KeyboardInterrupt
@@ -532,7 +532,7 @@ def test_interrupt_during_cycle_detection_leaves_liveness_unknown(
     assert isinstance(partial_verdicts(exploration, TERMINATES.name)[0], Unknown)
 
 
-def test_failed_step_is_reported_with_a_shortest_path() -> None:
+def test_step_that_raises_is_reported_with_a_shortest_path() -> None:
     model = counter(5, fails_at=3)
     exploration = explore(model)
     failed = exploration.failed
@@ -549,7 +549,7 @@ def test_failed_step_is_reported_with_a_shortest_path() -> None:
     [lambda at: at.update({0: ()}), lambda at: at.send(1, "word")],
     ids=["write", "append"],
 )
-def test_access_outside_the_footprint_is_rejected(act: Any) -> None:
+def test_step_that_accesses_an_undeclared_state_variable_is_rejected(act: Any) -> None:
     model = ping_pong()
     broken = replace(model.steps[0], act=act, footprint=Footprint(0, (3,), ()))
     with pytest.raises(FootprintError) as defined:
@@ -565,7 +565,7 @@ def test_access_outside_the_footprint_is_rejected(act: Any) -> None:
 
 @examples(100)
 @given(random_models.models())
-def test_reference_matches_naive_search(model: Model) -> None:
+def test_reference_engine_matches_naive_search(model: Model) -> None:
     exploration, graph = explore(model), naive.explore(model)
     fair, unfair, waiting = naive.cycles(model, graph)
     assert exploration.complete
@@ -636,7 +636,7 @@ def test_long_cycle_is_found_with_linear_work() -> None:
     assert len(visited) < 5 * size
 
 
-def test_result_does_not_depend_on_the_hash_seed() -> None:
+def test_search_result_does_not_depend_on_the_hash_seed() -> None:
     environment = os.environ | {"PYTHONPATH": str(Path(__file__).parents[2])}
     outputs = {
         subprocess.run(

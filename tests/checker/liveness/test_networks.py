@@ -46,7 +46,7 @@ def negative(a):
     return a.state < 0
 
 
-def test_timer_that_changes_nothing_is_a_step(check):
+def test_timer_that_can_fire_forever_without_effect_violates_liveness(check):
     result = check(automaton(lambda n: [] if n else [0, 1], at_last=[finished], rests=True))
     result.assert_violated("finished", "rests", within=1)
     assert "finished is violated: it is false in a cycle" in str(result.traces["finished"])
@@ -101,14 +101,16 @@ def served(server):
 @pytest.mark.parametrize("duplicates", [0, 1, ALL])
 @pytest.mark.parametrize("order", ["fifo", "any"])
 @pytest.mark.parametrize("kind", ["at_last", "at_rest"])
-def test_liveness_cannot_rely_on_a_duplicate(check, duplicates, order, kind):
+def test_liveness_is_violated_if_progress_needs_a_duplicated_message(
+    check, duplicates, order, kind
+):
     nodes, moves = {"client": Client(), "server": Server()}, [Tell("server", "boot")]
     network = Network(nodes, moves=moves, order=order, duplicates=duplicates, **{kind: [served]})
     check(network).assert_violated("served")
 
 
 @pytest.mark.parametrize("losses", [0, 1, ALL])
-def test_allowing_losses_does_not_strengthen_fairness(check, losses):
+def test_allowing_message_loss_does_not_hide_a_liveness_violation(check, losses):
     nodes = {"client": RetryingClient(), "server": DutyCycled()}
     check(Network(nodes, losses=losses, loss_told=True, at_last=[served])).assert_violated("served")
 
@@ -124,12 +126,12 @@ def ring_with_shortcut():
     return automaton(lambda n: [(n + 1) % 20, *[1] * (n == 2)], rests=True)
 
 
-def test_lasso_is_the_shortest(check):
+def test_termination_counterexample_is_the_shortest_lasso(check):
     result = check(ring_with_shortcut())["rests"]
     assert (result.trace.length, result.shortest) == (3, True)
 
 
-def test_lasso_is_not_called_shortest_beyond_the_work_limit(check, monkeypatch):
+def test_lasso_is_not_marked_shortest_when_minimization_hits_its_work_limit(check, monkeypatch):
     monkeypatch.setattr(lasso, "MAX_WORK", 1)
     result = check(ring_with_shortcut())["rests"]
     assert (result.trace.length, result.shortest) == (20, False)
@@ -152,7 +154,7 @@ def test_verdict_states_that_a_constraint_pruned_the_search(check):
     assert any("leave within=small" in warning for warning in result.warnings)
 
 
-def test_constraint_that_prunes_nothing_is_not_mentioned(check):
+def test_state_constraint_that_prunes_nothing_gives_no_warning(check):
     result = check(automaton(lambda n: [] if n else [1], at_last=[finished], within=small))
     assert (result["finished"].bounded, [*result.warnings]) == (False, [])
 
@@ -162,12 +164,12 @@ def test_liveness_is_unknown_if_every_fair_execution_leaves_the_constraint(check
     assert result["negative"].status == "unknown"
 
 
-def test_premise_that_never_holds_is_reported(check):
+def test_leads_to_premise_that_never_holds_gives_a_vacuity_warning(check):
     result = check(automaton(lambda n: [] if n else [1], leads_to=[(negative, finished)]))
     assert any("holds vacuously" in warning for warning in result.warnings)
 
 
-def test_move_that_never_happens_is_reported(check):
+def test_environment_action_that_never_happens_gives_a_warning(check):
     @dataclass(frozen=True)
     class Deaf:
         def receive(self, sender, message):
@@ -175,3 +177,9 @@ def test_move_that_never_happens_is_reported(check):
 
     result = check(Network({"a": Deaf()}, moves=[Tell("a", "go")], rests=True))
     assert any("never happens" in warning for warning in result.warnings)
+
+
+def test_idle_timer_does_not_hide_a_deadlock_from_at_rest(check):
+    network = automaton({0: [1, 2], 1: [], 2: [2]}.get, at_rest=[finished])
+    check(network).assert_violated("finished", within=1)
+    roamcheck.search(network, strategy="random", examples=20).assert_violated("finished")

@@ -91,7 +91,7 @@ def summary(result: Exploration) -> tuple[Any, ...]:
 
 @examples(150)
 @given(models())
-def test_memoized_engine_matches_reference(model: Model) -> None:
+def test_memoized_engine_matches_reference_engine_on_liveness_models(model: Model) -> None:
     first, other = reference.explore(model), auto.explore(model)
     assert summary(first) == summary(other)
 
@@ -136,7 +136,9 @@ def test_verdicts_are_unknown_if_no_initial_state_satisfies_the_constraint(engin
 
 @examples(100)
 @given(models(), st.integers(0, 20))
-def test_reduction_preserves_quiescent_states_and_verdicts(model: Model, threshold: int) -> None:
+def test_partial_order_reduction_preserves_quiescent_states_and_verdicts(
+    model: Model, threshold: int
+) -> None:
     """This also holds if reduction starts only after `threshold` states."""
     safety = tuple(prop for prop in model.properties if prop.kind not in LIVENESS_KINDS)
     safety_model = replace(
@@ -311,14 +313,14 @@ LOSE = Step("lose", (), StepKind.LOSS, lambda at: None, Footprint(1))
         ),
     ],
 )
-def test_termination_is_derived_from_enabled_steps(
+def test_termination_verdict_is_derived_from_which_steps_are_enabled(
     subject: Model, holds: bool, engine: Any
 ) -> None:
     verdict = engine.explore(subject).verdicts["done"]
     assert isinstance(verdict, Holds) == holds
 
 
-def test_leads_to_computes_stems_once_for_all_terminal_states(
+def test_leads_to_check_computes_trace_prefixes_once_for_all_terminal_states(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """One search per terminal state would take minutes on large models."""

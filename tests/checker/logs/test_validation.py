@@ -68,7 +68,7 @@ def validate(folder: Path, *args: str) -> tuple[int, str]:
     return process.returncode, process.stdout + process.stderr
 
 
-def test_logs_without_a_global_order_are_accepted(logs: Write, tmp_path: Path) -> None:
+def test_validation_accepts_node_logs_without_a_global_order(logs: Write, tmp_path: Path) -> None:
     trace = tmp_path / "run.jsonl"
     code, output = validate(logs(), "--trace", str(trace), "--tell")
     assert (code, output.splitlines()[0]) == (0, "a run of the model: 13 lines, 12 steps")
@@ -78,7 +78,9 @@ def test_logs_without_a_global_order_are_accepted(logs: Write, tmp_path: Path) -
     assert (replayed.returncode, "12 steps, recorded by log" in replayed.stdout) == (0, True)
 
 
-def test_mismatching_line_is_reported_with_the_expected_sends(logs: Write) -> None:
+def test_log_line_that_contradicts_the_model_is_reported_with_the_expected_sends(
+    logs: Write,
+) -> None:
     delivery = {**LOGS["b1"][0], "sends": {}}
     code, output = validate(logs(b1=[delivery, *LOGS["b1"][1:]]))
     assert code == 1
@@ -87,7 +89,7 @@ def test_mismatching_line_is_reported_with_the_expected_sends(logs: Write) -> No
     assert 'b1 sends nothing, but the model sends [{"kind": "PUB", "event": "e1"' in output
 
 
-def test_undelivered_message_makes_the_run_unfinished(logs: Write) -> None:
+def test_logged_run_with_an_undelivered_message_is_reported_as_unfinished(logs: Write) -> None:
     code, output = validate(logs(s3=LOGS["s3"][:1]))
     assert (code, output.splitlines()[:2]) == (
         3,
@@ -101,14 +103,14 @@ def test_truncated_log_is_accepted_as_a_prefix(logs: Write) -> None:
     assert "s3.ndjson: skipped its incomplete last line" in output
 
 
-def test_node_without_a_log_is_unconstrained(logs: Write) -> None:
+def test_log_validation_leaves_a_node_without_a_log_unconstrained(logs: Write) -> None:
     folder = logs()
     (folder / "b2.ndjson").unlink()
     (folder / "s3.ndjson").unlink()
     assert validate(folder)[0] == 0
 
 
-def test_rejection_names_the_assumption_that_the_network_breaks(logs: Write) -> None:
+def test_log_rejection_names_the_assumption_that_the_network_breaks(logs: Write) -> None:
     returned = {"do": "returned", "from": "b3", "message": LOGS["b3"][1]["message"]}
     b1 = [*LOGS["b1"][:3], returned, LOGS["b1"][3]]
     code, output = validate(logs(b1=b1, b2=[*LOGS["b2"]]))
@@ -116,7 +118,7 @@ def test_rejection_names_the_assumption_that_the_network_breaks(logs: Write) -> 
     assert "is it a run under another assumption? yes, with in-flight = doubtful" in output
 
 
-def test_violation_in_an_unfinished_run_is_reported(logs: Write) -> None:
+def test_log_validation_reports_a_violation_in_an_unfinished_run(logs: Write) -> None:
     late = {"do": "returned", "from": "b3", "message": LOGS["b3"][0]["message"]}
     b1 = [LOGS["b1"][0], LOGS["b1"][3], LOGS["b1"][2], late]
     changed = {"p1": LOGS["p1"][:1], "b1": b1, "b3": LOGS["b3"][2:], "s3": []}
@@ -140,7 +142,7 @@ def test_violation_in_an_unfinished_run_is_reported(logs: Write) -> None:
     ],
 )
 @pytest.mark.integration
-def test_malformed_line_is_rejected_with_its_location(
+def test_malformed_log_line_is_rejected_with_its_location(
     logs: Write, node: str, line: str, why: str
 ) -> None:
     code, output = validate(logs(**{node: [line + "\n"]}))
@@ -148,14 +150,16 @@ def test_malformed_line_is_rejected_with_its_location(
     assert why in output
 
 
-def test_a_folder_without_logs_is_refused(tmp_path: Path) -> None:
+def test_log_validation_rejects_a_folder_without_logs(tmp_path: Path) -> None:
     assert validate(tmp_path) == (
         2,
         f"roamcheck: error: {tmp_path}: no logs found; expected one NODE.ndjson per node\n",
     )
 
 
-def test_pytest_fixture_asserts_on_logs(logs: Write, pytester: pytest.Pytester) -> None:
+def test_pytest_fixture_validates_logs_against_the_model(
+    logs: Write, pytester: pytest.Pytester
+) -> None:
     folder = logs(s3=LOGS["s3"][:1])
     pytester.makepyfile(f"""
         def test_whole(roamcheck):
@@ -170,7 +174,7 @@ def test_pytest_fixture_asserts_on_logs(logs: Write, pytester: pytest.Pytester) 
     result.stdout.fnmatch_lines(["*unfinished: 12 lines, 11 steps"])
 
 
-def test_clearing_the_state_cache_keeps_step_numbers(
+def test_clearing_the_log_validators_state_cache_keeps_step_numbers(
     logs: Write, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     late = {"do": "returned", "from": "b3", "message": LOGS["b3"][0]["message"]}

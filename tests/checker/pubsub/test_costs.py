@@ -63,7 +63,9 @@ def static_scenario(links: str, ends: str) -> Scenario:
 
 @pytest.mark.parametrize("protocol", ["phoenix", "mft-pubsub"])
 @pytest.mark.parametrize("tree", TREES)
-def test_static_tree_costs_match_published_formulas(tree: str, protocol: str) -> None:
+def test_message_costs_in_a_static_broker_tree_match_published_formulas(
+    tree: str, protocol: str
+) -> None:
     """PF12 §4.1: Δ_SUB, Δ_UNS and Δ_PUB for a tree of diameter d."""
     links, ends = TREES[tree]
     scenario = static_scenario(links, ends)
@@ -97,7 +99,7 @@ def test_message_count_matches_published_figure(
     assert result.messages == messages, figure
 
 
-def test_single_matching_matches_once() -> None:
+def test_matching_at_the_first_broker_only_costs_one_filter_match_per_publication() -> None:
     config = make_config(
         static_scenario(*TREES["fork"]), protocol="phoenix", reading={"matching": "first-broker"}
     )
@@ -174,7 +176,7 @@ def brute_force_cost(config: Any) -> tuple[int, Chain]:
         "broker-migration-publish",
     ],
 )
-def test_cost_matches_brute_force_search(scenario: str, protocol: str) -> None:
+def test_worst_case_message_cost_matches_brute_force_search(scenario: str, protocol: str) -> None:
     config = make_config(load_scenario(scenario), protocol=protocol, world="ideal")
     if config.why_not_applicable() is None:
         result = worst_case_cost(config)
@@ -182,20 +184,22 @@ def test_cost_matches_brute_force_search(scenario: str, protocol: str) -> None:
         assert (result.messages, result.chains["PUB"]) == brute_force_cost(config)
 
 
-def test_routing_loop_has_unbounded_cost() -> None:
+def test_routing_loop_has_unbounded_message_cost() -> None:
     result = worst_case_cost(make_config(load_scenario("child-above-parent")))
     assert isinstance(result, Cost)
     assert (result.messages, result.chains["PUB"]) == (None, None)
     assert result.chains["BMIG"] == Chain(0, 2, 2)
 
 
-def test_cost_is_unknown_beyond_state_limit() -> None:
+def test_worst_case_message_cost_is_unknown_beyond_state_limit() -> None:
     config = make_config(load_scenario("client-migration-publish"))
     assert worst_case_cost(config, 490) == "there are more than 490 states"
     assert isinstance(worst_case_cost(config, 491), Cost)
 
 
-def test_cost_is_unknown_if_a_step_raises(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_worst_case_message_cost_is_unknown_if_a_step_raises(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     def broken(world: Any, properties: Any) -> Model:
         model = build(world, properties)
         return replace(model, steps=(Step("break", (), StepKind.PROTOCOL, lambda at: 1 / 0),))
@@ -212,7 +216,9 @@ def test_cost_is_unknown_if_a_step_raises(monkeypatch: pytest.MonkeyPatch) -> No
         ("restless-ring", "--cost does not support heartbeat overlays"),
     ],
 )
-def test_cost_rejects_instant_links_and_heartbeat_overlays(scenario: str, message: str) -> None:
+def test_message_cost_analysis_rejects_instant_links_and_heartbeat_overlays(
+    scenario: str, message: str
+) -> None:
     with pytest.raises(UsageError, match=message):
         worst_case_cost(make_config(load_scenario(scenario)))
 
@@ -240,7 +246,7 @@ def test_cost_option_prints_table_and_json() -> None:
     assert record["cost"] == {"messages": 13, "chains": {"BMIG": chain}}
 
 
-def test_cost_option_reports_state_limit() -> None:
+def test_cost_option_reports_reaching_the_state_limit() -> None:
     args = "client-migration-publish", "--max-states", "100"
     assert "cost unknown: there are more than 100 states" in check(*args).stdout
     record = json.loads(check(*args, "--json", "-").stdout)

@@ -50,13 +50,15 @@ pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("enumeration")]
     ("rooted", "counts"),
     [(True, [1, 1, 2, 4, 9, 20, 48, 115]), (False, [1, 1, 1, 2, 3, 6, 11, 23])],
 )
-def test_overlay_counts_match_known_tree_counts(rooted: bool, counts: list[int]) -> None:
+def test_number_of_enumerated_topologies_matches_known_tree_counts(
+    rooted: bool, counts: list[int]
+) -> None:
     """OEIS A000081 and A000055."""
     assert [sum(1 for _ in overlays(n, 1, rooted)) for n in range(1, 9)] == counts
 
 
 @pytest.mark.parametrize("components", [1, 2, 3])
-def test_forest_count_matches_brute_force(components: int) -> None:
+def test_number_of_forest_topologies_matches_brute_force(components: int) -> None:
     graphs = []
     for parents in brute_force.forests(4, components):
         graph = brute_force.as_graph(
@@ -96,7 +98,7 @@ LARGE_BOUNDS = [
 
 
 @pytest.mark.parametrize("bounds", BOUNDS, ids=str)
-def test_each_isomorphism_class_is_enumerated_once(bounds: Bounds) -> None:
+def test_isomorphic_scenarios_are_enumerated_once(bounds: Bounds) -> None:
     """No two scenarios are isomorphic, and their number matches two independent counts."""
     buckets: dict[int, list[nx.DiGraph]] = {}
     for c in enumerate_scenarios(bounds):
@@ -117,11 +119,11 @@ def test_each_isomorphism_class_is_enumerated_once(bounds: Bounds) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("bounds", LARGE_BOUNDS, ids=str)
-def test_each_isomorphism_class_is_enumerated_once_for_large_bounds(bounds: Bounds) -> None:
+def test_isomorphic_scenarios_are_enumerated_once_for_large_bounds(bounds: Bounds) -> None:
     test_each_isomorphism_class_is_enumerated_once(bounds)
 
 
-def test_every_move_fires_in_some_run() -> None:
+def test_every_environment_action_of_an_enumerated_scenario_fires_in_some_run() -> None:
     bounds = Bounds((Size(4, 2, moves=2),), ALL_KINDS)
     for c in islice(enumerate_scenarios(bounds), 0, 2000, 100):
         result = check(load(to_scenario(c), world="ideal"))
@@ -143,7 +145,7 @@ def test_every_move_fires_in_some_run() -> None:
     ],
     ids=str,
 )
-def test_feasibility_check_matches_full_exploration(bounds: Bounds) -> None:
+def test_scenario_feasibility_check_matches_full_exploration(bounds: Bounds) -> None:
     """A candidate is feasible exactly if the model reaches a state where all moves have fired."""
     outcomes = []
     for c in islice(brute_force.labelled(bounds.sizes[0], bounds), 0, 60_000, 199):
@@ -260,7 +262,9 @@ def samples(migrations: list[Candidate]) -> list[Candidate]:
 
 
 @pytest.mark.parametrize("phrase", PHRASE_ORACLES)
-def test_where_phrase_matches_python_oracle(phrase: str, samples: list[Candidate]) -> None:
+def test_where_filter_on_scenarios_matches_an_equivalent_python_predicate(
+    phrase: str, samples: list[Candidate]
+) -> None:
     problems = {
         parents: ScenarioEncoding(
             THREE_BROKERS, THREE_BROKERS.sizes[0], parents, (parse_constraint(phrase),)
@@ -294,7 +298,7 @@ def literals(problem: ScenarioEncoding, c: Candidate) -> list[Any]:
     ]
 
 
-def test_where_keeps_exactly_the_matching_scenarios(migrations: list[Candidate]) -> None:
+def test_where_filter_keeps_exactly_the_matching_scenarios(migrations: list[Candidate]) -> None:
     phrase = "two migrations concurrent"
     expected = [c for c in migrations if PHRASE_ORACLES[phrase](c)]
     assert (
@@ -318,7 +322,7 @@ def test_contradictory_constraints_yield_no_scenarios() -> None:
     assert estimate(Bounds((Size(3),)), both) == 0
 
 
-def test_estimate_stops_at_limit() -> None:
+def test_scenario_count_estimate_stops_at_limit() -> None:
     """Oversized bounds must be rejected quickly, however many overlays they allow."""
     bounds = Bounds((Size(4),))
     assert 0 < estimate(bounds, limit=1) < estimate(bounds)
@@ -333,6 +337,6 @@ def test_estimate_stops_at_limit() -> None:
         (lambda: Bounds((Size(2),), rooted=False), "depend on the leader"),
     ],
 )
-def test_inconsistent_bounds_are_rejected(make: Any, message: str) -> None:
+def test_scenario_enumeration_rejects_inconsistent_bounds(make: Any, message: str) -> None:
     with pytest.raises(BoundsError, match=message):
         make()

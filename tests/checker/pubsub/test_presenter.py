@@ -26,7 +26,7 @@ def replayed(name):
     return replay(TRACES / f"{name}.jsonl")
 
 
-def test_figure_3_text_shows_payloads_and_table_changes():
+def test_trace_text_shows_message_payloads_and_routing_table_changes():
     text = str(replayed("figure-3"))
     assert (
         "b3 sends BMIG(C=[(s3, 1, 1), (s6, 1, 2), (s7, 1, 2)], O=[(s1, 1, 2), (s2, 1, 3), (s4, 1,"
@@ -36,7 +36,7 @@ def test_figure_3_text_shows_payloads_and_table_changes():
     assert "b1: R (f3, b3 → b2, s3)" in text
 
 
-def test_steps_have_line_tags_that_the_legend_defines_once():
+def test_trace_steps_have_pseudocode_citations_that_the_legend_defines_once():
     trace = replayed("figure-4")
     text, _, legend = str(trace).partition("\n   pseudocode lines:\n")
     names = dict(line.split(maxsplit=1) for line in legend.splitlines())
@@ -51,11 +51,11 @@ def test_steps_have_line_tags_that_the_legend_defines_once():
     assert "TR19" not in text
 
 
-def test_single_step_lists_its_pseudocode_lines_in_full():
+def test_trace_step_detail_lists_its_pseudocode_lines_in_full():
     assert "[TR19 Alg. 5 l.1–12; Alg. 2 l.35–36]" in export.format_step(replayed("figure-4"), 3)
 
 
-def test_journal_version_uses_its_own_line_numbers():
+def test_trace_of_the_journal_papers_protocol_cites_that_papers_line_numbers():
     text = str(replayed("mft-pubsub-2023.one-next-hop"))
     assert "WN23 Alg." in text
     assert "TR19" not in text
@@ -68,7 +68,7 @@ def test_lasso_text_marks_the_start_of_the_cycle():
     assert "eventual-quiescence is violated" in text
 
 
-def test_single_step_shows_changed_slots_before_and_after():
+def test_trace_step_detail_shows_changed_variables_before_and_after():
     text = export.format_step(replayed("figure-3"), 3)
     assert "b2 before" in text
     assert "b2 after" in text
@@ -96,7 +96,7 @@ def test_mermaid_has_an_arrow_per_delivery_and_no_semicolons():
         "mft-pubsub-r.delivered",
     ],
 )
-def test_itf_py_reads_every_exported_state(name):
+def test_itf_trace_export_is_readable_by_the_itf_py_library(name):
     """A lasso omits its last state, which repeats the first state of the cycle."""
     trace = replayed(name)
     parsed = itf_py.trace_from_json(json.loads(export.itf(trace)))
@@ -111,7 +111,7 @@ def test_itf_py_reads_every_exported_state(name):
     assert ("back" in parsed.states[-1].meta) == is_lasso
 
 
-def test_itf_encodes_an_infinite_hop_count_as_a_large_integer():
+def test_itf_trace_export_encodes_an_infinite_hop_count_as_a_large_integer():
     _, hops = itf_py.value_from_json(
         export.itf_value(UNKNOWN, replayed("figure-3").system.presenter)
     )
@@ -126,7 +126,7 @@ def test_itf_encodes_an_infinite_hop_count_as_a_large_integer():
         ("figure-3", 3, "deliver", ("b3", "b2")),
     ],
 )
-def test_step_record_has_kind_endpoints_and_message(name, number, kind, ends):
+def test_trace_step_record_has_kind_endpoints_and_message(name, number, kind, ends):
     trace = replayed(name)
     arguments = trace.steps[number - 1].arguments
     record = export.step_records(trace)[number - 1]
@@ -145,7 +145,7 @@ def test_step_record_has_kind_endpoints_and_message(name, number, kind, ends):
     assert (record["message"] is None) == (kind != "deliver")
 
 
-def test_interactive_session_navigates_and_takes_other_steps():
+def test_interactive_replay_navigates_a_trace_and_takes_alternative_steps():
     trace = replayed("mft-pubsub.no-routing-loop")
     session = Session(trace.system, trace)
     assert "   1  " in session.execute("n")
@@ -168,7 +168,7 @@ def test_interactive_session_navigates_and_takes_other_steps():
     assert session.done
 
 
-def test_mermaid_aliases_keywords_and_non_identifiers():
+def test_mermaid_export_aliases_node_names_that_are_keywords_or_not_identifiers():
     renamed = replayed("figure-3")
     trace = trace_with_renamed_brokers({"b1": "end", "b2": "b-2"}, "child-above-parent")
     lines = export.mermaid(trace).splitlines()
@@ -191,7 +191,7 @@ def trace_with_renamed_brokers(names, scenario):
     return check(load(renamed, world="ideal")).traces["no-routing-loop"]
 
 
-def test_itf_distinguishes_sets_maps_and_sequences():
+def test_itf_trace_export_distinguishes_sets_maps_and_sequences():
     start = json.loads(export.itf(replayed("figure-3")))["states"][0]
     assert start["b3"]["neighbours"] == {"#set": ["b1", "b6", "b7"]}
     assert {"#tup": ["b1", "b2"]} in start["(overlay)"]["links"]["#set"]

@@ -69,7 +69,7 @@ SLOW_CASE = CASES[1]
     ("scenario", "text"),
     [pytest.param(*case, marks=pytest.mark.slow if case == SLOW_CASE else ()) for case in CASES],
 )
-def test_reach_verdict_matches_bfs(scenario: str, text: str) -> None:
+def test_z3_guided_reachability_verdict_matches_bfs(scenario: str, text: str) -> None:
     config = load_config(scenario)
     result, distance = reach(config, text), goal_distance(config, text)
     assert result.verdict == (REACHABLE if distance is not None else UNREACHABLE)
@@ -79,7 +79,7 @@ def test_reach_verdict_matches_bfs(scenario: str, text: str) -> None:
         assert replay_parsed(loads(result.trace.dumps(), "t")).length == result.trace.length
 
 
-def test_cases_include_reachable_and_unreachable_conditions() -> None:
+def test_reachability_test_cases_include_reachable_and_unreachable_conditions() -> None:
     outcomes = {goal_distance(load_config(scenario), text) is None for scenario, text in CASES}
     assert outcomes == {True, False}
 
@@ -89,7 +89,9 @@ def test_cases_include_reachable_and_unreachable_conditions() -> None:
     [("peers-d", "a PUB is in flight on the link that falls"), ("free-crash", CASES[4][1])],
 )
 @pytest.mark.integration
-def test_z3_omits_events_that_the_goal_does_not_need(scenario: str, text: str) -> None:
+def test_z3_guided_search_omits_events_that_the_goal_does_not_need(
+    scenario: str, text: str
+) -> None:
     """The seed runs have 20 steps or more."""
     config = load_config(scenario)
     world, model = config.world(), config.model()
@@ -100,7 +102,7 @@ def test_z3_omits_events_that_the_goal_does_not_need(scenario: str, text: str) -
     assert result.solutions > 0
 
 
-def test_reach_is_deterministic_for_a_seed() -> None:
+def test_reachability_search_is_deterministic_for_a_seed() -> None:
     first, second = (reach(load_config("free-crash"), CASES[4][1], seed=3) for _ in range(2))
     assert first == second
 
@@ -126,7 +128,7 @@ def test_state_limit_gives_not_found_instead_of_unreachable() -> None:
         ("MIG and BSUB for s9 with the same t reach one broker", "unknown subscriber 's9'"),
     ],
 )
-def test_invalid_condition_is_rejected_in_one_line(text: str, message: str) -> None:
+def test_invalid_reachability_condition_is_rejected_in_one_line(text: str, message: str) -> None:
     with pytest.raises(ConditionError, match=message) as error:
         parse_condition(text, load_config("child-above-parent").world())
     assert "\n" not in str(error.value)

@@ -75,7 +75,7 @@ def edited(line: int, edit: Callable[[dict[str, Any]], object]) -> str:
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_every_counterexample_round_trips(case: str) -> None:
+def test_every_counterexample_round_trips_through_the_trace_format(case: str) -> None:
     for trace in traces(case).values():
         text = dumps(trace)
         assert loads(text, "t.jsonl") == trace
@@ -139,7 +139,7 @@ def test_trace_file_has_the_expected_header_and_step_fields() -> None:
     }
 
 
-def test_execution_without_a_violation_round_trips() -> None:
+def test_execution_without_a_violation_round_trips_through_the_trace_format() -> None:
     config = ideal_config(load_scenario("figure-1a"))
     system, model = scenario_system(config), config.model()
     first = next(index for index, step in enumerate(model.steps) if step.action == "link-down")
@@ -164,7 +164,7 @@ def test_build_trace_rejects_a_disabled_step() -> None:
         build_trace(scenario_system(config), model, Execution((0,)), engine="by hand")
 
 
-def test_format_lists_the_arguments_of_every_action() -> None:
+def test_trace_format_lists_the_arguments_of_every_action() -> None:
     """A step with arguments that ARGUMENTS does not list could be recorded and never read."""
     seen = set()
     for name in bundled_scenarios():
@@ -317,7 +317,7 @@ def parse_error(text: str, where: str = "t.jsonl") -> str:
         (6, lambda d: d.update(move="t0-0"), 'move = "t0-0": unknown key'),
     ],
 )
-def test_invalid_field_is_reported_with_its_line(
+def test_invalid_trace_field_is_reported_with_its_line(
     line: int, edit: Callable[[dict[str, Any]], object], expected: str
 ) -> None:
     assert parse_error(edited(line, edit)).startswith(f"t.jsonl:{line}: ")
@@ -358,15 +358,17 @@ def test_invalid_field_is_reported_with_its_line(
         (lambda: valid_text().replace('"title": "', '"title": "\\ud800'), "1: scenario: "),
     ],
 )
-def test_malformed_file_is_reported_with_its_line(text: Callable[[], str], expected: str) -> None:
+def test_malformed_trace_file_is_reported_with_its_line(
+    text: Callable[[], str], expected: str
+) -> None:
     assert f"t.jsonl:{expected}" in parse_error(text())
 
 
-def test_error_escapes_control_characters_in_the_file_name() -> None:
+def test_trace_parse_error_escapes_control_characters_in_the_file_name() -> None:
     assert parse_error("", "a\nb\x1b[1m.jsonl").startswith("a\\nb\\x1b[1m.jsonl:1: ")
 
 
-def test_header_with_an_oversized_network_is_rejected() -> None:
+def test_trace_header_with_an_oversized_network_is_rejected() -> None:
     def large(data: dict[str, Any]) -> None:
         data["scenario"]["network"]["brokers"] = [
             "b1",
@@ -380,7 +382,7 @@ def test_header_with_an_oversized_network_is_rejected() -> None:
     assert "3004 brokers and 2 clients; too many to replay" in parse_error(edited(1, large))
 
 
-def test_crlf_and_byte_order_mark_are_accepted() -> None:
+def test_trace_parser_accepts_crlf_and_byte_order_mark() -> None:
     assert (
         loads(valid_text().replace("\n", "\r\n"), "t")
         == loads("\ufeff" + valid_text().removesuffix("\n"), "t")
@@ -405,7 +407,7 @@ def parse_or_reject(text: str) -> ScenarioRecording | None:
 
 
 @given(st.text(max_size=200))
-def test_arbitrary_text_is_rejected_in_one_line(text: str) -> None:
+def test_trace_parser_rejects_arbitrary_text_with_a_one_line_error(text: str) -> None:
     assert parse_or_reject(text) is None
     assert parse_or_reject(f'{{"format": "{FORMAT}", "scenario": {text}}}') is None
 
@@ -482,7 +484,7 @@ def test_build_trace_rejects_a_property_that_holds() -> None:
         )
 
 
-def test_header_records_every_protocol() -> None:
+def test_trace_header_records_every_protocol() -> None:
     scenario = load_scenario("client-migration")
     for name in PROTOCOLS:
         config = ideal_config(scenario, protocol=name)

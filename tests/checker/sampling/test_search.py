@@ -108,7 +108,7 @@ def two_phase() -> Model:
     ],
     ids=lambda model: model.name,
 )
-def test_lazy_graph_matches_reference_explorer(model: Model) -> None:
+def test_lazily_expanded_state_graph_matches_reference_engine(model: Model) -> None:
     counts, graph = reference.explore(model).counts, LazyGraph(model)
     nodes = [graph.initial(index) for index in range(len(model.initial_states))]
     for node in nodes:
@@ -148,7 +148,7 @@ def test_memoized_predicates_match_direct_evaluation() -> None:
     assert len(violated) > 1
 
 
-def test_write_outside_footprint_is_rejected() -> None:
+def test_sampling_rejects_a_step_that_writes_an_undeclared_state_variable() -> None:
     step = Step("sly", (), StepKind.PROTOCOL, lambda at: at.send(1, "word"))
     sampler = sample(
         replace(lossy_channel(1, 0, arrived(1, PropertyKind.RUN)), steps=(step,)), "random"
@@ -185,7 +185,9 @@ def test_fair_lasso_violates_termination(strategy: str) -> None:
 
 
 @every_strategy
-def test_unfair_cycle_or_pending_move_is_not_a_liveness_violation(strategy: str) -> None:
+def test_cycle_that_is_unfair_or_awaits_the_environment_is_not_a_liveness_violation(
+    strategy: str,
+) -> None:
     for model in (ping_pong(TERMINATES, whistle=True), ping_pong(TERMINATES, closing=True)):
         sampler = sample(model, strategy, examples=50)
         assert sampler.counterexamples == {}
@@ -244,7 +246,7 @@ def test_sampling_is_deterministic_for_a_seed(strategy: str) -> None:
 
 
 @every_strategy
-def test_run_step_and_time_limits_are_respected(strategy: str) -> None:
+def test_sampling_respects_its_limits_on_runs_steps_and_time(strategy: str) -> None:
     model = TwoPhase(3).model()
     sampler = sample(model, strategy, examples=7, max_steps=5)
     assert (sampler.run_count, sampler.max_depth) == (7, 5)
@@ -283,7 +285,7 @@ def needle(depth: int) -> tuple[Model, Measure]:
 
 
 @pytest.mark.integration
-def test_targeting_finds_a_violation_that_untargeted_search_misses() -> None:
+def test_hypothesis_targeting_finds_a_violation_that_untargeted_search_misses() -> None:
     model, depth = needle(27)
     assert sample(
         model, "hypothesis", measures=(depth,), examples=1_000, max_steps=28
@@ -294,7 +296,7 @@ def test_targeting_finds_a_violation_that_untargeted_search_misses() -> None:
 
 
 @pytest.mark.integration
-def test_stored_examples_are_tried_first(tmp_path: Path) -> None:
+def test_sampling_tries_stored_hypothesis_examples_first(tmp_path: Path) -> None:
     model = two_phase()
 
     def first_failing_run(seed: int) -> int:
@@ -371,7 +373,7 @@ def mutant_per_algorithm() -> dict[str, str]:
 
 @pytest.mark.parametrize("name", mutant_per_algorithm().values(), ids=mutant_per_algorithm().keys())
 @pytest.mark.integration
-def test_hypothesis_finds_a_mutant_of_each_algorithm(name: str) -> None:
+def test_hypothesis_search_detects_a_mutant_of_each_algorithm(name: str) -> None:
     kill = MUTANTS[name].killed_by
     assert kill is not None
     config = bundled_config(kill.scenario, kill.protocol, kill.readings, "ideal", (kill.property,))
@@ -383,7 +385,7 @@ def test_hypothesis_finds_a_mutant_of_each_algorithm(name: str) -> None:
     assert not search(scenario_system(config), examples=100)[kill.property].failed
 
 
-def test_measures_depend_on_protocol_and_are_zero_when_converged() -> None:
+def test_search_guidance_metrics_depend_on_protocol_and_are_zero_once_routing_converges() -> None:
     names = {
         protocol: [
             measure.name
@@ -465,7 +467,7 @@ def test_search_prints_and_saves_a_replayable_trace(tmp_path: Path) -> None:
     assert replayed.returncode == 0, replayed.stderr
 
 
-def test_search_rejects_world_both(tmp_path: Path) -> None:
+def test_search_command_rejects_both_as_value_of_the_world_flag(tmp_path: Path) -> None:
     process = roamcheck("search", "hunt-far-move", "--world", "both", cwd=tmp_path)
     assert process.returncode == 2
     assert "'both' is not one of 'real', 'ideal'" in process.stderr
@@ -529,7 +531,9 @@ def test_search_json_is_deterministic_except_for_seconds(strategy: str, tmp_path
         (["hunt-far-move", "nosuch", "--examples", "5"], 2),
     ],
 )
-def test_search_exit_codes(args: list[str], code: int, tmp_path: Path) -> None:
+def test_search_command_exit_code_reflects_the_outcome(
+    args: list[str], code: int, tmp_path: Path
+) -> None:
     assert (
         roamcheck("search", *args, "--compare", "0", "--json", "-", cwd=tmp_path).returncode == code
     )

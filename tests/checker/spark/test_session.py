@@ -77,7 +77,7 @@ def test_missing_java_error_suggests_a_fix(tmp_path, monkeypatch):
 # ---- the master ----------------------------------------------------------------------------------
 
 
-def test_local_master_urls_enable_task_retries():
+def test_spark_local_master_urls_enable_task_retries():
     assert [
         with_retries(master) for master in ("local", "local[3]", "local[*]", "local[2,1]", "yarn")
     ] == [
@@ -89,7 +89,7 @@ def test_local_master_urls_enable_task_retries():
     ]
 
 
-def test_only_local_masters_count_as_loopback():
+def test_only_local_spark_masters_count_as_loopback():
     masters = (
         "local[*,4]",
         "spark://127.0.0.1:7077",
@@ -101,14 +101,14 @@ def test_only_local_masters_count_as_loopback():
     assert [is_loopback(master) for master in masters] == [True, True, True, False, False, False]
 
 
-def test_malformed_master_url_is_rejected():
+def test_malformed_spark_master_url_is_rejected():
     with pytest.raises(
         EngineSetupError, match=("--master sprak://x: invalid Spark master; expected local")
     ):
         validate_master("sprak://x")
 
 
-def test_unreachable_master_is_reported():
+def test_unreachable_spark_master_is_reported():
     with socket.socket() as taken:  # bound, but not listening
         taken.bind(("127.0.0.1", 0))
         port = taken.getsockname()[1]
@@ -125,7 +125,7 @@ def test_unreachable_master_is_reported():
 # ---- error messages ------------------------------------------------------------------------------
 
 
-def test_version_mismatch_names_the_package():
+def test_spark_executor_version_mismatch_error_names_the_package():
     require_same_versions(package_versions())
     with pytest.raises(
         VersionMismatchError,
@@ -163,7 +163,7 @@ def test_version_mismatch_names_the_package():
         ("", "RuntimeError"),
     ],
 )
-def test_stack_traces_are_summarized_in_one_line(text, line):
+def test_spark_stack_traces_are_summarized_in_one_line(text, line):
     summary = summarize_error(RuntimeError(text))
     assert summary.startswith(line)
     assert "\n" not in summary
@@ -210,7 +210,7 @@ print(json.dumps(result))
 @pytest.mark.skipif(
     not Path("/proc/net/tcp").exists(), reason="listening sockets are read from /proc"
 )
-def test_session_retries_tasks_stays_on_loopback_and_cleans_up(tmp_path):
+def test_spark_session_retries_tasks_stays_on_loopback_and_cleans_up(tmp_path):
     (tmp_path / "here").mkdir()
     (tmp_path / "scratch").mkdir()
     process = subprocess.run(

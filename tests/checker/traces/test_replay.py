@@ -102,7 +102,7 @@ def test_lasso_ends_in_the_first_state_of_its_cycle() -> None:
     assert replayed.vectors[9] == replayed.vectors[7]
 
 
-def test_step_changes_cover_every_changed_slot() -> None:
+def test_replayed_step_lists_every_changed_state_variable() -> None:
     replayed = replay_parsed(lasso())
     assert [str(change) for change in replayed.steps[2].changes] == [
         "b4: R (f1, s1 → b3, s1)",
@@ -118,7 +118,7 @@ def test_step_changes_cover_every_changed_slot() -> None:
         assert {change.slot for change in r.changes} == differ - {"(environment)"}
 
 
-def test_step_reports_the_pseudocode_lines_it_executed() -> None:
+def test_replayed_step_reports_the_pseudocode_lines_it_executed() -> None:
     replayed = replay_parsed(lasso())
     assert [str(lines) for lines in executed_lines(replayed.steps[6])] == [
         "TR19 Alg. 2 l.43–45, 47–48"
@@ -162,7 +162,7 @@ def test_replay_rejects_swapped_steps(number: int) -> None:
 
 
 @pytest.mark.parametrize("number", range(1, 10))
-def test_replay_rejects_an_edited_digest_at_its_step(number: int) -> None:
+def test_replay_rejects_an_edited_state_hash_at_its_step(number: int) -> None:
     error = replay_error(edited(lasso(), lambda lines: lines[number].update(digest="0" * 32)))
     assert error.startswith(f"step {number}: the state after ")
     assert "differs from the recorded one" in error
@@ -247,7 +247,7 @@ def test_replay_rejects_a_violation_of_another_property() -> None:
                 assert name == other or replay_error(changed)
 
 
-def test_replay_rejects_another_protocol_or_reading() -> None:
+def test_replay_rejects_another_protocol_or_pseudocode_interpretation() -> None:
     """The reading must affect the trace: `hop-test` decides how b4 handles BMIG."""
     trace = traces("child-above-parent")["no-routing-loop"]
     assert "initial state differs" in replay_error(
@@ -259,7 +259,7 @@ def test_replay_rejects_another_protocol_or_reading() -> None:
     )
 
 
-def test_replay_rejects_a_liveness_violation_while_moves_remain() -> None:
+def test_replay_rejects_a_liveness_violation_while_environment_actions_remain() -> None:
     """Liveness is checked after all moves, and this trace ends before e1 is published."""
     trace = traces("child-above-parent")["no-routing-loop"]
     assert "a move or a fair step remains" in replay_error(
@@ -267,7 +267,7 @@ def test_replay_rejects_a_liveness_violation_while_moves_remain() -> None:
     )
 
 
-def test_cycle_requires_a_spent_budget_and_fair_steps(
+def test_replay_rejects_a_cycle_with_environment_budget_left_or_unfair_steps(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     model = lasso().header.config().model()
@@ -305,7 +305,7 @@ def test_exception_during_replay_is_reported_in_one_line(monkeypatch: pytest.Mon
     assert "deliver(b3, b4)" not in error.partition("enabled there")[2]
 
 
-def test_enabled_steps_agree_with_fire() -> None:
+def test_steps_listed_as_enabled_are_exactly_those_that_can_fire() -> None:
     model = lasso().header.config().model()
     state = model.initial_states[0]
     for step in model.steps:
@@ -386,7 +386,7 @@ def test_replay_rejects_a_cycle_that_starves_a_channel() -> None:
     )
 
 
-def test_step_labels_are_unique() -> None:
+def test_steps_of_a_model_have_unique_trace_labels() -> None:
     """Replay looks steps up by their labels."""
     for name in bundled_scenarios():
         model = ideal_config(

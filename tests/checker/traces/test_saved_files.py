@@ -61,7 +61,7 @@ VARIANTS = {
 
 
 @pytest.mark.parametrize("sample", ["traces/turn.jsonl", "network-trace.jsonl"])
-def test_saved_trace_replays_the_same(sample, tmp_path):
+def test_trace_replays_the_same_whatever_its_encoding_and_json_layout(sample, tmp_path):
     options = ["--model", SAMPLES / "cafe.py"] if "network" in sample else []
     expected = roamcheck("replay", SAMPLES / sample, *options).stdout
     for name, save in VARIANTS.items():
@@ -72,7 +72,7 @@ def test_saved_trace_replays_the_same(sample, tmp_path):
 
 @pytest.mark.parametrize("variant", VARIANTS)
 @pytest.mark.parametrize("has_end", [True, False])
-def test_saved_log_keeps_its_events_and_its_end(variant, has_end, tmp_path):
+def test_log_is_read_the_same_whatever_its_encoding_and_json_layout(variant, has_end, tmp_path):
     text = '{"do":"joined","by":"a"}\n' + '{"do":"end"}\n' * has_end
     (tmp_path / "a.NDJSON").write_bytes(VARIANTS[variant](text))
     log = read_logs(tmp_path, {"by": ["a"]})["a"]
@@ -90,13 +90,13 @@ def test_saved_log_of_a_newer_format_is_refused(variant, tmp_path):
         read_logs(tmp_path, {"by": ["a"]})
 
 
-def test_events_on_one_line_are_not_taken_for_a_truncated_log(tmp_path):
+def test_two_log_events_on_one_line_are_reported_as_invalid_json_not_truncation(tmp_path):
     (tmp_path / "a.ndjson").write_text('{"do":"detach"}{"do":"end"}')
     with pytest.raises(FileError, match="1: invalid JSON"):
         read_logs(tmp_path, {"by": ["a"]})["a"].line(0, 0)
 
 
-def test_missing_events_are_found_despite_a_commented_end(tmp_path):
+def test_validate_detects_missing_log_events_when_the_end_marker_has_extra_keys(tmp_path):
     logs = shutil.copytree(SAMPLES / "network-logs", tmp_path / "logs")
     results = []
     for end in ('{"do":"end"}\n', '{"x-time":1,"do":"end"}\n\n'):
@@ -114,14 +114,14 @@ def test_every_node_name_has_its_own_log_file(tmp_path):
     assert sorted(read_logs(tmp_path, {"by": names})) == sorted(names)
 
 
-def test_run_keeps_logs_inside_their_folder(tmp_path):
+def test_run_command_keeps_logs_in_the_log_folder_when_a_node_name_is_a_path(tmp_path):
     write_model(tmp_path, "../x")
     result = roamcheck("run", "model.py", "--tasks", "--times", 1, "--logs", "out", cwd=tmp_path)
     assert result.returncode == 1, result.stderr
     assert [path.parent.name for path in tmp_path.rglob("*.ndjson")] == ["0000", "0000"]
 
 
-def test_control_characters_and_markup_stay_text(tmp_path):
+def test_control_characters_and_markup_from_a_model_are_escaped_in_output(tmp_path):
     write_model(tmp_path, TEXT)
 
     def output(*args):
@@ -146,7 +146,7 @@ def test_control_characters_and_markup_stay_text(tmp_path):
     assert ElementTree.fromstring(output(*replay, "svg")).tag.endswith("svg")
 
 
-def test_shiviz_export_parses_as_an_uploaded_file(tmp_path):
+def test_shiviz_export_is_parsed_by_the_regex_in_its_header(tmp_path):
     write_model(tmp_path, "b {x}")
     roamcheck("check", "model.py", cwd=tmp_path)
     (trace,) = tmp_path.rglob("*.jsonl")
@@ -169,7 +169,9 @@ def test_shiviz_export_parses_as_an_uploaded_file(tmp_path):
         ("figure-3", {"a": "1", "b": "2"}, "the scenario has changed"),
     ],
 )
-def test_resume_names_what_was_edited(scenario, sources, expected, tmp_path):
+def test_error_on_resuming_a_sweep_names_the_changed_module_or_scenario(
+    scenario, sources, expected, tmp_path
+):
     old = {"scenario": scenario, SOURCES: {"a": "1", "b": "1"}}
     new = old | {SOURCES: sources}
     with pytest.raises(FileError, match=f": {expected} since this sweep was saved"):

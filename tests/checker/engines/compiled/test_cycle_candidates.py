@@ -66,7 +66,7 @@ def assert_same_cycles(search: CompiledSearch, alive: np.ndarray) -> None:
     st.booleans(),
     st.randoms(use_true_random=False),
 )
-def test_candidate_edges_preserve_cycles_of_random_models(
+def test_cycle_candidate_edges_preserve_cycles_of_random_models(
     model: Model, reduce: bool, rng: object
 ) -> None:
     search = finished_search(model, reduce)
@@ -77,7 +77,7 @@ def test_candidate_edges_preserve_cycles_of_random_models(
 
 
 @pytest.mark.parametrize("workers", [1, 2])
-def test_few_edges_of_a_real_scenario_are_candidates(workers: int) -> None:
+def test_few_edges_of_a_real_scenario_are_cycle_candidates(workers: int) -> None:
     search = finished_search(ideal_config(load_scenario("peers-b")).model(), workers=workers)
     filtered = cycle_candidates.candidate_edges(search)
     assert filtered is not None
@@ -85,7 +85,7 @@ def test_few_edges_of_a_real_scenario_are_candidates(workers: int) -> None:
     assert_same_cycles(search, np.ones(len(search.degree), np.uint8))
 
 
-def test_no_edges_are_scanned_if_no_reaction_is_reversible(
+def test_cycle_detection_scans_no_edges_if_no_state_change_is_reversible(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     search = finished_search(ideal_config(load_scenario("hot-and-cold")).model())
@@ -118,7 +118,7 @@ def carousel(written: bool) -> Model:
 
 
 @pytest.mark.parametrize("written", [False, True])
-def test_rotating_a_channel_forms_a_cycle(written: bool) -> None:
+def test_cycle_that_only_rotates_the_messages_of_a_channel_is_detected(written: bool) -> None:
     model = carousel(written)
     assert summary(compiled.explore(model)) == summary(reference.explore(model))
     search = finished_search(model)
@@ -131,7 +131,7 @@ def summary(result: Exploration) -> tuple[object, ...]:
 
 
 @pytest.mark.parametrize("name", ["ping-pong", "whistle", "peers-b"])
-def test_too_many_candidate_edges_fall_back_to_trimming(
+def test_cycle_detection_gives_the_same_result_when_candidate_edges_exceed_the_limit(
     name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     model = (
@@ -174,7 +174,7 @@ def squares(side: int) -> Model:
 
 
 @pytest.mark.slow
-def test_cycles_are_found_with_reaction_ids_beyond_16_bits() -> None:
+def test_cycles_are_found_with_memoized_transition_ids_beyond_16_bits() -> None:
     model = squares(200)
     assert summary(compiled.explore(model)) == summary(reference.explore(model))
     search = finished_search(model)

@@ -43,7 +43,7 @@ def call_fresh_kernel() -> tuple[int, Any]:
     return compiled(21), compiled.stats.cache_hits
 
 
-def test_machine_code_is_cached_in_a_private_folder(cache_dir: Path) -> None:
+def test_jit_machine_code_is_cached_in_a_private_folder(cache_dir: Path) -> None:
     assert cache_dir.stat().st_mode & 0o077 == 0
     assert [call_fresh_kernel()[0], len(call_fresh_kernel()[1])] == [42, 1]
 
@@ -54,7 +54,7 @@ def test_machine_code_is_cached_in_a_private_folder(cache_dir: Path) -> None:
     [lambda _: b"", lambda was: was[:-9], lambda was: was[:99] + b"!" + was[100:]],
     ids=["empty", "short", "changed"],
 )
-def test_damaged_machine_code_is_recompiled(cache_dir: Path, suffix: str, damage: Any) -> None:
+def test_damaged_jit_cache_is_recompiled(cache_dir: Path, suffix: str, damage: Any) -> None:
     call_fresh_kernel()
     (file,) = cache_dir.glob(f"*.{suffix}")
     intact = file.read_bytes()
@@ -63,7 +63,7 @@ def test_damaged_machine_code_is_recompiled(cache_dir: Path, suffix: str, damage
     assert jit._is_intact(str(file))
 
 
-def test_kernel_runs_when_the_cache_disk_is_full(
+def test_jit_kernel_runs_when_the_cache_disk_is_full(
     cache_dir: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(*_: Any) -> Any:
@@ -75,7 +75,7 @@ def test_kernel_runs_when_the_cache_disk_is_full(
 
 
 @pytest.mark.parametrize("shared", [True, False])
-def test_missing_private_cache_folder_is_reported(
+def test_missing_private_jit_cache_folder_is_reported(
     cache_dir: Path, shared: bool, monkeypatch: pytest.MonkeyPatch, caplog: Any
 ) -> None:
     if shared:
@@ -91,7 +91,7 @@ def test_missing_private_cache_folder_is_reported(
     assert "no private cache folder" in line
 
 
-def test_editing_any_kernel_source_changes_the_cache_folder(tmp_path: Path) -> None:
+def test_editing_any_kernel_source_changes_the_jit_cache_folder(tmp_path: Path) -> None:
     digests = []
     for change in (None, ("addresses.py", '"=="', '"!="'), ("expand.py", "MISS = -1", "MISS = -9")):
         package = tmp_path / str(len(digests)) / "package"
@@ -121,7 +121,7 @@ def test_editing_any_kernel_source_changes_the_cache_folder(tmp_path: Path) -> N
     )  # type: ignore[union-attr]
 
 
-def test_user_without_a_home_has_no_cache_folder(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_user_without_a_home_has_no_jit_cache_folder(monkeypatch: pytest.MonkeyPatch) -> None:
     """This happens in containers that run under an arbitrary user id."""
     monkeypatch.delenv("XDG_CACHE_HOME", raising=False)
     monkeypatch.setattr(os.path, "expanduser", lambda path: path)

@@ -94,7 +94,9 @@ FAILING = replace(
     [{}, {"wide": True}, {"workers": 2}, {"first": True}, {"max_states": 7}, {"max_depth": 3}],
     ids=str,
 )
-def test_toy_models_match_reference(name: str, options: dict[str, Any]) -> None:
+def test_compiled_engine_matches_reference_engine_on_toy_models(
+    name: str, options: dict[str, Any]
+) -> None:
     assert_matches_reference(TOYS[name], **options)
 
 
@@ -105,14 +107,16 @@ def test_toy_models_match_reference(name: str, options: dict[str, Any]) -> None:
     st.none() | st.integers(1, 40),
     st.none() | st.integers(0, 6),
 )
-def test_random_models_match_reference(
+def test_compiled_engine_matches_reference_engine_on_random_models(
     model: Model, first: bool, max_states: int | None, max_depth: int | None
 ) -> None:
     assert_matches_reference(model, first=first, max_states=max_states, max_depth=max_depth)
 
 
 @pytest.mark.parametrize("batch_rows", [4, 1 << 15])
-def test_progress_matches_reference(batch_rows: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_compiled_engine_reports_the_same_progress_as_reference_engine(
+    batch_rows: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(memory, "BATCH_ROWS", batch_rows)
     monkeypatch.setattr(search, "PROGRESS_INTERVAL", 0)
     monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
@@ -123,7 +127,7 @@ def test_progress_matches_reference(batch_rows: int, monkeypatch: pytest.MonkeyP
     assert actual <= expected
 
 
-def test_multi_batch_scenario_matches_reference() -> None:
+def test_compiled_engine_matches_reference_engine_over_many_state_batches() -> None:
     model = ideal_config(load_scenario("hunt-child-above-parent")).model()
     expected = summary(reference.explore(model))
     with pytest.MonkeyPatch.context() as patch:
@@ -144,7 +148,7 @@ def test_multi_batch_scenario_matches_reference() -> None:
     st.none() | st.integers(0, 6),
 )
 @pytest.mark.integration
-def test_pipelined_batches_match_reference(
+def test_compiled_engine_matches_reference_engine_with_pipelined_batches(
     model: Model,
     threads: int,
     batch: int,
@@ -166,7 +170,7 @@ def test_pipelined_batches_match_reference(
 @example(FAILING, 1, False, None)
 @example(FAILING, 2, False, None)
 @pytest.mark.integration
-def test_edge_buffers_have_exactly_the_required_size(
+def test_compiled_engine_edge_buffers_have_exactly_the_required_size(
     model: Model, threads: int, first: bool, max_states: int | None
 ) -> None:
     """Kernels have no bounds checks, so this must also hold after a failure or a violation."""
@@ -244,7 +248,7 @@ def test_interrupted_search_is_a_prefix_of_the_full_search(
 
 @examples(80)
 @given(random_models.models())
-def test_a_reduction_keeps_the_quiescent_states_and_every_verdict(model: Model) -> None:
+def test_partial_order_reduction_keeps_the_quiescent_states_and_every_verdict(model: Model) -> None:
     full, reduced = reference.explore(model), compiled.explore(model, reduce=True)
     assert reduced.counts.quiescent == full.counts.quiescent
     assert reduced.counts.states <= full.counts.states
@@ -286,11 +290,13 @@ def models_with_costs(draw: st.DrawFn) -> Model:
 @examples(60)
 @given(models_with_costs(), st.integers(1, 2))
 @pytest.mark.integration
-def test_models_with_budget_costs_match_reference(model: Model, threads: int) -> None:
+def test_compiled_engine_matches_reference_engine_when_steps_spend_a_budget(
+    model: Model, threads: int
+) -> None:
     assert_matches_reference(model, workers=threads)
 
 
-def test_transition_assembled_from_memoized_parts_triggers_all_checks() -> None:
+def test_violation_is_found_on_a_transition_built_only_from_memoized_results() -> None:
     """The violating transition is never evaluated: its cost and effect are already memoized."""
     left, position, ready, channel = range(4)
 
@@ -351,7 +357,7 @@ def test_transition_assembled_from_memoized_parts_triggers_all_checks() -> None:
     assert {type(verdict) for verdict in compiled.explore(model).verdicts.values()} == {Violated}
 
 
-def test_reduction_prunes_most_states_of_a_real_scenario() -> None:
+def test_partial_order_reduction_prunes_most_states_of_a_real_scenario() -> None:
     model = ideal_config(load_scenario("peers-b")).model()
     full, reduced = compiled.explore(model), compiled.explore(model, reduce=True)
     assert reduced.counts.quiescent == full.counts.quiescent == 146
@@ -361,7 +367,7 @@ def test_reduction_prunes_most_states_of_a_real_scenario() -> None:
     }
 
 
-def test_objects_that_differ_only_by_address_get_distinct_keys() -> None:
+def test_objects_that_differ_only_by_memory_address_get_distinct_keys() -> None:
     class Token:
         pass
 
@@ -373,7 +379,7 @@ def test_objects_that_differ_only_by_address_get_distinct_keys() -> None:
     assert compiled.explore(model).counts.states == 3
 
 
-def test_step_is_evaluated_once_per_distinct_input() -> None:
+def test_compiled_engine_evaluates_a_step_once_per_distinct_input() -> None:
     model, heads = lossy_channel(3, 1), list[SlotItem | None]()
     deliver = model.steps[0]
 

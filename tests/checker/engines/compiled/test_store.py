@@ -64,7 +64,7 @@ def spill_everything(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("spill_everything")
 @pytest.mark.parametrize("options", [{}, {"workers": 2}, {"wide": True}, {"reduce": True}], ids=str)
-def test_spilling_does_not_change_the_result(options: dict[str, Any]) -> None:
+def test_spilling_to_disk_does_not_change_the_search_result(options: dict[str, Any]) -> None:
     assert summary(compiled.explore(PEERS, max_memory=8 << 30, **options)) == summary(
         compiled.explore(PEERS, **options)
     )
@@ -74,7 +74,9 @@ def test_spilling_does_not_change_the_result(options: dict[str, Any]) -> None:
 @examples(40)
 @given(random_models.models(), st.booleans())
 @pytest.mark.integration
-def test_spilling_does_not_change_results_of_random_models(model: Model, reduce: bool) -> None:
+def test_spilling_to_disk_does_not_change_results_of_random_models(
+    model: Model, reduce: bool
+) -> None:
     assert summary(compiled.explore(model, max_memory=8 << 30, reduce=reduce)) == summary(
         compiled.explore(model, reduce=reduce)
     )
@@ -142,7 +144,7 @@ def test_resumed_search_matches_uninterrupted_search(
 @examples(60)
 @given(random_models.models(), st.booleans(), st.lists(st.integers(0, 8), max_size=3).map(sorted))
 @pytest.mark.integration
-def test_random_models_resume_to_the_same_result(
+def test_random_models_resume_from_a_checkpoint_to_the_same_result(
     tmp_path_factory: pytest.TempPathFactory, model: Model, reduce: bool, depths: list[int]
 ) -> None:
     folder = tmp_path_factory.mktemp("checkpoint")
@@ -158,7 +160,7 @@ def test_a_search_that_has_ended_can_be_resumed(tmp_path: Path) -> None:
         assert summary(explore_with_resumes(PEERS, folder, [], **options)) == summary(first)
 
 
-def test_a_checkpoint_is_not_overwritten(tmp_path: Path) -> None:
+def test_new_search_does_not_overwrite_an_existing_checkpoint(tmp_path: Path) -> None:
     explore_with_resumes(PEERS, tmp_path, [])
     with pytest.raises(CheckpointError, match="holds this checkpoint already; pass --resume"):
         compiled.explore(PEERS, checkpoint=Checkpoint(tmp_path, {"of": "it"}))
@@ -191,7 +193,7 @@ def test_a_damaged_checkpoint_is_refused(name: str, damage: str, tmp_path: Path)
         explore_with_resumes(PEERS, tmp_path, [])
 
 
-def test_log_entries_beyond_the_manifest_are_ignored(tmp_path: Path) -> None:
+def test_resume_ignores_log_entries_written_after_the_last_checkpoint(tmp_path: Path) -> None:
     explore_with_resumes(PEERS, tmp_path, [12])
     shutil.copy(tmp_path / "checkpoint.json", tmp_path / "kept")
     explore_with_resumes(PEERS, tmp_path, [20])
@@ -328,7 +330,7 @@ def test_invalid_storage_options_exit_with_a_one_line_error(
 # ---- estimates and debug mode --------------------------------------------------------------------
 
 
-def test_state_estimate_is_close_once_levels_shrink() -> None:
+def test_estimate_of_total_states_is_close_once_bfs_levels_shrink() -> None:
     sizes = [
         1,
         3,
@@ -386,7 +388,7 @@ def test_debug_mode_finds_a_step_that_is_not_pure() -> None:
     assert all(isinstance(verdict, Unknown | Violated) for verdict in result.verdicts.values())
 
 
-def test_exception_in_a_budget_cost_is_reported_as_a_failed_step() -> None:
+def test_exception_while_computing_a_steps_budget_cost_is_reported_as_a_failed_step() -> None:
     spend = Step(
         "spend",
         (),

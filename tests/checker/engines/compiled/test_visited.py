@@ -50,7 +50,7 @@ def batches(seed: int, width: int, clustered: bool) -> list[tuple[Any, Any]]:
     "spilled", [(), (0, 5), range(visited.SHARDS)], ids=["resident", "partly spilled", "spilled"]
 )
 @pytest.mark.integration
-def test_new_states_are_numbered_in_order(
+def test_visited_set_numbers_new_states_in_order(
     width: int, clustered: bool, tasks: int, spilled: Any
 ) -> None:
     known: dict[bytes, int] = {}
@@ -128,7 +128,7 @@ def test_new_states_are_numbered_in_order(
     assert ids.tolist() == list(range(len(known)))
 
 
-def test_ids_survive_shard_growth_while_a_spilled_shard_is_loaded() -> None:
+def test_visited_set_keeps_state_ids_when_it_grows_while_loading_a_shard_from_disk() -> None:
     limit = int(MAX_LOAD_FACTOR * INITIAL_SHARD_CAPACITY)
     # The spilled shard 0 must grow, at a time when shard 1 is nearly full.
     first, second = limit + 1, limit - 1

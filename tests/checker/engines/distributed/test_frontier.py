@@ -100,7 +100,9 @@ def comparable(result: Exploration) -> tuple[Any, ...]:
 
 @pytest.mark.parametrize("partitions", [1, 3])
 @pytest.mark.parametrize("name", TOYS)
-def test_toy_models_match_reference(name: str, partitions: int, tmp_path: Path) -> None:
+def test_distributed_bfs_matches_reference_engine_on_toy_models(
+    name: str, partitions: int, tmp_path: Path
+) -> None:
     result, expected = explore(TOYS[name], tmp_path, partitions), reference.explore(TOYS[name])
     if expected.failed is None:
         assert comparable(result) == comparable(expected)
@@ -130,7 +132,7 @@ def violated_verdicts(result: Exploration) -> dict[str, Any]:
 
 @examples(25)
 @given(random_models.models(), st.none() | st.integers(0, 6), st.integers(1, 3))
-def test_random_models_match_reference(
+def test_distributed_bfs_matches_reference_engine_on_random_models(
     model: Model, max_depth: int | None, partitions: int
 ) -> None:
     with tempfile.TemporaryDirectory() as folder:
@@ -144,7 +146,7 @@ def test_random_models_match_reference(
 
 @examples(25)
 @given(random_models.models())
-def test_first_violation_of_random_models_matches_reference(model: Model) -> None:
+def test_distributed_bfs_finds_the_same_first_violation_as_reference_engine(model: Model) -> None:
     with tempfile.TemporaryDirectory() as folder:
         result = explore(model, Path(folder), 2, first=True)
     assert violated_verdicts(result) == violated_verdicts(reference.explore(model, first=True))
@@ -173,7 +175,7 @@ def test_first_listed_property_wins_when_initial_state_violates_two(
 
 @examples(25)
 @given(random_models.digraphs())
-def test_random_graphs_match_reference(model: Model) -> None:
+def test_distributed_bfs_matches_reference_engine_on_random_graphs(model: Model) -> None:
     with tempfile.TemporaryDirectory() as folder:
         assert comparable(explore(model, Path(folder), 2)) == comparable(reference.explore(model))
 
@@ -193,7 +195,9 @@ def test_random_graphs_match_reference(model: Model) -> None:
         ("figure-1b", "modular"),
     ],
 )
-def test_scenarios_match_compiled_engine(name: str, protocol: str, tmp_path: Path) -> None:
+def test_distributed_bfs_matches_compiled_engine_on_scenarios(
+    name: str, protocol: str, tmp_path: Path
+) -> None:
     model = scenario(name, protocol)
     assert comparable(explore(model, tmp_path)) == comparable(compiled.explore(model))
 
@@ -202,20 +206,22 @@ def test_scenarios_match_compiled_engine(name: str, protocol: str, tmp_path: Pat
 @pytest.mark.parametrize(
     "key", [key for key, row in sorted(AGREEMENT_TABLE.items()) if row["states"] <= 100_000]
 )
-def test_agreement_table_scenarios_match_compiled_engine(key: str, tmp_path: Path) -> None:
+def test_distributed_bfs_matches_compiled_engine_on_scenarios_with_recorded_counts(
+    key: str, tmp_path: Path
+) -> None:
     name, protocol, readings = key.split()
     model = ideal_config(load_scenario(name), protocol=protocol, readings=readings).model()
     assert comparable(explore(model, tmp_path, 2)) == comparable(compiled.explore(model))
 
 
-def test_large_scenario_matches_compiled_engine(tmp_path: Path) -> None:
+def test_distributed_bfs_matches_compiled_engine_on_a_large_scenario(tmp_path: Path) -> None:
     model = scenario("peers-c")
     result = explore(model, tmp_path, 2)
     assert comparable(result) == comparable(compiled.explore(model))
     assert result.counts.unfair_cycles == 1269
 
 
-def test_labels_are_replaced_by_ranks_before_they_overflow(
+def test_distributed_bfs_renumbers_state_order_labels_before_they_overflow(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     deep = counter(150, never("below", 0, lambda value: value > 145))
@@ -225,7 +231,7 @@ def test_labels_are_replaced_by_ranks_before_they_overflow(
     assert comparable(explore(model, tmp_path / "shallow")) == comparable(compiled.explore(model))
 
 
-def test_result_is_independent_of_partition_count(
+def test_distributed_bfs_result_is_independent_of_partition_count(
     tmp_path: Path,
 ) -> None:
     model = scenario("free-fork-4")
@@ -236,7 +242,7 @@ def test_result_is_independent_of_partition_count(
 # ---- limits --------------------------------------------------------------------------------------
 
 
-def test_max_states_stops_search_between_levels(tmp_path: Path) -> None:
+def test_max_states_stops_distributed_bfs_between_levels(tmp_path: Path) -> None:
     model = scenario("free-star")
     result = explore(model, tmp_path, max_states=300)
     assert result.counts.states > 300
@@ -244,7 +250,7 @@ def test_max_states_stops_search_between_levels(tmp_path: Path) -> None:
     assert HoldsWithin in map(type, result.verdicts.values())
 
 
-def test_first_violation_stops_search(tmp_path: Path) -> None:
+def test_distributed_bfs_can_stop_at_the_first_violation(tmp_path: Path) -> None:
     model = scenario("child-above-parent")
     result, expected = explore(model, tmp_path, first=True), reference.explore(model, first=True)
     assert violated_verdicts(result) == violated_verdicts(expected)
@@ -270,7 +276,7 @@ class FailingCluster(LocalCluster):
             raise self.error
 
 
-def test_interrupted_search_keeps_results_and_resumes(
+def test_interrupted_distributed_bfs_keeps_results_and_resumes(
     tmp_path: Path,
 ) -> None:
     model = scenario("free-star")
@@ -283,7 +289,7 @@ def test_interrupted_search_keeps_results_and_resumes(
     ), "a search that has ended is not repeated"
 
 
-def test_resume_after_crash_repeats_only_the_current_level(tmp_path: Path) -> None:
+def test_resume_after_crash_repeats_only_the_current_bfs_level(tmp_path: Path) -> None:
     model = scenario("child-above-parent")
     expected = comparable(compiled.explore(model))
     for depth in (0, 4, 9):
@@ -317,7 +323,7 @@ def test_full_disk_is_reported_and_search_resumes(
     assert comparable(explore(model, tmp_path, resume=True)) == comparable(compiled.explore(model))
 
 
-def test_files_of_abandoned_task_attempts_are_ignored(tmp_path: Path) -> None:
+def test_distributed_bfs_ignores_files_of_abandoned_task_attempts(tmp_path: Path) -> None:
     model = scenario("child-above-parent")
 
     def run_abandoned_attempt(job: Any) -> None:
@@ -338,7 +344,7 @@ def test_files_of_abandoned_task_attempts_are_ignored(tmp_path: Path) -> None:
     )
 
 
-def test_mismatched_checkpoint_is_rejected(tmp_path: Path) -> None:
+def test_distributed_bfs_rejects_the_checkpoint_of_a_different_search(tmp_path: Path) -> None:
     explore(TOYS["counter"], tmp_path)
     with pytest.raises(CheckpointError, match="holds this checkpoint already; pass --resume"):
         explore(TOYS["counter"], tmp_path)
@@ -395,7 +401,7 @@ def encode_states(model: Model, states: list[tuple[Any, ...]]) -> tuple[Expander
     )
 
 
-def test_blocks_with_different_value_ids_concatenate() -> None:
+def test_state_blocks_that_intern_values_differently_can_be_concatenated() -> None:
     model = lossy_channel(4, 2)
     states: list[tuple[Any, ...]] = [
         ((1, 2), (0,), 3, 0),
@@ -413,7 +419,7 @@ def test_blocks_with_different_value_ids_concatenate() -> None:
     assert [reader.tables.state(row) for row in rows.tolist()] == [*states, *states[::-1]]
 
 
-def test_slots_are_packed_without_overlap() -> None:
+def test_state_variables_are_bit_packed_without_overlap() -> None:
     widths = bytes([0, 30, 34, 1, 63, 8, 0, 8])
     layout = packing_for(widths)
     positions = zip(widths, layout.word.tolist(), layout.shift.tolist(), strict=True)
@@ -422,7 +428,7 @@ def test_slots_are_packed_without_overlap() -> None:
     assert layout.words == 3
 
 
-def test_values_round_trip_and_deserialization_runs_no_code() -> None:
+def test_state_values_round_trip_and_deserialization_runs_no_code() -> None:
     model = scenario("free-crash")
     for value in model.initial_states[0]:
         assert deserialize_value(serialize_value(value)) == value
@@ -443,7 +449,7 @@ def test_values_round_trip_and_deserialization_runs_no_code() -> None:
 # ---- cycle candidates ----------------------------------------------------------------------------
 
 
-def test_irreversible_changes_are_not_cycle_candidates() -> None:
+def test_cycle_detection_discards_state_changes_that_cannot_be_undone() -> None:
     forth, back, on, off = [(0, 1, 2)], [(0, 2, 1)], [(0, 2, 3), (1, 8, 9)], [(1, 9, 8)]
     assert change_id(forth) != change_id(back), "though they do the same to a fingerprint"
     assert reversible_changes([forth, back, on, off]) == [forth, back], "only `on` undoes `off`"
@@ -453,7 +459,7 @@ def test_irreversible_changes_are_not_cycle_candidates() -> None:
     assert reversible_changes([]) == []
 
 
-def test_cycle_scan_keeps_a_small_fraction_of_edges(tmp_path: Path) -> None:
+def test_distributed_cycle_detection_keeps_a_small_fraction_of_edges(tmp_path: Path) -> None:
     seen: list[int] = []
 
     class Counting(LocalCluster):

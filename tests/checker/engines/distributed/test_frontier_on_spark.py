@@ -58,7 +58,9 @@ def session() -> Iterator[Any]:
         pytest.param("figure-1b", "modular", marks=pytest.mark.slow),
     ],
 )
-def test_scenarios_match_reference(name: str, protocol: str, session: Any) -> None:
+def test_spark_engine_matches_reference_engine_on_scenarios(
+    name: str, protocol: str, session: Any
+) -> None:
     make_model = factory_for(name, protocol)
     assert comparable(
         engine.explore(
@@ -68,7 +70,9 @@ def test_scenarios_match_reference(name: str, protocol: str, session: Any) -> No
 
 
 @pytest.mark.slow
-def test_many_edges_are_trimmed_by_spark(session: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cycle_detection_prunes_edges_on_spark_when_too_many_for_the_driver(
+    session: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     make_model = factory_for("child-above-parent")
     monkeypatch.setattr(cycles, "MAX_DRIVER_EDGES", 1)
     monkeypatch.setattr(cycles, "reversible_changes", list)  # keep every change
@@ -89,7 +93,9 @@ def test_many_edges_are_trimmed_by_spark(session: Any, monkeypatch: pytest.Monke
     assert 2 <= kept[0] < 92, "of 92 protocol steps"
 
 
-def test_more_partitions_than_cores_match_reference(session: Any) -> None:
+def test_spark_engine_matches_reference_engine_with_more_partitions_than_cores(
+    session: Any,
+) -> None:
     make_model = factory_for("client-there-and-back")
     assert comparable(
         engine.explore(
@@ -102,7 +108,7 @@ def test_more_partitions_than_cores_match_reference(session: Any) -> None:
 
 
 @pytest.mark.parametrize("event", ["raises", "exits"])
-def test_failed_task_is_retried(event: str, session: Any, tmp_path: Path) -> None:
+def test_spark_engine_retries_a_failed_task(event: str, session: Any, tmp_path: Path) -> None:
     make_model, marker = factory_for("crash-durable"), tmp_path / "marker"
 
     # Nested so that it is pickled by value: executors cannot import this file.
@@ -122,7 +128,7 @@ def test_failed_task_is_retried(event: str, session: Any, tmp_path: Path) -> Non
     assert marker.exists()
 
 
-def test_persistent_task_failure_is_reported_in_one_line(session: Any) -> None:
+def test_persistent_spark_task_failure_is_reported_in_one_line(session: Any) -> None:
     def fails() -> Model:
         raise OSError("a cable was pulled")
 
@@ -133,7 +139,7 @@ def test_persistent_task_failure_is_reported_in_one_line(session: Any) -> None:
     assert not result.complete
 
 
-def test_interrupted_search_resumes_from_last_level(session: Any, tmp_path: Path) -> None:
+def test_interrupted_spark_search_resumes_from_last_bfs_level(session: Any, tmp_path: Path) -> None:
     make_model, expected, sent = (
         factory_for("free-crash"),
         compiled.explore(factory_for("free-crash")()),
@@ -168,7 +174,7 @@ def test_interrupted_search_resumes_from_last_level(session: Any, tmp_path: Path
     )
 
 
-def test_gateway_variables_do_not_leak_to_subprocesses(session: Any) -> None:
+def test_pyspark_gateway_environment_variables_do_not_leak_to_subprocesses(session: Any) -> None:
     assert not {*GATEWAY_VARIABLES} & {*os.environ}
 
 
@@ -200,7 +206,7 @@ def test_spark_engine_rejects_invalid_options(
     assert message in capsys.readouterr().err
 
 
-def test_other_engines_reject_spark_options(
+def test_non_spark_engines_reject_spark_options(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(sys, "argv", ["roamcheck", "check", "figure-1a", "--partitions", "3"])
@@ -224,7 +230,7 @@ def test_other_engines_reject_spark_options(
         if row["states"] <= 100_000 and key.endswith(" mft-pubsub printed")
     ],
 )
-def test_counts_match_agreement_table(key: str, session: Any) -> None:
+def test_spark_engine_gives_the_expected_state_counts(key: str, session: Any) -> None:
     name, protocol, readings = key.split()
     make_model, row = factory_for(name, protocol, readings), AGREEMENT_TABLE[key]
     result = engine.explore(
@@ -312,7 +318,7 @@ def standalone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StandaloneC
 
 
 @pytest.mark.slow
-def test_search_resumes_after_driver_is_killed(
+def test_spark_search_resumes_after_driver_is_killed(
     local_result: dict[str, Any], tmp_path: Path
 ) -> None:
     process = start_command(*CHECK_ARGS, *LOCAL_MASTER, cwd=tmp_path)
@@ -327,7 +333,7 @@ def test_search_resumes_after_driver_is_killed(
 
 
 @pytest.mark.slow
-def test_search_survives_killed_executor(
+def test_spark_search_survives_killed_executor(
     standalone: StandaloneCluster, local_result: dict[str, Any], tmp_path: Path
 ) -> None:
     process = start_command(
@@ -341,7 +347,9 @@ def test_search_survives_killed_executor(
 
 
 @pytest.mark.slow
-def test_cluster_requires_a_shared_folder(standalone: StandaloneCluster, tmp_path: Path) -> None:
+def test_search_on_a_spark_cluster_requires_a_shared_folder(
+    standalone: StandaloneCluster, tmp_path: Path
+) -> None:
     process = start_command(
         "check",
         "figure-1a",

@@ -26,7 +26,7 @@ def covered(scenario: str, protocol: str) -> tuple[GuardCoverage, tuple[str, ...
 
 
 @pytest.mark.parametrize("margin", ["", "WN23"])
-def test_guard_names_are_unique(margin: str) -> None:
+def test_pseudocode_guard_names_are_unique(margin: str) -> None:
     names = [guard.name(margin) for guard in guards()]
     assert len(set(names)) == len(names) >= 50
 
@@ -44,11 +44,11 @@ def test_guard_names_are_unique(margin: str) -> None:
         ("TR19 Alg. 7 l.48", "fresher(T_j, i.stamp(s))"),
     ],
 )
-def test_guard_text_is_the_papers_condition(name: str, text: str) -> None:
+def test_guard_text_matches_the_condition_in_the_published_pseudocode(name: str, text: str) -> None:
     assert [guard.text for guard in guards() if str(guard) == name] == [text]
 
 
-def test_condition_on_readings_only_is_not_a_guard() -> None:
+def test_guard_coverage_omits_conditions_that_only_select_a_pseudocode_interpretation() -> None:
     assert [
         str(guard)
         for guard in guards()
@@ -64,13 +64,15 @@ def test_condition_on_readings_only_is_not_a_guard() -> None:
         ("figure-1a", "modular"),
     ],
 )
-def test_instrumentation_preserves_counts_and_verdicts(scenario: str, protocol: str) -> None:
+def test_coverage_instrumentation_preserves_state_counts_and_verdicts(
+    scenario: str, protocol: str
+) -> None:
     config = scenario_config(scenario, protocol)
     baseline, recorded = explore(config.model()), explore(config.model(GuardCoverage().algorithms))
     assert (recorded.counts, recorded.verdicts) == (baseline.counts, baseline.verdicts)
 
 
-def test_client_migration_partially_covers_guards() -> None:
+def test_guard_coverage_counts_true_and_false_outcomes_in_the_client_migration_scenario() -> None:
     coverage, never_true, never_false, never_reached = covered("client-migration", "phoenix")
     seen = {str(guard): (counted.true, counted.false) for guard, counted in coverage.seen.items()}
     # z = s: MIG from s at b3, and from b3 at b2 and from b2 at b1
@@ -88,7 +90,7 @@ def test_client_migration_partially_covers_guards() -> None:
     assert "TR19 Alg. 2 l.36" not in never_false
 
 
-def test_report_uses_the_protocols_functions_and_line_numbers() -> None:
+def test_guard_coverage_report_uses_the_protocols_functions_and_line_numbers() -> None:
     _, never_true, _, never_reached = covered("figure-1a", "mft-pubsub-2023")
     assert "WN23 Alg. 4 l.76" in never_true  # t > T_i(s).ts: nobody has moved before
     assert "TR19 Alg. 1 l.14" in never_reached  # on_pub has no second tag
@@ -101,7 +103,7 @@ def test_report_uses_the_protocols_functions_and_line_numbers() -> None:
     assert all(name.startswith("RP16") for name in never_true + never_reached)
 
 
-def test_all_guards_are_unreached_before_a_search() -> None:
+def test_coverage_lists_all_guards_as_unreached_before_a_search() -> None:
     assert uncovered_guards(GuardCoverage(), PROTOCOLS["simple-routing"]) == (
         (),
         (),

@@ -18,7 +18,7 @@ def unchanged(module: str, text: str) -> str:
     return text
 
 
-def test_recompile_leaves_the_original_modules_unchanged() -> None:
+def test_instrumentation_leaves_the_original_modules_unchanged() -> None:
     before = {name: dict(vars(module)) for name, module in ALGORITHMS.items()}
     copies = recompile(unchanged)
     assert list(copies) == list(ALGORITHMS)
@@ -30,7 +30,7 @@ def test_recompile_leaves_the_original_modules_unchanged() -> None:
     assert {name: dict(vars(module)) for name, module in ALGORITHMS.items()} == before
 
 
-def test_copies_import_copies_of_algorithm_modules_only() -> None:
+def test_instrumented_modules_import_instrumented_copies_of_algorithm_modules_only() -> None:
     copies = recompile(unchanged)
     on_mig = copies["alg4_timestamped_clients"]
     assert (
@@ -43,7 +43,7 @@ def test_copies_import_copies_of_algorithm_modules_only() -> None:
     assert on_mig.Broker is ALGORITHMS["alg4_timestamped_clients"].Broker
 
 
-def test_transform_is_visible_to_importing_modules() -> None:
+def test_ast_transform_of_a_module_is_visible_to_its_importers() -> None:
     copies = recompile(
         lambda module, text: (
             text.replace("def on_rep(", "changed = True\ndef on_rep(")
@@ -55,7 +55,7 @@ def test_transform_is_visible_to_importing_modules() -> None:
     assert not hasattr(ALGORITHMS["alg2_replay"], "changed")
 
 
-def test_copies_keep_file_names_and_line_numbers() -> None:
+def test_instrumented_modules_keep_file_names_and_line_numbers() -> None:
     copies = recompile(unchanged)
     for name, module in ALGORITHMS.items():
         assert copies[name].__file__ == module.__file__
@@ -68,7 +68,7 @@ def test_copies_keep_file_names_and_line_numbers() -> None:
                 assert vars(copies[name])[key].__code__.co_filename == function.__code__.co_filename
 
 
-def test_copies_see_extra_builtins() -> None:
+def test_instrumented_modules_see_injected_builtins() -> None:
     copies = recompile(lambda module, text: text + "\nseen = given\n", {"given": 7})
     assert {module.seen for module in copies.values()} == {7}
 
@@ -81,12 +81,14 @@ def test_copies_see_extra_builtins() -> None:
         ("import roamcheck.spec.algorithms.returns", "must import its siblings as"),
     ],
 )
-def test_import_of_an_original_algorithm_module_is_rejected(line: str, message: str) -> None:
+def test_instrumentation_rejects_an_import_of_an_uninstrumented_algorithm_module(
+    line: str, message: str
+) -> None:
     with pytest.raises(ImportError, match=message):
         recompile(lambda module, text: f"{text}\n{line}\n")
 
 
-def test_tags_cite_both_papers() -> None:
+def test_pseudocode_line_tags_cite_both_technical_report_and_journal_paper() -> None:
     assert [str(span) for span in transcribed_ranges("alg6_bmig")] == [
         "TR19 Alg. 6 l.13–47",
         "WN23 Alg. 4 l.73–115",

@@ -54,7 +54,7 @@ def lines(scenario: str, protocol: str, name: str) -> list[tuple[Lines, ...]]:
     return [printed_lines(step, state, margin) for step, state in run(scenario, protocol, name)[1]]
 
 
-def test_counterexample_steps_cite_their_executed_lines() -> None:
+def test_counterexample_steps_cite_the_pseudocode_lines_they_executed() -> None:
     """BMIG lists s1 with an equal sequence number and fewer hops.
 
     So lines 18–19, 22, 30, 32–35 and 38 do not run. Lines 17, 21, 25 and 29 are comments.
@@ -79,7 +79,7 @@ def test_counterexample_steps_cite_their_executed_lines() -> None:
     ]
 
 
-def test_journal_protocol_uses_journal_line_numbers() -> None:
+def test_protocol_from_the_journal_paper_cites_that_papers_pseudocode_lines() -> None:
     citations = list(
         map(describe, lines("child-above-parent", "mft-pubsub-2023", "eventual-quiescence"))
     )
@@ -91,7 +91,7 @@ def test_journal_protocol_uses_journal_line_numbers() -> None:
     assert citations[4] == "TR19 Alg. 1 l.11–19", "the journal does not print PUB"
 
 
-def test_2016_protocol_cites_rp16() -> None:
+def test_protocol_from_the_2016_paper_cites_that_papers_pseudocode_lines() -> None:
     sources = {
         part.source
         for step in lines("child-above-parent", "modular-2016", "delivered")
@@ -100,7 +100,7 @@ def test_2016_protocol_cites_rp16() -> None:
     assert sources == {"RP16"}
 
 
-def test_else_line_counts_when_its_body_runs() -> None:
+def test_pseudocode_else_line_counts_as_executed_when_its_body_runs() -> None:
     """Line 28 of Algorithm 6 is an `else`, which Python never runs as a line of its own."""
     far = [
         part.numbers
@@ -119,7 +119,7 @@ def test_else_line_counts_when_its_body_runs() -> None:
     assert all((28 in numbers) == (30 in numbers) for numbers in (*far, *near))
 
 
-def test_select_numbering_falls_back_to_the_original_paper() -> None:
+def test_pseudocode_line_numbering_falls_back_to_the_original_paper() -> None:
     (line,) = [
         line
         for line, printed in executable_tags("alg6_bmig").items()
@@ -141,7 +141,7 @@ def test_select_numbering_falls_back_to_the_original_paper() -> None:
     ] == ["TR19 Alg. 1 l.17"]
 
 
-def test_citations_are_formatted_as_ranges() -> None:
+def test_pseudocode_line_citations_are_formatted_as_ranges() -> None:
     assert format_ranges((13, 14, 15, 16, 18, 36, 37)) == "13–16, 18, 36–37"
     several = (
         Lines("TR19", "Alg. 6", (1,)),
@@ -152,13 +152,13 @@ def test_citations_are_formatted_as_ranges() -> None:
     assert describe(()) == ""
 
 
-def test_disabled_step_executes_no_lines() -> None:
+def test_disabled_step_executes_no_pseudocode_lines() -> None:
     model, taken = run("child-above-parent", "mft-pubsub", "eventual-quiescence")
     idle = next(step for step in model.steps if step.action == "deliver")
     assert executed(idle, taken[0][1]) == ()
 
 
-def test_failing_step_is_traced_up_to_the_exception() -> None:
+def test_executed_lines_of_a_raising_step_are_recorded_up_to_the_exception() -> None:
     def act(context: StepContext) -> Any:
         ALGORITHMS["alg7_consistency"].on_bquery(None, None, None, None)  # fails on its first line
 
@@ -167,7 +167,7 @@ def test_failing_step_is_traced_up_to_the_exception() -> None:
 
 
 @pytest.mark.parametrize("fails", [False, True])
-def test_previous_trace_function_is_restored(fails: bool) -> None:
+def test_line_tracing_restores_the_previous_sys_settrace_function(fails: bool) -> None:
     """Debuggers and coverage tools rely on this."""
 
     def tracer(frame: FrameType, event: str, argument: Any) -> None:

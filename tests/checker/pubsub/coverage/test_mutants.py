@@ -73,7 +73,7 @@ def test_mutants_are_distinct() -> None:
     )
 
 
-def test_rows_list_every_mutant_with_its_kill() -> None:
+def test_mutation_report_lists_every_mutant_and_what_kills_it() -> None:
     rows = as_rows()
     assert [row["name"] for row in rows] == list(MUTANTS)
     assert {row["status"] for row in rows} <= {"killed", "equivalent"}
@@ -127,13 +127,15 @@ def printed_conditions() -> list[tuple[str, LineRange]]:
     return conditions
 
 
-def test_condition_scan_finds_all_guards() -> None:
+def test_source_scan_for_conditions_finds_all_pseudocode_guards() -> None:
     assert len(printed_conditions()) >= 60
     assert {(guard.module, guard.printed[0]) for guard in guards()} <= set(printed_conditions())
 
 
 @pytest.mark.parametrize(("module", "printed"), printed_conditions(), ids=str)
-def test_every_printed_guard_has_a_mutant_that_is_killed(module: str, printed: LineRange) -> None:
+def test_every_guard_in_the_published_pseudocode_has_a_killed_mutant(
+    module: str, printed: LineRange
+) -> None:
     assert [
         m.name
         for m in MUTANTS.values()
@@ -145,7 +147,7 @@ def test_every_printed_guard_has_a_mutant_that_is_killed(module: str, printed: L
 
 
 @pytest.mark.parametrize("name", KILLED)
-def test_recorded_kill_reproduces(name: str) -> None:
+def test_mutant_is_still_killed_by_its_recorded_scenario_and_property(name: str) -> None:
     kill = MUTANTS[name].killed_by
     assert kill is not None
     assert kill.protocol in protocols_of(MUTANTS[name])
@@ -190,7 +192,7 @@ def test_harmless_mutant_is_not_killed() -> None:
             )
 
 
-def test_find_kill_returns_a_valid_kill() -> None:
+def test_find_kill_returns_a_configuration_that_detects_the_mutant() -> None:
     mutant = MUTANTS["rp16-2-l28-not-rerouted"]
     kill = find_kill(mutant)
     assert kill is not None
@@ -228,6 +230,6 @@ def test_equivalent_mutant_preserves_state_counts(name: str, key: str) -> None:
     )
 
 
-def test_agreement_table_covers_the_bundled_scenarios() -> None:
+def test_expected_state_counts_cover_the_bundled_scenarios() -> None:
     too_large = {"peers-f"}
     assert {key.split()[0] for key in TABLE} | too_large == set(bundled_scenarios())

@@ -73,7 +73,7 @@ def two_neighbours(monkeypatch):
         ("mftr-1-l19-never", "migrate", "a next hop is a greeted neighbour, s or lost"),
     ],
 )
-def test_mutant_breaks_expected_arrow_conjunct(mutant, reaction, conjunct):
+def test_mutant_breaks_the_expected_conjunct_of_the_next_hop_invariant(mutant, reaction, conjunct):
     assert (reaction, conjunct) in induction_failures(mutant)
 
 
@@ -88,7 +88,7 @@ def test_mutant_breaks_expected_arrow_conjunct(mutant, reaction, conjunct):
         "mftr-3-l38-claims",
     ],
 )
-def test_arrow_induction_fails_for_mutant(mutant):
+def test_induction_proof_of_the_next_hop_invariant_fails_for_a_mutant(mutant):
     assert induction_failures(mutant)
 
 
@@ -103,7 +103,7 @@ def test_arrow_induction_fails_for_mutant(mutant):
         "crash-volatile",
     ],
 )
-def test_reachable_states_satisfy_strengthened_arrow_invariant(name):
+def test_reachable_states_satisfy_the_strengthened_next_hop_invariant(name):
     config = ideal_config(load_scenario(name), protocol="mft-pubsub-r")
     world, links, seen = config.world(), 0, naive.explore(config.model())
     for state in seen.depth:
@@ -136,7 +136,7 @@ def broker(me, other, state: LinkEnd):
     )
 
 
-def test_arrow_conjunct_agrees_with_arrow_property():
+def test_prover_and_model_checker_agree_on_the_next_hop_invariant():
     """Compare both on links between two brokers that know the subscriber."""
     b1, b2 = BrokerId("b1"), BrokerId("b2")
     kinds = {"T": "TURN", "C": "BMIG (C)", "O": "BMIG (O)", "c": "BSUB (claim)", "d": "BSUB"}
@@ -161,7 +161,7 @@ def test_arrow_conjunct_agrees_with_arrow_property():
         assert conjunct != ARROW or violation is not None
 
 
-def test_prove_arrow_reports_verdict_and_strengthening():
+def test_prove_command_reports_verdict_and_strengthening_of_the_next_hop_invariant():
     process = subprocess.run(
         [
             sys.executable,

@@ -63,19 +63,19 @@ EVENTS = [(), *((("x", value),) for value in VALUES)]
 
 @given(FILTERS)
 @examples(150)
-def test_dense_satisfiability_matches_spec(left):
+def test_z3_filter_satisfiability_over_a_dense_order_matches_the_python_implementation(left):
     assert satisfiable(left, "dense") is by_samples(left)
 
 
 @given(FILTERS.map(on_x))
 @examples(100)
-def test_satisfiable_is_exact(left):
+def test_subscription_filter_satisfiability_is_decided_exactly(left):
     assert satisfiable(left) is any(matches(left, attributes) for attributes in EVENTS)
 
 
 @given(FILTERS.map(on_x), FILTERS.map(on_x))
 @examples(200)
-def test_covers_overlaps_and_equivalent_are_exact(left, right):
+def test_subscription_filter_covering_overlap_and_equivalence_are_decided_exactly(left, right):
     left_matches = [matches(left, attributes) for attributes in EVENTS]
     right_matches = [matches(right, attributes) for attributes in EVENTS]
     assert covers(left, right) is all(
@@ -126,7 +126,7 @@ def test_syntactically_different_filters_can_be_equivalent():
     assert not equivalent(f(x={"exists": False}), f())
 
 
-def test_empty_gap_is_satisfiable_only_in_dense_order():
+def test_filter_between_adjacent_values_is_satisfiable_only_in_a_dense_order():
     for gap in ({"gt": "a", "lt": "a\0"}, {"gt": 2**60, "lt": 2**60 + 1}):
         assert by_samples(f(x=gap))
         assert satisfiable(f(x=gap), "dense")
@@ -136,12 +136,12 @@ def test_empty_gap_is_satisfiable_only_in_dense_order():
     assert number_between(None, None) is not None
 
 
-def test_boolean_true_does_not_match_number_one():
+def test_subscription_filters_distinguish_boolean_true_from_number_one():
     assert not overlaps(f(x=True), f(x=1))
     assert not overlaps(f(x={"ge": 0}), f(x={"in": [True, "1"]}))
 
 
-def test_prefix_upper_bound_handles_surrogates_and_last_code_point():
+def test_string_prefix_upper_bound_handles_surrogates_and_last_code_point():
     assert prefix_upper_bound("ab") == "ac"
     assert prefix_upper_bound("a\U0010ffff") == "b"
     assert prefix_upper_bound("\ud7ff") == "\ue000"
@@ -149,7 +149,7 @@ def test_prefix_upper_bound_handles_surrogates_and_last_code_point():
     assert prefix_upper_bound("") is None
 
 
-def test_relations_list_each_pair_once_with_a_witness():
+def test_filter_relations_list_each_pair_once_with_a_witness_event():
     warm, same = f(v={"ge": 20}), f(v={"ge": 20, "gt": 19})
     results = list(
         relations(

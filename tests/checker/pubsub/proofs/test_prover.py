@@ -158,7 +158,7 @@ def test_step_effect_on_a_broker_is_independent_of_other_brokers(data):
 
 @given(data=st.data())
 @examples(60, suppress_health_check=list(HealthCheck))
-def test_equivalent_overlays_give_the_same_step_effect(data):
+def test_step_has_the_same_effect_in_topologies_that_the_prover_treats_as_equivalent(data):
     u = universe("mft-pubsub", data.draw(st.sampled_from(list(NAMED_SETS))))
     local = data.draw(
         st.sampled_from(
@@ -191,7 +191,7 @@ def test_equivalent_overlays_give_the_same_step_effect(data):
     assert first.sent == second.sent
 
 
-def test_universe_covers_every_action():
+def test_induction_proof_covers_every_action_of_the_model():
     u = universe("mft-pubsub", bounce="later")
     assert {local.step.action for local in u.local_steps} == {step.action for step in u.model.steps}
     touched = {slot for step in u.model.steps for slot in step.footprint.reads}
@@ -205,7 +205,7 @@ def test_universe_covers_every_action():
 # ---- induction -----------------------------------------------------------------------------------
 
 
-def test_simple_routing_is_proved_well_formed():
+def test_well_formedness_invariant_is_proved_for_simple_routing():
     proofs = {
         p.property: p
         for p in Prover().prove("simple-routing", *select_readings("printed", {}, "simple-routing"))
@@ -218,12 +218,12 @@ def test_simple_routing_is_proved_well_formed():
 
 
 @pytest.mark.parametrize("state", ["durable", "volatile"])
-def test_crash_with_pending_returns_preserves_well_formed(state):
+def test_broker_crash_with_bounced_messages_pending_preserves_well_formedness(state):
     crash = restricted_to(universe("modular", bounce="later"), f"crash(b1, {state})")
     assert induct(crash, (WELL_FORMED,)).counterexamples == {}
 
 
-def test_sub_from_a_broker_is_a_confirmed_counterexample_to_one_next_hop():
+def test_forwarded_subscription_is_a_counterexample_to_induction_for_unique_next_hop():
     result = induct(restricted_to(universe("phoenix-2016"), "deliver(b2, b1)"), (ONE_NEXT_HOP,))
     (example,) = result.counterexamples.values()
     assert example.reaction == "SUB from a broker"
@@ -290,13 +290,13 @@ def test_a_mutant_that_breaks_a_local_property_has_a_counterexample(
         (WELL_FORMED, "tr19-4-l3-always"),
     ],
 )
-def test_witness_search_finds_violation_of_mutant(name, mutant):
+def test_prover_finds_a_reachable_violation_in_a_mutant(name, mutant):
     result = find_witness(name, "mft-pubsub", PRINTED, mutant, None, lambda text: None)
     assert isinstance(result, Witness)
     assert result.radio == "reliable"
 
 
-def test_out_of_time_is_unknown_and_never_proved():
+def test_proof_that_times_out_is_unknown_and_never_proved():
     (proof,) = Prover(deadline=0.0).prove(
         "modular", *select_readings("printed", {}, "modular"), [WELL_FORMED]
     )
@@ -304,7 +304,7 @@ def test_out_of_time_is_unknown_and_never_proved():
     assert proof.reason == "out of time"
 
 
-def test_timeout_keeps_partial_counterexamples(monkeypatch):
+def test_proof_timeout_keeps_the_counterexamples_found_so_far(monkeypatch):
     def cut_short(universe, properties, oracle, observe, result):
         induct(universe, properties, oracle, observe, result)
         raise Undecided("out of time")
@@ -348,7 +348,7 @@ def test_symbolic_and_concrete_violations_agree():
 # ---- the command ---------------------------------------------------------------------------------
 
 
-def test_prove_prints_a_table_and_its_universe():
+def test_prove_command_prints_a_verdict_table_and_the_scope_of_the_proof():
     process = roamcheck("prove", "simple-routing")
     assert process.returncode == 0, process.stderr
     assert "proved" in process.stdout
@@ -392,7 +392,7 @@ def test_prove_json_has_one_record_per_property():
     assert records[0]["strengthening"]
 
 
-def test_prove_filters_reports_relations():
+def test_prove_command_reports_relations_between_subscription_filters():
     process = roamcheck("prove", "--filters", "hot-and-cold", "--json", "-")
     assert process.returncode == 0, process.stderr
     assert {json.loads(line)["relation"] for line in process.stdout.splitlines()} == {"overlaps"}

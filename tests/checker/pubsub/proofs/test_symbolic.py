@@ -66,7 +66,7 @@ def test_each_concrete_execution_matches_exactly_one_symbolic_path(tests, number
     assert program(dict(zip(NAMES, numbers, strict=True)), tests) in seen
 
 
-def test_infeasible_integer_paths_are_pruned():
+def test_symbolic_execution_prunes_infeasible_integer_paths():
     oracle = Oracle()
     x, y = oracle.symbol("x"), oracle.symbol("y")
     # nothing lies between x and x + 1
@@ -76,7 +76,7 @@ def test_infeasible_integer_paths_are_pruned():
     ]
 
 
-def test_assumptions_prune_paths():
+def test_assumptions_prune_symbolic_execution_paths():
     oracle = Oracle()
     x = oracle.symbol("x")
 
@@ -108,7 +108,7 @@ def test_spec_function_runs_on_symbolic_integers():
     assert seen == {True: 2, False: 2}
 
 
-def test_unread_lazy_value_does_not_branch():
+def test_symbolic_execution_does_not_branch_on_an_unread_lazy_value():
     oracle = Oracle()
 
     def run(is_read):
@@ -122,7 +122,7 @@ def test_unread_lazy_value_does_not_branch():
     assert list(paths(run(False), Oracle())) == [True]
 
 
-def test_lazy_value_is_consistent_across_reads():
+def test_lazy_symbolic_value_is_consistent_across_reads():
     oracle = Oracle()
 
     def body(oracle):
@@ -142,7 +142,7 @@ def test_lazy_value_is_consistent_across_reads():
     ]
 
 
-def test_concrete_substitutes_inside_messages():
+def test_concretization_replaces_symbolic_values_inside_messages():
     oracle = Oracle()
     message = Bmig(
         (Stamped("s1", oracle.symbol("t"), 2 * 1),), Lazy(oracle, [()]), oracle.symbol("h") + 1
@@ -152,12 +152,12 @@ def test_concrete_substitutes_inside_messages():
     assert isinstance(3 - oracle.symbol("t"), SymbolicInt)
 
 
-def test_expired_deadline_raises_undecided():
+def test_symbolic_execution_raises_undecided_after_its_deadline():
     with pytest.raises(Undecided, match="out of time"):
         list(paths(lambda oracle: oracle.choose(2), Oracle(deadline=0.0)))
 
 
-def test_impure_function_is_detected():
+def test_symbolic_execution_detects_an_impure_function():
     sizes = iter([2, 3, 4])
     with pytest.raises(Undecided, match="not pure"):
         list(paths(lambda oracle: oracle.choose(next(sizes)), Oracle()))

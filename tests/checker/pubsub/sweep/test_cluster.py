@@ -85,7 +85,7 @@ def standalone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StandaloneC
         yield running
 
 
-def test_sweep_survives_killed_executor(
+def test_spark_sweep_survives_killed_executor(
     standalone: StandaloneCluster, baseline: SweepFolder, tmp_path: Path
 ) -> None:
     process, folder = (
@@ -112,7 +112,7 @@ def test_sweep_survives_killed_executor(
 
 
 @pytest.mark.parametrize("local", [True, False])
-def test_sweep_resumes_after_driver_is_killed(
+def test_spark_sweep_resumes_after_driver_is_killed(
     local: bool, standalone: StandaloneCluster, baseline: SweepFolder, tmp_path: Path
 ) -> None:
     master_args = (
@@ -139,7 +139,7 @@ def test_sweep_resumes_after_driver_is_killed(
     assert stable_rows(folder) == stable_rows(baseline)
 
 
-def test_interrupt_keeps_finished_chunks(baseline: SweepFolder, tmp_path: Path) -> None:
+def test_interrupted_sweep_keeps_finished_job_chunks(baseline: SweepFolder, tmp_path: Path) -> None:
     process, folder = (
         start_command(*SWEEP_ARGS, "--out", "out", "--master", "local[2]", cwd=tmp_path),
         SweepFolder(tmp_path / "out"),

@@ -103,7 +103,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> SweepFolder:
 # ---- job planning --------------------------------------------------------------------------------
 
 
-def test_each_combination_is_a_job() -> None:
+def test_sweep_makes_one_job_per_parameter_combination() -> None:
     jobs = list(make_jobs(load_sources(["figure-1b"]), AXES))
     assert [job.number for job in jobs] == list(range(8))
     combinations = [
@@ -120,13 +120,13 @@ def test_each_combination_is_a_job() -> None:
     assert ("phoenix", "amended", "silent", 1) in combinations
 
 
-def test_duplicate_configurations_become_one_job() -> None:
+def test_duplicate_configurations_become_one_sweep_job() -> None:
     twice = [*load_sources(["figure-1b"]), *load_sources(["figure-1b"])]
     assert len(list(make_jobs(twice, Axes(readings=(None, "printed"))))) == 1
     assert len(list(make_jobs(twice, Axes(readings=(None, "amended"))))) == 2
 
 
-def test_scenario_with_own_losses_ignores_radio_axis() -> None:
+def test_sweep_does_not_vary_message_loss_for_a_scenario_that_sets_its_own() -> None:
     (job,) = make_jobs(
         load_sources(["loss-detected"]), Axes(radios=(Radio("reliable", 0), Radio("silent", 2)))
     )
@@ -143,7 +143,7 @@ def test_scenario_with_own_losses_ignores_radio_axis() -> None:
         ("silent:12", Radio("silent", 12)),
     ],
 )
-def test_radio_option_round_trips(text: str, radio: Radio) -> None:
+def test_radio_loss_option_round_trips_through_text(text: str, radio: Radio) -> None:
     assert parse_radio(text) == radio
     assert str(radio) == text
 
@@ -162,12 +162,12 @@ def test_radio_option_round_trips(text: str, radio: Radio) -> None:
         "detected:²",
     ],
 )
-def test_invalid_radio_option_is_rejected(text: str) -> None:
+def test_sweep_rejects_an_invalid_radio_loss_option(text: str) -> None:
     with pytest.raises(UsageError, match=r"expected reliable, detected:N or silent:N"):
         parse_radio(text)
 
 
-def test_configuration_round_trips_through_json() -> None:
+def test_sweep_job_configuration_round_trips_through_json() -> None:
     for job in small_jobs():
         if job.config is not None:
             assert (
@@ -175,7 +175,7 @@ def test_configuration_round_trips_through_json() -> None:
             )
 
 
-def test_job_id_depends_only_on_configuration_and_limits() -> None:
+def test_sweep_job_id_depends_only_on_configuration_and_limits() -> None:
     job, other = small_jobs()[:2]
     names = {
         job.name(LIMITS),
@@ -191,7 +191,7 @@ def test_job_id_depends_only_on_configuration_and_limits() -> None:
     )
 
 
-def test_chunks_hold_every_job_once_and_the_costly_ones_come_first() -> None:
+def test_sweep_chunks_hold_every_job_once_and_the_costly_ones_come_first() -> None:
     jobs = list(make_jobs(load_sources(["bundled"]), AXES))
     planned = make_chunks(jobs, JobLimits())
     assert Counter(job.number for chunk in planned for job in chunk) == Counter(range(len(jobs)))
@@ -220,7 +220,7 @@ def test_hypothesis_draws_the_same_scenarios_for_the_same_seed() -> None:
 # ---- result rows ---------------------------------------------------------------------------------
 
 
-def test_rows_match_check_results(folder: SweepFolder) -> None:
+def test_sweep_result_rows_match_individual_model_checks(folder: SweepFolder) -> None:
     jobs = {job.number: job for job in small_jobs()}
     seen = Counter[str]()
     for row in stable_rows(folder)["jobs"]:
@@ -248,7 +248,9 @@ def test_rows_match_check_results(folder: SweepFolder) -> None:
     assert seen.keys() == {"holds", "violated", "not-applicable"}
 
 
-def test_jobs_over_state_limit_are_searched_once_per_seed(folder: SweepFolder) -> None:
+def test_sweep_jobs_over_the_state_limit_get_one_random_search_per_seed(
+    folder: SweepFolder,
+) -> None:
     explored = {row["number"]: row for row in stable_rows(folder)["jobs"] if row["seed"] is None}
     searched = [row for row in stable_rows(folder)["jobs"] if row["seed"] is not None]
     unfinished = [
@@ -265,7 +267,7 @@ def test_jobs_over_state_limit_are_searched_once_per_seed(folder: SweepFolder) -
     assert all(explored[number]["states"] >= LIMITS.max_states for number in unfinished)
 
 
-def test_each_violation_has_a_row_whose_trace_replays(folder: SweepFolder) -> None:
+def test_sweep_stores_a_replayable_trace_for_each_violation(folder: SweepFolder) -> None:
     tables = stable_rows(folder)
     expected = Counter(
         {row["job"]: row["violations"] for row in tables["jobs"] if row["violations"]}
@@ -278,7 +280,7 @@ def test_each_violation_has_a_row_whose_trace_replays(folder: SweepFolder) -> No
 
 
 @pytest.mark.integration
-def test_rows_list_covered_pseudocode_lines(folder: SweepFolder) -> None:
+def test_sweep_result_rows_list_covered_pseudocode_lines(folder: SweepFolder) -> None:
     for row in stable_rows(folder)["jobs"]:
         assert bool(row["lines"]) == (row["states"] is not None)
     lines = {
@@ -292,7 +294,7 @@ def test_rows_list_covered_pseudocode_lines(folder: SweepFolder) -> None:
     )
 
 
-def test_invalid_scenario_file_gets_an_error_row(folder: SweepFolder) -> None:
+def test_sweep_records_an_invalid_scenario_file_as_an_error_row(folder: SweepFolder) -> None:
     (row,) = (row for row in stable_rows(folder)["jobs"] if row["place"] == "bad.toml")
     assert (row["outcome"], row["error"], row["protocol"]) == (
         "error",
@@ -302,7 +304,7 @@ def test_invalid_scenario_file_gets_an_error_row(folder: SweepFolder) -> None:
     assert count_outcomes(folder).rejected == [("bad.toml", "bad.toml:1: not TOML; see there")]
 
 
-def test_internal_error_becomes_an_error_row(
+def test_sweep_records_an_internal_error_as_an_error_row(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     from roamcheck.checker.pubsub.sweep import worker
@@ -335,7 +337,7 @@ def test_folder_of_a_different_sweep_is_rejected(folder: SweepFolder) -> None:
         folder.prepare({"test": 1}, small_jobs(), False)
 
 
-def test_unrelated_non_empty_folder_is_rejected(tmp_path: Path) -> None:
+def test_sweep_rejects_an_unrelated_non_empty_output_folder(tmp_path: Path) -> None:
     (tmp_path / "letter.txt").write_text("dear")
     with pytest.raises(FileError, match=r"not empty and not a sweep folder"):
         SweepFolder(tmp_path).prepare({}, [], False)
@@ -358,7 +360,7 @@ def failing_at(count: int, error: BaseException) -> Callable[[Job, JobLimits], J
     "error", [KeyboardInterrupt(), OSError(errno.ENOSPC, "No space left on device"), MemoryError()]
 )
 @pytest.mark.integration
-def test_resume_skips_finished_chunks(
+def test_resumed_sweep_skips_finished_job_chunks(
     error: BaseException, folder: SweepFolder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(planning, "MAX_CHUNK_JOBS", 2)
@@ -378,7 +380,7 @@ def test_resume_skips_finished_chunks(
 
 
 @pytest.mark.integration
-def test_violations_without_their_jobs_are_removed_at_resume(
+def test_resumed_sweep_removes_violations_of_unrecorded_jobs(
     folder: SweepFolder, tmp_path: Path
 ) -> None:
     damaged = sweep_into(tmp_path / "out", small_jobs())
@@ -508,7 +510,7 @@ def bundled_text(name: str) -> str:
         (("empty", "--out", "out"), "empty: no .toml files in this folder"),
     ],
 )
-def test_bad_input_is_reported_in_one_line(
+def test_sweep_reports_bad_input_in_one_line(
     args: tuple[str, ...], message: str, tmp_path: Path, cli: RunCli
 ) -> None:
     (tmp_path / "empty").mkdir()
@@ -518,7 +520,9 @@ def test_bad_input_is_reported_in_one_line(
     assert errors.count("\n") == 1, errors
 
 
-def test_corrupt_chunk_is_reported_and_rerun_once_deleted(tmp_path: Path, cli: RunCli) -> None:
+def test_corrupt_sweep_result_file_is_reported_and_recomputed_once_deleted(
+    tmp_path: Path, cli: RunCli
+) -> None:
     args = ("sweep", *SWEEP_ARGS, "--out", "out", "--master", "none", "--resume")
     assert cli(*args)[0] == 1
     before = stable_rows(SweepFolder(tmp_path / "out"))
@@ -533,7 +537,7 @@ def test_corrupt_chunk_is_reported_and_rerun_once_deleted(tmp_path: Path, cli: R
 
 
 @pytest.mark.integration
-def test_full_disk_is_reported_and_leaves_no_partial_files(tmp_path: Path) -> None:
+def test_sweep_reports_a_full_disk_and_leaves_no_partial_files(tmp_path: Path) -> None:
     args = ("sweep", *SWEEP_ARGS, "--out", "out", "--master", "none")
 
     def small_files() -> None:
@@ -551,7 +555,7 @@ def test_full_disk_is_reported_and_leaves_no_partial_files(tmp_path: Path) -> No
 
 
 @pytest.mark.integration
-def test_kill_loses_only_unfinished_chunks(tmp_path: Path) -> None:
+def test_killed_sweep_loses_only_unfinished_job_chunks(tmp_path: Path) -> None:
     args = (
         "sweep",
         "bundled",
@@ -595,7 +599,7 @@ def test_kill_loses_only_unfinished_chunks(tmp_path: Path) -> None:
     )
 
 
-def test_a_report_needs_neither_java_nor_spark(
+def test_sweep_report_needs_neither_java_nor_spark(
     folder: SweepFolder, cli: RunCli, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("JAVA_HOME", raising=False)
@@ -619,7 +623,7 @@ def verdict_row(protocol: str, readings: str, radio: str, violated: int) -> dict
     return {**config, **counts, "world": "real", "client_links": "queued"}
 
 
-def test_single_protocol_report_has_readings_and_radios_as_columns(
+def test_sweep_report_of_one_protocol_has_a_column_per_configuration(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     configs = [("printed", "reliable"), ("printed", "silent:1"), ("amended", "reliable")]
@@ -637,7 +641,7 @@ def test_single_protocol_report_has_readings_and_radios_as_columns(
     assert "readings printed, radio=reliable, world real, client-links=queued:" in stdout
 
 
-def test_property_selection_gives_same_configuration_as_check() -> None:
+def test_sweep_and_check_build_the_same_configuration_for_selected_properties() -> None:
     (job,) = make_jobs(load_sources(["child-above-parent"]), Axes(properties=("delivered",)))
     assert job.config == ideal_config(
         load_scenario("child-above-parent"), properties=("delivered",), world="real"

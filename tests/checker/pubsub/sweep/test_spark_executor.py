@@ -57,7 +57,7 @@ def failing_once(marker: Path, fail: Callable[[], None]) -> Callable[..., Any]:
     return execute
 
 
-def test_spark_rows_match_in_process_rows(
+def test_sweep_gives_the_same_results_on_spark_and_in_process(
     session: Any, baseline: SweepFolder, tmp_path: Path
 ) -> None:
     assert stable_rows(
@@ -67,7 +67,7 @@ def test_spark_rows_match_in_process_rows(
 
 @pytest.mark.skipif(not Path("/proc/self/cmdline").exists(), reason="processes are found in /proc")
 @pytest.mark.integration
-def test_python_workers_start_with_engine_preloaded(session: Any) -> None:
+def test_spark_python_workers_start_with_engine_preloaded(session: Any) -> None:
     def inspect_worker(_: Any) -> Iterator[tuple[str, bool, int]]:
         import gc
         import os
@@ -86,7 +86,9 @@ def test_python_workers_start_with_engine_preloaded(session: Any) -> None:
 
 
 @pytest.mark.integration
-def test_failed_task_is_retried(session: Any, baseline: SweepFolder, tmp_path: Path) -> None:
+def test_sweep_retries_a_failed_spark_task(
+    session: Any, baseline: SweepFolder, tmp_path: Path
+) -> None:
     def raise_() -> None:
         raise OSError("once")
 
@@ -102,7 +104,7 @@ def test_failed_task_is_retried(session: Any, baseline: SweepFolder, tmp_path: P
 
 
 @pytest.mark.integration
-def test_killed_python_worker_is_replaced(
+def test_killed_spark_python_worker_is_replaced(
     session: Any, baseline: SweepFolder, tmp_path: Path
 ) -> None:
     def die() -> None:
@@ -161,7 +163,7 @@ def test_persistent_task_failure_is_reported_and_sweep_resumes(
     ],
 )
 @pytest.mark.integration
-def test_executor_version_mismatch_is_reported(
+def test_spark_executor_version_mismatch_is_reported(
     session: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, site_code: str, message: str
 ) -> None:
     (tmp_path / "sitecustomize.py").write_text(site_code)
@@ -199,7 +201,7 @@ def test_documented_columns_match_parquet_schemas() -> None:
 
 
 @pytest.mark.integration
-def test_summary_counts_match_stored_rows(session: Any, baseline: SweepFolder) -> None:
+def test_sweep_summary_counts_match_stored_rows(session: Any, baseline: SweepFolder) -> None:
     result, jobs = Summary(session, baseline).aggregate(), stable_rows(baseline)["jobs"]
     assert (
         result["explored"]
@@ -235,7 +237,9 @@ def test_summary_counts_match_stored_rows(session: Any, baseline: SweepFolder) -
 
 
 @pytest.mark.integration
-def test_sqlite_summary_matches_spark_summary(session: Any, baseline: SweepFolder) -> None:
+def test_sweep_summary_is_the_same_with_sqlite_and_spark(
+    session: Any, baseline: SweepFolder
+) -> None:
     by_spark, by_sqlite = Summary(session, baseline), Summary(None, baseline)
     expected, result = by_spark.aggregate(), by_sqlite.aggregate()
     for row in expected["totals"]:  # floating-point sums depend on the order
@@ -247,7 +251,9 @@ def test_sqlite_summary_matches_spark_summary(session: Any, baseline: SweepFolde
 
 
 @pytest.mark.integration
-def test_rates_have_wilsons_intervals(session: Any, baseline: SweepFolder) -> None:
+def test_sweep_summary_rates_have_wilson_confidence_intervals(
+    session: Any, baseline: SweepFolder
+) -> None:
     rates = Summary(session, baseline).aggregate()["rates"]
     assert any(row["violated"] for row in rates)
     assert not all(row["violated"] for row in rates)
@@ -264,7 +270,9 @@ def test_rates_have_wilsons_intervals(session: Any, baseline: SweepFolder) -> No
 
 
 @pytest.mark.integration
-def test_each_cause_has_its_shortest_trace(session: Any, baseline: SweepFolder) -> None:
+def test_sweep_summary_gives_the_shortest_trace_for_each_violation_cause(
+    session: Any, baseline: SweepFolder
+) -> None:
     violations, causes = (
         stable_rows(baseline)["violations"],
         list(Summary(session, baseline).causes()),
@@ -288,7 +296,7 @@ def test_each_cause_has_its_shortest_trace(session: Any, baseline: SweepFolder) 
 
 
 @pytest.mark.integration
-def test_coverage_counts_each_line_once() -> None:
+def test_sweep_coverage_counts_each_pseudocode_line_once() -> None:
     (result,) = coverage(
         [
             {"protocol": "phoenix", "line": line, "jobs": 1}
@@ -302,7 +310,7 @@ def test_coverage_counts_each_line_once() -> None:
 
 @pytest.mark.parametrize("on_spark", [True, False])
 @pytest.mark.integration
-def test_summary_ignores_orphan_files_and_reports_corrupt_ones(
+def test_sweep_summary_ignores_orphan_files_and_reports_corrupt_ones(
     session: Any, tmp_path: Path, on_spark: bool
 ) -> None:
     backend = session if on_spark else None

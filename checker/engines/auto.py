@@ -95,7 +95,10 @@ def explore(
 
 
 def with_diagnosis(exploration: Exploration, growth: str) -> Exploration:
-    """Add to an unfinished search what keeps growing, unless something else stopped it."""
+    """Return the result with a "did not finish" message, if it ended early for no stated reason.
+
+    `growth` describes the part of the state that keeps taking new values, or is empty.
+    """
     if exploration.complete or exploration.failed or exploration.stopped:
         return exploration
     hint = growth and f": if the model is unbounded, add within=; {growth}"

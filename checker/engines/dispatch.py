@@ -48,6 +48,7 @@ def reference_engine(system: System, model: Model, options: EngineOptions) -> En
 
 
 def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engine:
+    """Return the default engine (memoized, then compiled) with its options bound."""
     reduce, checkpoint = options.reduce and not options.debug, None
     if recurrent := [prop.name for prop in model.properties if prop.kind in RECURRENCE_KINDS]:
         for name in ("checkpoint", "max_memory", "debug", "workers"):

@@ -20,7 +20,7 @@ MAX_VALUE_WIDTH = 60
 
 
 def fastest_growing(tables: MemoTables) -> str:
-    """Name the slot or node field with the most recently seen values, with three examples."""
+    """Name the variable or node field that gained most values lately, and so may be unbounded."""
     recent = len(tables.values) // 2  # values are numbered in the order of discovery
     best, description = (-1, -1), ""
     for spec, interned in zip(tables.model.layout.slots, tables.value_ids, strict=True):

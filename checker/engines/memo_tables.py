@@ -74,6 +74,7 @@ def projection(slots: tuple[Slot, ...]) -> Callable[[Row], Hashable]:
 
 
 def make_case(footprint: Footprint) -> StepCase:
+    """Return an empty memo table for a step that accesses the variables in `footprint`."""
     return StepCase(footprint, footprint.takes, projection(footprint.reads))
 
 
@@ -116,7 +117,7 @@ class MemoTables:
         self.current_step = 0  # identifies the step if `transitions` raises
 
     def encode(self, state: State) -> Row:
-        """Return a state's row, interning its values."""
+        """Return a state as a tuple of interned value ids."""
         return tuple([self.intern(slot, value) for slot, value in enumerate(state)])
 
     def state(self, row: Row) -> State:
@@ -134,15 +135,15 @@ class MemoTables:
         return value_id
 
     def record_busy(self, slot: Slot, value: Value) -> None:
-        """Record whether a newly interned value makes its slot busy."""
+        """Record whether a newly interned value means pending work, which rules out quiescence."""
         self.is_busy.append(self.model.declares_quiescence and not self.model.idle(slot, value))
 
     def is_quiescent(self, row: Row) -> bool:
-        """Return whether all slots are idle."""
+        """Return whether no variable of the state has pending work."""
         return not any(map(self.is_busy.__getitem__, row))
 
     def busy_slots(self, row: Row) -> frozenset[Slot]:
-        """Return the slots that are not idle."""
+        """Return the state variables with pending work, such as non-empty channels."""
         return frozenset(slot for slot, value in enumerate(row) if self.is_busy[value])
 
     def call(self, memoized: MemoizedFunction, row: Row) -> Any:
@@ -242,8 +243,9 @@ class MemoTables:
     def memoize_case(
         self, index: int, cases: dict[int, StepCase | None], value: int
     ) -> StepCase | None:
-        """Cache and return the case that a selector value picks, or None if it disables the
-        step.
+        """Cache and return the memo table of a step whose accessed variables depend on `value`.
+
+        Returns None if the value with that id disables the step.
         """
         step = self.model.steps[index]
         footprint = self.model.hints.dynamic_footprints[step.action, step.arguments][1](

@@ -59,7 +59,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self.compile_threshold, self.max_states = threshold, int(FIRST_DECISION_RATIO * threshold)
 
     def add(self, state: Row, origin: int, arrival: int) -> None:
-        """Add a state, first raising the hand-over limit if this engine is still the faster one."""
+        """Add a state, postponing the switch to the compiled engine if this one is still faster."""
         if len(self.states) == self.max_states != self.state_limit and self.should_continue(origin):
             self.max_states = min(
                 max(self.compile_threshold, 2 * self.max_states), self.state_limit or sys.maxsize
@@ -67,7 +67,10 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         super().add(state, origin, arrival)
 
     def should_continue(self, current: int) -> bool:
-        """Return whether the search is nearly done, or misses too often for kernels to help."""
+        """Return whether to stay in Python rather than switch to the compiled engine.
+
+        It stays if few states after `current` await expansion, or if memo lookups often miss.
+        """
         states, evaluations, transitions = len(self.states), sum(self.evaluated), sum(self.fired)
         misses_often = (
             evaluations - self.last_evaluations
@@ -119,10 +122,12 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         return violation
 
     def is_at_limit(self) -> bool:
+        """Return whether a limit ended the search; an engine switch counts only with `first`."""
         hands_over = self.hit_state_limit and self.max_states != self.state_limit
         return super().is_at_limit() and (self.first or not hands_over)
 
     def busy(self, i: int) -> frozenset[int]:
+        """Return the variables of state i that have pending work."""
         return self.busy_slots(self.states[i])
 
     def is_budget_spent(self, i: int) -> bool:

@@ -47,6 +47,7 @@ class ArrayGraph(ExploredGraph):
         return mask
 
     def by_edge(self, by_step: Sequence[bool]) -> Mask:
+        """Expand one flag per model step into one flag per edge."""
         return np.array(by_step, bool)[self.step]
 
     def failing(self, predicate: Predicate) -> Mask:
@@ -64,7 +65,7 @@ class ArrayGraph(ExploredGraph):
         return [(step, target) for step, target in edges if target >= 0]
 
     def label_edges(self, states: Mask) -> None:
-        """Fill in the dynamic classes of these states' edges, once per distinct footprint."""
+        """Compute the fairness class of these states' edges, where it depends on the state."""
         edges = np.flatnonzero((states & ~self.is_labelled)[self.source])
         self.is_labelled |= states
         steps = self.step[edges]
@@ -80,6 +81,10 @@ class ArrayGraph(ExploredGraph):
             self.classes[chosen] = np.array(classes, np.int32)[group]
 
     def fair_region(self, among: Mask, wanted: Mask, internal: bool = False) -> FairRegion:
+        """Return the maximal fair SCCs within `among` that contain a `wanted` state.
+
+        With `internal`, they use no step of the environment.
+        """
         source, target, count = self.source, self.target, len(self.rows)
         is_fair, is_loss = self.by_edge(self.fairness.is_fair), self.by_edge(self.fairness.is_loss)
         inside = (target >= 0) & among[source] & among[target]

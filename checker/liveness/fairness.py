@@ -47,7 +47,10 @@ class Fairness:
         self.class_ids: dict[Hashable, int] = {}
 
     def dynamic_class(self, index: int, context: StepContext) -> int:
-        """Return the class of an enabled step of `dynamic`. A loss has that of the delivery."""
+        """Return the fairness class of an enabled step whose class depends on the state.
+
+        Losing a message has the same class as delivering it.
+        """
         classify = self.model.steps[index].fairness_class
         assert classify is not None
         return self.class_ids.setdefault(classify(context), len(self.static) + len(self.class_ids))

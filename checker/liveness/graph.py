@@ -133,11 +133,16 @@ class ListGraph(ExploredGraph):
         return edges
 
     def pending(self, state: int) -> frozenset[int]:
+        """Return the fairness classes (groups of weakly fair steps) that are enabled in a state."""
         return frozenset(edge.taken for edge in self.labelled(state) if edge.taken is not None)
 
     def fair_region(
         self, among: frozenset[int], wanted: frozenset[int], internal: bool = False
     ) -> FairRegion:
+        """Return the maximal fair SCCs within `among` that contain a `wanted` state.
+
+        With `internal`, they use no step of the environment.
+        """
         allowed = [is_internal or not internal for is_internal in self.fairness.is_internal]
         candidates = cyclic_sccs(
             wanted, lambda s: [to for step, to in self.edges(s) if allowed[step] and to in among]

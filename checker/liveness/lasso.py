@@ -83,14 +83,17 @@ def shortest_lasso(
 
 
 def undelivered(cycle: Sequence[Edge]) -> set[int | None]:
-    """Return the classes whose message the cycle loses and never delivers."""
+    """Return the fairness classes of the messages that the cycle loses and never delivers."""
     return {edge.lost for edge in cycle} - {None, *(edge.taken for edge in cycle)}
 
 
 def greedy_cycle(region: FairRegion, start: int) -> tuple[Edge, ...]:
-    """Return a fair cycle, built by always going to the nearest edge that helps."""
+    """Return a fair cycle through `start`, always meeting the nearest fairness obligation next."""
 
     def helps(pending: frozenset[int], lost: Collection[int | None], edge: Edge) -> bool:
+        """Return whether the edge meets a fairness obligation or, with none left, ends the
+        cycle.
+        """
         if not pending and not lost:
             return edge.target == start
         return (
@@ -108,6 +111,7 @@ def greedy_cycle(region: FairRegion, start: int) -> tuple[Edge, ...]:
 
 
 def path_to(region: FairRegion, start: int, is_goal: Callable[[Edge], bool]) -> tuple[Edge, ...]:
+    """Return a shortest path from `start` that ends with a goal edge, which must be reachable."""
     parents: dict[int, tuple[int, Edge]] = {}
     queue = deque([start])
     while True:
@@ -121,6 +125,7 @@ def path_to(region: FairRegion, start: int, is_goal: Callable[[Edge], bool]) -> 
 
 
 def unwind(parents: Mapping[Node, tuple[Node, Edge]], node: Node) -> list[Edge]:
+    """Return the edges from the root of a BFS tree to `node`."""
     edges = []
     while node in parents:
         node, edge = parents[node]

@@ -109,6 +109,7 @@ class Refutation:
         self.lower_bound = inf
 
     def never_terminates(self) -> Refutation:
+        """Look for a fair cycle without environment steps, which refutes termination."""
         graph = self.graph
         active = graph.states ^ graph.terminal
         self.add_lasso(graph.fair_region(graph.states, active, internal=True), active)
@@ -183,6 +184,7 @@ class Stems:
                     heappush(queue, (length + 1, target, state, step))
 
     def path(self, state: int) -> Path:
+        """Return the shortest stem to `state`: an initial state's index, and steps."""
         steps = []
         while self.parents[state][0] >= 0:
             state, step = self.parents[state]

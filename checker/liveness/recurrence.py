@@ -12,7 +12,11 @@ from .graph import Search, cyclic_sccs
 
 
 def check_recurrence(search: Search) -> dict[str, Counterexample]:
-    """Return the counterexamples to the recurrence properties of a complete search."""
+    """Check the properties of states that lie on cycles; return counterexamples by name.
+
+    RECURRENT must hold in each such state that is quiescent. What STABILIZATION observes must not
+    change along a cycle. The search must be complete.
+    """
     properties = [prop for prop in search.model.properties if prop.kind in RECURRENCE_KINDS]
     if not properties:
         return {}

@@ -154,7 +154,10 @@ def track_messages(
 
 
 def channel_slots(model: Model, initial: State) -> tuple[dict[int, Channel], dict[int, Channel]]:
-    """Return two maps from slot to channel: for messages in flight, and for pending returns."""
+    """Return two maps from a position in the state vector to its (sender, receiver) pair.
+
+    The first covers messages in flight, the second undelivered ones going back to their sender.
+    """
     named = zip(model.layout.slots, initial, strict=True)
     nodes = [spec.name for spec, value in named if isinstance(value, NODE_TYPES)]
     channels_by_key = {f"{u}→{v}": (u, v) for u in nodes for v in nodes}
@@ -205,7 +208,9 @@ def consume_message(
 def first_unreturned(
     messages: list[TrackedMessage], channel: Channel, payload: Any, fate: str
 ) -> Iterator[TrackedMessage]:
-    """Yield the first message with this channel, payload and fate that is not yet returned."""
+    """Yield the first message with this channel, payload and fate that its sender has not got
+    back.
+    """
     for message in messages:
         same = (message.sender, message.receiver) == channel
         same &= is_same(payload, message.payload) or is_same(payload, message.content)

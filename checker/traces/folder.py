@@ -46,6 +46,9 @@ class TraceFolder:
         return path
 
     def is_free(self, path: Path, text: str) -> bool:
+        """Return whether `path` is unused or has an old trace of the model and property in
+        `text`.
+        """
         if path in self.written:
             return False
         if not path.is_file():

@@ -35,7 +35,10 @@ def had_label(step: Step, recorded: RecordedStep) -> bool:
 
 
 def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
-    """Yield the states that earlier releases may have reached by this step, with the correction."""
+    """Yield each state that an earlier release may have reached by this step, for old traces.
+
+    Each comes with a description of the bug fix that has changed the step since.
+    """
     if executed.error is not None:
         return
     step, state = executed.step, list(executed.after)

@@ -50,6 +50,7 @@ class NetworkRecording(Recording):
         return state_digest(state)
 
     def has_state(self, number: int, state: State) -> bool:
+        """Return whether `state` matches the digest after `number` steps, in any release's form."""
         exact = self.inputs.get("exact_digests") or ()
         if number < len(exact):
             return exact[number] == exact_digest(state) and super().has_state(number, state)
@@ -57,6 +58,9 @@ class NetworkRecording(Recording):
         return as_stored == self.stored_digest(number) or super().has_state(number, state)
 
     def correction(self, step: TraceStep) -> str | None:
+        """Describe the later bug fix that explains why an old trace differs at this step, if
+        any.
+        """
         return next(
             (reason for old, reason in former_states(step) if self.has_state(step.number, old)),
             None,
@@ -66,7 +70,10 @@ class NetworkRecording(Recording):
         return [index for index, step in enumerate(model.steps) if had_label(step, recorded)]
 
     def text_by_equality(self, value: Any) -> str:
-        """Return `as_text` as earlier releases cached it: `(False,)` after `(0,)` reads `(0)`."""
+        """Return the text that earlier releases hashed for a value, so that their traces replay.
+
+        They cached it by equality, so `(False,)` seen after `(0,)` got the text of `(0,)`.
+        """
         key = type(value) in (int, str), value
         try:
             if key not in self.text_cache:
@@ -81,7 +88,7 @@ def short_hash(data: bytes) -> str:
 
 
 def state_digest(state: State) -> str:
-    """Return the digest that every release stores. It ignores the class of a NamedTuple."""
+    """Return the hash that identifies a state in trace files. It ignores a NamedTuple's class."""
     return short_hash(digest_text(without_origin(state)).encode())
 
 

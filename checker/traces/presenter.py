@@ -37,6 +37,7 @@ class NodePresenter(Presenter):
         return {spec.name: value.node for spec, value in slots if isinstance(value, NodeState)}
 
     def message(self, step: Step, before: State) -> Any:
+        """Return the message or timer that an enabled step consumes, or None."""
         context = step_input(step, before)
         # A fairness class is (action, arguments, message or timer).
         fairness_key: Any = step.fairness_class and step.fairness_class(context)
@@ -83,6 +84,7 @@ class NodePresenter(Presenter):
         return changes
 
     def slot_lines(self, value: Value) -> list[str]:
+        """Format one state variable in full: a node, the remaining budget or a channel."""
         if isinstance(value, NodeState):
             links = f"links: {', '.join(sorted(value.links))}"
             return [display_value(value.node), links, *([] if value.up else ["crashed"])]

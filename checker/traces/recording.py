@@ -76,5 +76,7 @@ class Recording(ABC):
         return []
 
     def correction(self, step: TraceStep) -> str | None:
-        """Return the later correction of the semantics that changes this step's effect, if any."""
+        """Describe the later bug fix that explains why an old trace differs at this step, if
+        any.
+        """
         return None

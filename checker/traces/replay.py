@@ -112,6 +112,7 @@ def starts_in(recording: Recording, model: Model) -> bool:
 
 
 def replay_in(system: System, recording: Recording, model: Model) -> Trace:
+    """Replay a trace file on `model` and confirm its violation, if any. Raises ReplayMismatch."""
     header = recording.header
     if not starts_in(recording, model):
         raise ReplayMismatch(
@@ -140,10 +141,10 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
 def replay_steps(
     presenter: Presenter, model: Model, recording: Recording, corrections: list[str]
 ) -> tuple[TraceStep, ...]:
-    """Execute the recorded steps.
+    """Execute the recorded steps and compare each state with its digest. Raises ReplayMismatch.
 
-    If a known correction changes a state of an old trace, it is added to `corrections` and the
-    digests no longer apply from that step on; steps and messages are still compared.
+    If a bug fix made since the recording explains a difference, a warning is added to
+    `corrections`, and from there on only steps and messages are compared.
     """
     header = recording.header
     indices = {(s.action, frozenset(s.arguments)): i for i, s in enumerate(model.steps)}
@@ -187,7 +188,7 @@ def replay_steps(
 
 
 def is_recorded(recording: Recording, step: TraceStep | Disabled) -> bool:
-    """Return whether the step reaches the recorded state, up to a known correction."""
+    """Return whether the step reaches the recorded state, or did so before a known bug fix."""
     return isinstance(step, TraceStep) and (
         recording.has_state(step.number, step.after) or recording.correction(step) is not None
     )

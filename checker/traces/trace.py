@@ -222,7 +222,7 @@ class Presenter(ABC):
 
     @abstractmethod
     def slot_lines(self, value: Value) -> Iterable[str]:
-        """Return the value of one slot in full."""
+        """Format the value of one state variable in full."""
 
     @abstractmethod
     def messages(self, trace: Trace) -> list[TrackedMessage]:

@@ -55,10 +55,25 @@ class StateSpace(ABC, Generic[S]):
         return [violation for violation in results if violation is not None]
 
     def is_quiescent(self, node: S) -> bool:
-        """Return whether the nodes have nothing to do; moves may remain."""
+        """Return whether the protocol has nothing to do in this state; the environment still
+        may.
+        """
         if self.model.declares_quiescence:
             return self.model.quiescent(self.state(node))
-        return not any(self.model.steps[step].kind.is_node_step for step in self.enabled(node))
+        node_steps = (s for s in self.enabled(node) if self.model.steps[s].kind.is_node_step)
+        return all(self.is_self_loop(node, step) for step in node_steps)
+
+    def is_self_loop(self, node: S, step: int) -> bool:
+        """Return whether an enabled step leads back to the same state."""
+        state = self.state(node)
+        try:
+            return fire(self.model, self.model.steps[step], state) == state
+        except HandlerError:
+            return False
+
+    def may_omit(self, node: S, step: int) -> bool:
+        """Return whether a trace may leave out an enabled step and still count as fair."""
+        return False
 
     def is_terminal(self, node: S) -> bool:
         """Return whether no fair step is enabled, so that an execution may end here."""
@@ -68,7 +83,10 @@ class StateSpace(ABC, Generic[S]):
 
     def may_stay(self, node: S) -> bool:
         """Return whether a finite trace may end here."""
-        return self.is_terminal(node)
+        if self.model.declares_quiescence:
+            return self.is_terminal(node)
+        fair_steps = (s for s in self.enabled(node) if self.model.steps[s].kind.is_fair)
+        return all(self.may_omit(node, step) for step in fair_steps)
 
     def fairness_class(self, node: S, index: int) -> Hashable:
         """Return the fairness obligation that an enabled step discharges."""
@@ -103,15 +121,9 @@ class ReferenceSpace(StateSpace[State]):
                 if not isinstance(after, Disabled) and (after != node or not step.needs_effect):
                     yield index
 
-    def may_stay(self, node: State) -> bool:
-        # Release 0.1 left out a final cycle whose steps all lead back to the same state.
-        if self.model.declares_quiescence:
-            return self.is_terminal(node)
-        steps = (self.model.steps[index] for index in self.enabled(node))
-        try:
-            return all(fire(self.model, step, node) == node for step in steps if step.kind.is_fair)
-        except HandlerError:
-            return False
+    def may_omit(self, node: State, step: int) -> bool:
+        """Accept traces of release 0.1, which lack self-loops. Inserting those changes no state."""
+        return not self.model.declares_quiescence and self.is_self_loop(node, step)
 
     def evaluate(self, predicate: Predicate, node: State) -> Violation | None:
         return predicate.check(tuple(node[slot] for slot in predicate.reads))
@@ -139,6 +151,7 @@ def find_violations(
 def finite_violations(
     space: StateSpace[S], prop: Property, states: Sequence[S]
 ) -> list[Violation] | str:
+    """Return the violations that a finite execution shows, or why it cannot show any."""
     last, kind = states[-1], prop.kind
     if kind in (
         PropertyKind.QUIESCENT,
@@ -168,6 +181,7 @@ def finite_violations(
 def lasso_violations(
     space: StateSpace[S], prop: Property, steps: Sequence[int], states: Sequence[S], loop: int
 ) -> list[Violation] | str:
+    """Return the violations if `steps[loop:]` repeat forever, or why that lasso is invalid."""
     if states[loop] != states[-1]:
         return f"the cycle from step {loop + 1} on does not lead back to where it began"
     cycle = [space.model.steps[step] for step in steps[loop:]]
@@ -217,9 +231,11 @@ def why_unfair(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) 
             return f"the cycle is not fair: {all_steps[step]} loses every copy of a message"
     starved: dict[Hashable, int] | None = None
     for state in states:
-        enabled = {
-            space.fairness_class(state, s): s for s in space.enabled(state) if fairness.is_fair[s]
-        }
+        fair = [
+            (space.fairness_class(state, s), s) for s in space.enabled(state) if fairness.is_fair[s]
+        ]
+        taken |= {number for number, s in fair if space.may_omit(state, s)}
+        enabled = dict(fair)
         starved = {n: s for n, s in enabled.items() if n not in taken and n in (starved or enabled)}
         if not starved:
             return None
@@ -247,4 +263,5 @@ def is_recurrent(model: Model, prop: Property, states: Sequence[State]) -> bool:
 
 
 def is_budget_spent(model: Model, state: State) -> bool:
+    """Return whether the environment has used up its budget of moves."""
     return model.spent(tuple(state[slot] for slot in model.budget))

@@ -62,26 +62,28 @@ class Candidates:
         return self
 
     def range_offset(self, range_index: int, row: int) -> int:
-        """Return the index of the first candidate of the range of rows that starts at `row`."""
+        """Return where in this buffer a task writes its successors; `row` is its first parent
+        state.
+        """
         return self.per_row * row + self.per_range * range_index
 
     def truncate(self, row: int, step: int) -> None:
-        """Drop all candidates after the given row and step."""
+        """Drop all successors after the one that `step` produces from the batch's state `row`."""
         self.size[row + 1 :] = 0
         index = int(self.start[row])
         self.size[row] = np.count_nonzero(self.step[index : index + int(self.size[row])] <= step)
 
     @property
     def id_translation(self) -> U32:
-        """The final ids of the new states by candidate rank; empty if `target` is final."""
+        """The table that gives new states their final ids; empty if `target` already has them."""
         return self.final_ids if self.is_provisional else self.final_ids[:0]
 
     def count_by_step(self, rows: int, steps: int) -> I64:
-        """Return the number of candidates of each step in the first `rows` rows."""
+        """Return how many successors each step produced from the batch's first `rows` states."""
         return np.bincount(self.step[self.by_row(rows)[1]].astype(np.int64), minlength=steps)
 
     def by_row(self, rows: int) -> tuple[I64, I64]:
-        """Return the row and buffer index of each candidate of the first `rows` rows."""
+        """Return the parent and the buffer index of each successor of the first `rows` states."""
         size = self.size[:rows].astype(np.int64)
         index = np.repeat(
             self.start[:rows].astype(np.int64) - np.cumsum(size) + size, size
@@ -108,7 +110,7 @@ class LookupCache:
             self.keys.fill(-1)
 
     def take_misses(self, count: int) -> I64:
-        """Return the misses as (row, step or check, key), and reset the list."""
+        """Return and reset the failed memo lookups, as (state index, step or predicate, key)."""
         self.seen.fill(0)
         return self.misses[:count].copy()
 

@@ -66,6 +66,7 @@ class Checkpoint(Manifest):
         manifest: dict[str, Any],
         observe: Callable[[Progress], None] | None,
     ) -> None:
+        """Load the saved search into `search` and verify it. Raises CheckpointError."""
         for name, log in search.logs.items():
             length, checksum = manifest["logs"][name]
             try:

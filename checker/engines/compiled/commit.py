@@ -46,7 +46,7 @@ def build_new_states(
     count: int,
     side_tasks: Sequence[Callable[[], None]] = (),
 ) -> NewStates:
-    """Build and check the `count` new states among a batch's candidates.
+    """Build the `count` unvisited successors of a batch, and check safety properties on them.
 
     `side_tasks` run on the same worker threads in the meantime.
     """
@@ -126,7 +126,10 @@ class SafetyChecker:
         range_arguments: Callable[[int, int], tuple[Any, ...]],
         side_tasks: Sequence[Callable[[], None]] = (),
     ) -> list[Any]:
-        """Run `kernel` on all unfinished ranges, memoize the misses, and return its results."""
+        """Run a compiled safety check on each range of unchecked states, and return its results.
+
+        Predicates missing from the memo tables are evaluated; their states wait for the next pass.
+        """
         search, arrays = self.search, self.search.tables.arrays(self.search.view)
         pending = [task_id for task_id, indices in enumerate(self.todo) if len(indices)]
         retries, caches, resolved = (
@@ -192,7 +195,9 @@ class SafetyChecker:
             self.new.kept, self.new.stops_at_violation = last + 1, True
 
     def _check_lazy_predicates(self) -> dict[int, tuple[int, int]]:
-        """Evaluate the unmemoized predicates; return each property's first (state, check) hit."""
+        """Evaluate the unmemoized predicates; map properties to their first (state, predicate)
+        failure.
+        """
         search, violations = self.search, dict[int, tuple[int, int]]()
         rows = self.new.states.rows[: self.new.kept]
         for check, prop, predicate in search.tables.lazy_checks:

@@ -12,7 +12,7 @@ from .store import Chunk
 
 
 def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
-    """Turn candidates that violate the state constraint into self-loops, so they add no state."""
+    """Turn steps that leave the state constraint into self-loops, so that they add no state."""
     candidates, tables = search.candidates, search.tables
     origin, indices = (column.astype(np.uint32) for column in candidates.by_row(len(batch)))
     may_leave = tables.affects_constraint.array[candidates.reaction[indices]] > 0
@@ -29,7 +29,7 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
 
 
 def violating_rows(search: BatchExpander, rows: StateVectors) -> Integers:
-    """Return the indices of the rows that violate a constraint, evaluating with short-circuit."""
+    """Return the indices of the state vectors that violate a state constraint."""
     remaining = np.arange(len(rows))
     for constraint in search.model.constraints:
         remaining = np.delete(

@@ -14,7 +14,7 @@ from roamcheck.spec.identity import canonical
 
 
 def keys(slot_name: str, value: Value) -> tuple[int, int]:
-    """Return two 64-bit numbers: BLAKE2b of the slot's name and the value's canonical encoding."""
+    """Return the 128-bit Zobrist key (BLAKE2b) of a state variable's value, as two words."""
     data = ascii(slot_name).encode() + canonical(value)
     x, y = unpack("<QQ", blake2b(data, digest_size=16).digest())
     return x, y
@@ -31,7 +31,7 @@ class Fingerprints:
         self.uses: dict[int, int] = {}
 
     def assign(self, slot_name: str, value: Value) -> tuple[int, int]:
-        """Return the key of a value that is new in its slot."""
+        """Return a unique Zobrist key for a value that this state variable has not had before."""
         key = keys(slot_name, value)
         uses = self.uses[key[0]] = self.uses.get(key[0], 0) + 1
         return key if uses == 1 else keys("", (*key, uses))

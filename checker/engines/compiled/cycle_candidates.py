@@ -45,7 +45,11 @@ class ReactionEdges(NamedTuple):
 
 
 def reversible_owners(changes: SlotChanges, owners: int, values: int) -> Mask:
-    """Return the largest set of owners whose changes can all be undone within that set."""
+    """Return a mask of the step effects (*owners* of `changes`) that may lie on a cycle.
+
+    This is the largest set in which every change to a variable can be undone by effects of the set.
+    `owners` and `values` count the effects and the interned values.
+    """
     owner, (change, source, target), reversible, remaining = (
         changes.owner,
         changes[1:],
@@ -64,7 +68,9 @@ def reversible_owners(changes: SlotChanges, owners: int, values: int) -> Mask:
 
 
 def slot_changes(tables: Tables, is_relevant: Mask) -> SlotChanges:
-    """Return the slot changes of all reactions of the relevant steps."""
+    """Return the (old, new) value pairs that the memoized effects of the relevant steps can
+    cause.
+    """
     owner: list[int] = []
     written: list[tuple[int, int, int]] = []  # change, old value, new value
     # change, trie node that maps old values to new ones
@@ -139,9 +145,10 @@ def cyclic_states(search: StateGraph, alive: U8) -> scc.CyclicStates:
 
 
 def candidate_edges(search: StateGraph) -> ReactionEdges | None:
-    """Return the edges that may lie on a cycle, excluding those of re-expanded states.
+    """Return the edges that may lie on a cycle, excluding those added by the cycle proviso.
 
-    Returns None if the edges' reactions are unknown or more than MAX_EDGES edges remain.
+    Returns None if the edges' memoized effects (reactions) are unknown, as after resuming, or if
+    more than MAX_EDGES edges remain.
     """
     if not search.has_edge_reactions:
         return None
@@ -179,7 +186,7 @@ def candidate_edges(search: StateGraph) -> ReactionEdges | None:
 
 
 def reversible_reactions(search: StateGraph) -> Mask:
-    """Return a mask of the reactions that may lie on a cycle of recorded edges."""
+    """Return a mask of the memoized step effects (reactions) that may lie on a cycle."""
     tables = search.tables
     is_relevant = (
         np.ones(len(search.model.steps), bool)
@@ -198,7 +205,10 @@ def reversible_reactions(search: StateGraph) -> Mask:
 
 
 def select_edges(first: int, degree: U16, edges: U32, reaction: U16, wanted: U8) -> ReactionEdges:
-    """Return the edges with a `wanted` reaction, for the block of states starting at `first`."""
+    """Return the edges whose memoized effect (`reaction`) is marked in `wanted`.
+
+    `degree` and `edges` are the adjacency lists of consecutive states, from state `first` on.
+    """
     source, target, labels = (
         np.empty(len(edges), np.uint32),
         np.empty(len(edges), np.uint32),

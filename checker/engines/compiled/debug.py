@@ -16,7 +16,10 @@ SAME_INPUTS = "in another state with the same declared inputs; it must depend on
 
 
 def validate_batch(search: BatchExpander, batch: Chunk) -> tuple[int, int, FootprintError] | None:
-    """Return the first row, step and error where an expanded batch contradicts a declaration."""
+    """Fire every step directly, and compare it with the memo tables and reduction hints.
+
+    Returns the first mismatch as (index in the batch, step, error), or None.
+    """
     candidates, tables = search.candidates, search.tables
     for r in range(len(batch)):
         state = tables.state(batch.rows[r].tolist())

@@ -239,7 +239,7 @@ def collision_bound(states: int, bits: int) -> float:
 
 
 def growth(search: CompiledSearch) -> Growth:
-    """Return the number of distinct values per slot and of evaluations per step."""
+    """Return statistics: distinct values per state variable, and evaluations per step."""
     tables, model = search.tables, search.model
     values = {
         spec.name: len(ids) for spec, ids in zip(model.layout.slots, tables.value_ids, strict=True)

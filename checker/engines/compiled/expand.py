@@ -66,10 +66,10 @@ class BatchExpander(StateGraph):
         self.check_caches = [LookupCache(len(self.tables.check_slots.items)) for _ in tasks]
 
     def expand(self, batch: Chunk, full: U8, only_step: U16 = NO_STEPS) -> I64:
-        """Fill `self.candidates` for a batch, and return the number of transitions per step.
+        """Write a batch's successors to `self.candidates`; return the transition count per step.
 
-        If `only_step` is given, row r fires only_step[r] alone. Rows marked in `full` are exempt
-        from partial-order reduction.
+        If `only_step` is given, state r fires only_step[r] alone. States marked in `full` are
+        exempt from partial-order reduction.
         """
         rows, steps = len(batch.rows), len(self.model.steps)
         # A full expansion must use the same ranges as `CompiledSearch.edge_writers`.
@@ -166,7 +166,10 @@ class BatchExpander(StateGraph):
         return total
 
     def resolve_misses(self, batch: Chunk, misses: list[list[int]], resolved: set[int]) -> None:
-        """Evaluate and memoize each missed (row, step, key) whose key is not yet in `resolved`."""
+        """Evaluate the steps that a kernel found missing from the memo tables, and store them.
+
+        Each miss is (index in the batch, step, lookup key). Keys in `resolved` are skipped.
+        """
         rows = batch.rows[[r for r, _, _ in misses]].tolist()
         for (r, step, key), row in zip(misses, rows, strict=True):
             if key in resolved:
@@ -188,7 +191,7 @@ class BatchExpander(StateGraph):
         return indices[:n]
 
     def candidate_spans(self, n: int) -> list[tuple[int, int]]:
-        """Return the index ranges that the candidates of a batch of n rows occupy."""
+        """Return the buffer ranges that hold the successors of a batch of n states."""
         candidates = self.candidates
         starts = [
             candidates.range_offset(task, first) for task, (first, _) in enumerate(self.split(n))
@@ -199,7 +202,7 @@ class BatchExpander(StateGraph):
         ]
 
     def reserve_candidates(self, rows: int, ranges: int, per_row: int = 0) -> Candidates:
-        """Grow the candidate buffer for a batch if necessary, and return it."""
+        """Return the successor buffer, grown to fit `rows` states split among `ranges` tasks."""
         self.candidates = self.candidates.with_capacity(
             rows, ranges, per_row, len(self.model.steps)
         )

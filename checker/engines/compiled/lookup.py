@@ -82,7 +82,7 @@ class LookupTrie:
         return node
 
     def sync(self, view: LookupView) -> None:
-        """Bring a view up to date, and drop the pending entries once all views have them."""
+        """Copy new entries to `view`, a kernel's copy of the trie; unqueue those that all have."""
         if view.synced < len(self._new):
             view.update(self._new, len(self.entries))
             if all(other.synced == len(self._new) for other in self.views):

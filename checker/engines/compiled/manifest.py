@@ -52,9 +52,10 @@ class Manifest:
         return progress
 
     def load(self) -> dict[str, Any] | None:
-        """Return the progress to resume from, after archiving a checkpoint of another release.
+        """Return the saved progress of the search, or None if it must start from the beginning.
 
-        Raises CheckpointError.
+        None means that the folder has no checkpoint, or had one of another release, which is now
+        archived. Raises CheckpointError if the checkpoint is damaged or cannot be resumed.
         """
         path = self.folder / MANIFEST
         if not exists(str(path)):

@@ -30,11 +30,10 @@ class ReadTracker:
 def failing_rows(
     values: list[Value], rows: StateVectors, predicate: Predicate, first: bool = False
 ) -> Integers:
-    """Return the indices of the rows that violate `predicate`.
+    """Return the indices of the states that violate `predicate`. Each row indexes `values`.
 
-    With `first`, return only the first such row and those with the same projection. A predicate
-    that reads lazily starts with an empty projection, which is widened whenever it reads another
-    slot.
+    States that agree on the variables read so far share one evaluation; they are regrouped whenever
+    the predicate reads another. With `first`, only the first failing group is returned.
     """
     slots = set[Slot]() if predicate.reads_lazily else set(predicate.reads)
     while True:

@@ -1,6 +1,6 @@
 """Check the quiescent states of a model that does not declare which slots are idle.
 
-Such a state is known to be quiescent only after expansion, when no node step proved enabled.
+Such a state is known to be quiescent only after expansion, when no node step changed it.
 """
 
 from __future__ import annotations
@@ -34,7 +34,10 @@ class QuiescenceChecker:
         self.violations: dict[str, int] = {}
 
     def check_batch(self, values: list[Any], batch: Chunk, enabled_flags: U8) -> bool:
-        """Check an expanded batch; return whether a required property failed for the first time."""
+        """Check the quiescent states of an expanded batch: those with no enabled node step.
+
+        Returns whether a property that affects the exit code failed for the first time.
+        """
         quiescent = np.flatnonzero(enabled_flags & IS_NODE_STEP == 0)
         terminal = quiescent[enabled_flags[quiescent] & IS_FAIR == 0]
         self.expanded += len(batch)

@@ -33,14 +33,14 @@ def with_each_shard_loaded(shards: list[Shard]) -> Iterator[list[Shard]]:
 
 
 def chunk_from_rows(search: BatchExpander, rows: StateVectors, first: int = 0) -> Chunk:
-    """Return `rows` with their fingerprints and busy counts."""
+    """Wrap state vectors with their fingerprints and their counts of non-idle variables."""
     tables = search.tables
     busy = tables.busy.array[rows].sum(axis=1, dtype=np.uint16)
     return Chunk(rows, np.bitwise_xor.reduce(tables.key.array[rows], axis=1), busy, first)
 
 
 def initial_rows(search: BatchExpander) -> StateVectors:
-    """Return the rows of the initial states in id order."""
+    """Return the initial states as vectors of interned value ids, ordered by state id."""
     return np.array(
         [search.tables.row(search.model.initial_states[i]) for i in search.initial],
         search.row_type(),
@@ -130,7 +130,11 @@ def materialise_candidates(
     indices: Integers,
     out: Chunk | None = None,
 ) -> Chunk:
-    """Build the successor for each candidate indices[i] of row origin[i], in `out` if given."""
+    """Build the state vectors of successors that are so far known only by fingerprint.
+
+    Successor i is entry indices[i] of `search.candidates`, and comes from state origin[i] of
+    `parents`. The result is written to `out` if given.
+    """
     arrays, candidates, n = search.tables.arrays(), search.candidates, len(indices)
     if out is None:
         dtype = np.promote_types(search.row_type(), parents.rows.dtype)
@@ -225,7 +229,7 @@ def successors(
 
 
 def look_up_targets(search: BatchExpander, n: int) -> U32:
-    """Return the state id, or UNKNOWN, of each candidate of the last batch of n rows."""
+    """Return the state id of each successor of the n states just expanded; UNKNOWN if unvisited."""
     candidates, targets = (
         search.candidates,
         np.full(len(search.candidates.final_ids), visited.UNKNOWN),

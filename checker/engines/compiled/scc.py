@@ -116,6 +116,7 @@ def induced_edges(source: Integers, target: Integers, position: Integers) -> tup
 
 
 def _cyclic(states: Integers, source: Integers, target: Integers) -> CyclicStates:
+    """Return those of `states` that lie on a cycle. Edge endpoints are indices into `states`."""
     labels = components(source, target, len(states))
     cyclic = np.bincount(labels, minlength=1)[labels] > 1
     cyclic[source[source == target]] = True

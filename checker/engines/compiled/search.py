@@ -160,7 +160,7 @@ class CompiledSearch(BatchExpander):
             raise StopSearch
 
     def process_batch(self, batch: Chunk, starts_level: bool) -> None:
-        """Expand a batch and commit it, or queue it for the committing thread."""
+        """Compute a batch's successors and add them to the graph, now or on a background thread."""
         if self.threads.pool is None or self.debug or not self.visited.is_resident:
             self.drain()
             self.pending.append(self.expand_batch(batch, starts_level))
@@ -177,12 +177,12 @@ class CompiledSearch(BatchExpander):
         self.pending.append(expansion)
 
     def start_committer(self) -> None:
-        """Start a thread on the pending batches unless one is running. Raises StopSearch."""
+        """Ensure that a thread is adding the pending batches to the graph. Raises StopSearch."""
         if self.pending and self.wait_for_committer(lambda: True):
             self.wait_for_committer = self.threads.start_background(self.commit_pending)
 
     def commit_pending(self) -> None:
-        """Commit batches until none is pending; under a memory limit just one, to allow spills."""
+        """Add the pending batches to the graph; under a memory limit just one, to allow spills."""
         self.view = COMMIT_VIEW
         try:
             while self.pending:
@@ -194,7 +194,7 @@ class CompiledSearch(BatchExpander):
             self.view = 0
 
     def commit_next(self) -> None:
-        """Commit the oldest pending batch and recycle its buffer."""
+        """Add the oldest pending batch's successors to the graph, and recycle its buffer."""
         expansion = self.pending[0]
         try:
             self.commit(expansion)
@@ -205,7 +205,7 @@ class CompiledSearch(BatchExpander):
         self.spare_buffers.append(expansion.candidates)
 
     def drain(self, into: list[Chunk | SpilledChunk] | None = None) -> None:
-        """Commit all pending batches, stopping early once the frontier `into` is not empty."""
+        """Add pending batches to the graph until none is left or the frontier `into` has states."""
         while self.pending and not into:
             if self.wait_for_committer(lambda: bool(into)) and self.pending and not into:
                 self.commit_next()
@@ -220,7 +220,7 @@ class CompiledSearch(BatchExpander):
         self.failed = None if self.final_batch is None else self.final_batch.failed
 
     def expand_batch(self, batch: Chunk, starts_level: bool) -> ExpandedBatch:
-        """Compute a batch's candidates and apply the debug checks and the state constraint."""
+        """Compute a batch's successors and apply the debug checks and the state constraint."""
         full = (
             np.ones(len(batch), np.uint8)
             if self.reduction is None

@@ -119,7 +119,7 @@ class StateGraph:
         return scc.BlockGraph(blocks, *self.extra_edges())
 
     def extra_edges(self) -> tuple[Integers, Integers]:
-        """Return the sources and targets of the edges of re-expanded states."""
+        """Return the sources and targets of the edges added by the reduction's cycle proviso."""
         none = [(np.empty(0, np.int64), np.empty(0, np.int64))]
         source, target = (
             np.concatenate(column) for column in zip(*(self.reexpanded or none), strict=True)

@@ -199,7 +199,7 @@ class Tables:
     # ---- values ----------------------------------------------------------------------------------
 
     def intern(self, slot: Slot, value: Value) -> int:
-        """Return the id of a slot's value, assigning one if the value is new."""
+        """Return the id of a value of state variable `slot`, assigning one if the value is new."""
         value_id = self.value_ids[slot].get(identity(value))
         if value_id is None:
             value_id = self._add_value(slot, value)
@@ -214,6 +214,7 @@ class Tables:
         return ExactTuple(self.values[value_id] for value_id in row)
 
     def _add_value(self, slot: Slot, value: Value) -> int:
+        """Intern a new value of a state variable, fill in its table columns, and return its id."""
         key = self._fingerprints.assign(self.model.layout.slots[slot].name, value)[: self.width]
         head = tail = -1
         if isinstance(value, tuple) and value and slot in self.input_slots:
@@ -253,6 +254,7 @@ class Tables:
         self.disabled_steps[value_id] = tuple(words)
 
     def _may_fail(self, check: int, value: Value) -> bool:
+        """Return whether the single-variable invariant `check` is false or raises for `value`."""
         try:
             return self.predicates[check][1]((value,)) is not None
         # The value may never occur in a state. If it does, the check runs again and raises.
@@ -269,6 +271,7 @@ class Tables:
     # ---- steps -----------------------------------------------------------------------------------
 
     def _add_step(self, index: int, step: Step) -> None:
+        """Add a step's entries to the per-step columns that the kernels read."""
         dynamic = self.model.hints.dynamic_footprints.get((step.action, step.arguments))
         self.dynamic_footprints.append(dynamic)
         self.selector.append(-1 if dynamic is None else dynamic[0])
@@ -293,7 +296,7 @@ class Tables:
         )
 
     def _intern_case(self, index: int, footprint: Footprint) -> int:
-        """Return the id of step `index` with this footprint."""
+        """Return the id of a *case*: step `index` paired with the variables that it accesses."""
         key = index, footprint, identity(footprint.message)
         case_id = self._case_ids.get(key)
         if case_id is None:
@@ -325,7 +328,7 @@ class Tables:
                 self.pop_delta[value_id] = tuple(map(xor, self.key[value_id], self.key[tail]))
 
     def memoize_step(self, row: Row, index: int) -> None:
-        """Store every entry that the kernels need to fire step `index` in `row`."""
+        """Store every entry that the kernels need to fire step `index` in the state `row`."""
         with self._lock:
             step, case_id = self.model.steps[index], self.selector_node.items[index]
             if step.cost is not None and self._guard_result(index, row[step.cost[0]]) < 0:
@@ -363,7 +366,9 @@ class Tables:
                 self._memoize_appends(row, reaction, index)
 
     def _guard_result(self, index: int, value: int) -> int:
-        """Return the memoized result of a step's budget guard: 0 if it passes, else negative."""
+        """Return 0 if the move and fault budget with id `value` allows the step, else a code <
+        0.
+        """
         cached = self.lookup.get(self.guard_node.items[index], value)
         if cached is not None:
             return cached
@@ -372,7 +377,10 @@ class Tables:
         return outcome
 
     def _evaluate_guard(self, index: int, value: int) -> int:
-        """Evaluate and store a step's budget guard. The caller updates `disabled_steps`."""
+        """Memoize and return whether the move and fault budget with id `value` allows the step.
+
+        The result is 0 if so, else a negative code. The caller updates `disabled_steps`.
+        """
         cost = self.model.steps[index].cost
         assert cost is not None, "only steps with a budget cost have a guard"
         try:
@@ -383,6 +391,10 @@ class Tables:
         return self.lookup.put(self.guard_node.items[index], value, outcome)
 
     def _select_case(self, index: int, value: Value) -> int:
+        """Return the id of the (step, accessed variables) pair that `value` selects.
+
+        A negative code means that the step is disabled or that the selection raised.
+        """
         dynamic = self.dynamic_footprints[index]
         assert dynamic is not None
         try:
@@ -396,7 +408,11 @@ class Tables:
         )
 
     def evaluate(self, case_id: int, message: SlotItem | None, read: Row, index: int) -> int:
-        """Run a step's function; return a new reaction id, a disabled code or FAILED."""
+        """Run step `index` on a received message and the value ids `read`, and store its effect.
+
+        `case_id` says which variables it accesses. Returns the effect's id, a disabled code or
+        FAILED.
+        """
         step, footprint = self.cases[case_id]
         old = dict(zip(footprint.reads, read, strict=True))
         self.evaluated[index] += 1
@@ -419,6 +435,7 @@ class Tables:
         return _disabled(context)
 
     def _failed(self, index: int, cause: Exception) -> int:
+        """Remember the first exception of step `index`, and return the table code FAILED."""
         if isinstance(cause, MemoryError):  # not an error in the model
             raise cause
         self.causes.setdefault(index, cause)
@@ -474,9 +491,10 @@ class Tables:
     def _add_triggered_checks(
         self, touched: set[Slot], new_ids: dict[Slot, int]
     ) -> tuple[int, int, int]:
-        """List the invariant checks that read a `touched` slot; return (start, middle, end).
+        """Store the invariants to recheck after a step changes the state variables `touched`.
 
-        Multi-slot checks precede `middle`, and single-slot checks follow it.
+        Returns (start, middle, end) in `triggered_checks`; those from `middle` on read only one
+        variable. `new_ids` holds the new value ids that are known in advance.
         """
         slots = frozenset(touched)
         if slots not in self._checks_by_slots:
@@ -509,10 +527,11 @@ class Tables:
     def _specialize_check(
         self, check: int, reads: tuple[Slot, ...], touched: SlotSet, new_ids: dict[Slot, int]
     ) -> tuple[int, int, int, int, int]:
-        """Return a multi-slot check's entry, advancing its lookup past a value in `new_ids`.
+        """Precompute the start of an invariant's trie lookup from the values that a step writes.
 
-        If no value is known and only one of two slots is touched, the other is looked up first,
-        because adjacent states often share it.
+        Returns (check, trie node, start and end of the variables left to look up, the other
+        variable of a half-known pair or -1). If no value is known and only one of two variables is
+        touched, the other is looked up first, because adjacent states often share it.
         """
         node, lo, hi, *_ = self.checks[check]
         if reads[0] in new_ids:
@@ -536,7 +555,7 @@ class Tables:
         return check, node, lo, hi, -1
 
     def initial_reaction(self) -> int:
-        """Return the pseudo reaction of initial states: no change, and every invariant check."""
+        """Return the id of a dummy step effect that makes initial states check every invariant."""
         if self._initial_reaction is not None:
             return self._initial_reaction
         self.delta.append(self._unchanged)
@@ -550,6 +569,7 @@ class Tables:
         return self._initial_reaction
 
     def _append_node(self, slot: Slot, messages: Messages) -> int:
+        """Return the trie node that maps a channel's contents to those with `messages` appended."""
         node = self._append_nodes.get((slot, identity(messages)))
         if node is None:
             node = self._append_nodes[slot, identity(messages)] = self.lookup.new_node()
@@ -557,6 +577,7 @@ class Tables:
         return node
 
     def _memoize_appends(self, row: Row, reaction: int, index: int) -> None:
+        """Memoize the channels and the budget after the step effect `reaction` in state `row`."""
         taken, _, _, lo, hi = self.reactions.items[reaction][: APPENDS + 2]
         for slot, node in self.appended.items[lo:hi]:
             old_id = row[slot] if slot != taken else self.tail[row[slot]]
@@ -564,6 +585,7 @@ class Tables:
                 self.lookup.put(node, old_id, self._append(node, old_id, index))
 
     def _append(self, node: int, value_id: int, index: int) -> int:
+        """Apply the send or budget cost of trie `node` to a value; return the new id or FAILED."""
         value, cost = self.values[value_id], self.model.steps[index].cost
         try:
             if cost is not None and node == self._cost_nodes.get(index):
@@ -604,6 +626,7 @@ class Tables:
         functions: list[tuple[int, Callable[[tuple[Value, ...]], Violation | None]]],
         members: tuple[int, int] = (0, 0),
     ) -> int:
+        """Register predicates on the same variables as one memoized lookup, and return its id."""
         lo, hi = self.check_slots.extend(slots)
         if len(slots) == 2:
             self.check_slots.append(slots[0])  # for the lookup in reverse order
@@ -613,7 +636,9 @@ class Tables:
         return self.checks.append((node, lo, hi, prop, *members))
 
     def memoize_check(self, row: Row, check: int) -> None:
-        """Evaluate and store a check or bundle for `row`. A predicate's exception propagates."""
+        """Memoize whether state `row` violates the predicate group `check`. Exceptions
+        propagate.
+        """
         with self._lock:
             slots, functions, node, reversed_node = self._groups[check]
             *path, last = [row[slot] for slot in slots]
@@ -630,6 +655,7 @@ class Tables:
                 )
 
     def _store_check_result(self, node: int, value: int, is_violated: bool) -> None:
+        """Store a predicate's result in the trie and, if it holds, in the node's fast bit mask."""
         self.lookup.put(node, value, int(is_violated))
         if not is_violated and (bit := self.index_in_slot.items[value]) < HOLDS_BITS:
             self.lookup.holds[node] |= 1 << bit
@@ -642,6 +668,7 @@ class Tables:
             return self._arrays(self.lookup.views[view % len(self.lookup.views)])
 
     def _arrays(self, view: LookupView) -> TableArrays:
+        """Return the tables as arrays, reusing the snapshot in `view` if nothing was added."""
         size = (
             self.entry_count,
             len(self.values),
@@ -698,4 +725,5 @@ class Tables:
 
 
 def _disabled(outcome: Disabled) -> int:
+    """Return the table code for a disabled step."""
     return PERMANENTLY_DISABLED if outcome.permanent else DISABLED

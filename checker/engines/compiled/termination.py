@@ -51,7 +51,7 @@ def no_cycles() -> Cycles:
 
 
 def check_termination(search: BatchExpander) -> Cycles:
-    """Find the cycles of protocol steps, and check termination on them."""
+    """Check termination: look for a fair cycle of protocol (not environment) steps."""
     model, tables, alive = search.model, search.tables, np.ones(len(search.degree), np.uint8)
     candidates = cycle_candidates.candidate_edges(search) if search.reduction is None else None
     cyclic = (
@@ -90,10 +90,13 @@ def classify_cycles(
     depth: Callable[[int], int],
     path: Callable[[int], Path],
 ) -> Cycles:
-    """Count the unfair and waiting SCCs among `rows`, and check termination on them.
+    """Check termination on the SCCs of the states `rows`, and count the unfair and waiting ones.
 
-    `spent` marks the states whose environment budget is spent, and `busy` the values that make a
-    slot busy. `depth` and `path` take an index into `rows`.
+    An *unfair* SCC starves pending work after the environment has used up its budget of moves. A
+    *waiting* SCC is fair, but the environment has moves left and none is enabled.
+
+    `spent` marks the states with no budget left, and `busy` the values that mean pending work.
+    `depth` and `path` take an index into `rows`.
     """
     if model.unfair_slots:
         busy = busy.copy()
@@ -138,7 +141,10 @@ def subgraph(
     depth: Callable[[int], int],
     path: Callable[[int], Path],
 ) -> ArrayGraph:
-    """Return the graph of the states `kept`. Each enabled step is also an edge that leads out."""
+    """Return the graph of the states `kept`, for the termination check.
+
+    Each enabled step gets an extra edge to -1 (outside), so that fairness still counts it.
+    """
     inside = kept[edges.source] & kept[edges.target]
     state, step = edges.enabled(np.flatnonzero(kept))
     columns = [
@@ -158,7 +164,10 @@ def edges_from_reactions(
     rebuilt: Chunk,
     candidates: cycle_candidates.ReactionEdges,
 ) -> ProtocolEdges:
-    """Return the candidate edges between `states`, with endpoints as indices into that array."""
+    """Return the recorded edges between `states`, finding each one's step from its memoized effect.
+
+    Endpoints are indices into `states`, whose vectors are in `rebuilt`.
+    """
     position, steps = (
         np.zeros(search.states, np.int32),
         np.zeros(len(search.tables.reactions.items), np.uint16),
@@ -204,7 +213,7 @@ def enabled_steps(
 
 
 def budget_spent(search: BatchExpander, rows: StateVectors) -> Mask:
-    """Return a mask of the rows in which the environment's budget is spent."""
+    """Return a mask of the states in which the environment has used up its budget of moves."""
     group: Integers = np.zeros(len(rows), np.int64)  # rows with equal budgets share a group
     for slot in search.model.budget:
         group = dense_ranks(group * len(search.tables.values) + rows[:, slot])

@@ -24,9 +24,10 @@ class VisitedSet:
     def insert(
         self, candidates: Candidates, rows: int, ranges: list[tuple[int, int]], base: int
     ) -> int:
-        """Insert the candidates of the first `rows` rows, and return the number of new states.
+        """Insert the successors of a batch's first `rows` states, and return how many are new.
 
-        New states get consecutive ids from `base` on. Raises StoreError.
+        New states get consecutive ids from `base` on. `ranges` splits the batch among threads.
+        Raises StoreError.
         """
         spilled = [index for index, shard in enumerate(self.shards) if shard.is_spilled]
         return (
@@ -135,7 +136,10 @@ class VisitedSet:
         base: int,
         shard_ids: list[int],
     ) -> I64:
-        """Insert the candidates of some resident shards; return the new states per range."""
+        """Insert the successors that hash to `shard_ids`; return the count of new ones per range.
+
+        Provisional ids for the successors of state r start at `base + first_rank[r]`.
+        """
         selected, rehashed, row = (
             np.zeros(visited.SHARDS, np.uint8),
             np.zeros(visited.SHARDS, np.uint8),

@@ -179,7 +179,10 @@ def decode_block(block: Block, value_ids: ValueIdMap) -> StateVectors:
 
 
 def concatenate_blocks(blocks: Sequence[Block]) -> Block:
-    """Concatenate blocks with equal `shared_counts`, renumbering their extra values."""
+    """Join blocks of packed states, renumbering the values that each carries inline.
+
+    All must use the same cluster-wide value IDs (equal `shared_counts`).
+    """
     first = blocks[0]
     fingerprints, labels, flags = (
         np.concatenate([getattr(block, name) for block in blocks])

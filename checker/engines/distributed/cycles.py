@@ -48,7 +48,7 @@ MAX_DRIVER_EDGES = 20_000_000  # larger graphs are first trimmed on Spark
 
 
 def check_cycles(search: DistributedSearch) -> Cycles:
-    """Find the cycles of protocol steps, and check termination on them."""
+    """Check termination: look for a fair cycle of protocol (not environment) steps."""
     changes = reversible_changes(search.changes.values())
     if not changes:
         return no_cycles()
@@ -92,7 +92,7 @@ def check_cycles(search: DistributedSearch) -> Cycles:
 
 
 def reversible_changes(changes: Collection[Change]) -> list[Change]:
-    """Return the changes that a step on a cycle could make (an over-approximation)."""
+    """Return the step effects that others can undo, since only those can lie on a cycle."""
     value_ids: dict[tuple[int, int], int] = {}  # by slot and value
     change_index, before, after = [], [], []
     for i, change in enumerate(changes):
@@ -177,7 +177,7 @@ def load_state_vectors(
 
 
 def protocol_edges(search: CompiledSearch, rows: StateVectors, fingerprints: U64) -> ProtocolEdges:
-    """Return the protocol steps among the states on cycles."""
+    """Return the protocol (not environment) transitions between the states `rows`, by index."""
     is_protocol_step = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
     order = np.argsort(fingerprints)
     busy = search.tables.busy.array[rows].sum(axis=1, dtype=np.uint16)

@@ -72,6 +72,9 @@ class Expander:
         )
 
     def _index_firings(self, firings: U64) -> None:
+        """Rebuild the hash set with which the kernel skips step effects that are already
+        recorded.
+        """
         capacity = 1 << max(16, (8 * len(firings)).bit_length())
         self._table, self._shift = (
             np.zeros(capacity, np.uint64),
@@ -90,10 +93,11 @@ class Expander:
     def expand(
         self, batch: Chunk, labels: U64, shared_counts: Sequence[int]
     ) -> tuple[Block, list[tuple[int, int, int]], int | None]:
-        """Generate the successors of a batch and check them.
+        """Generate the successors of a batch and check the safety properties on them.
 
-        Returns the candidates that may be new, (property, label, predicate) for the first violation
-        of each property, and the label of the step that raised, if any.
+        A label is an integer that encodes the path to a state. Returns the successors that may be
+        new, (property, label, predicate) for the first violation of each property, and the label of
+        the step that raised, if any.
         """
         search, steps = self.search, len(self.model.steps)
         self.fired += search.expand(batch, np.ones(len(batch), np.uint8))
@@ -121,9 +125,9 @@ class Expander:
         )
 
     def _drop_sent_candidates(self, batch: Chunk, labels: U64) -> tuple[U32, U32, U64]:
-        """Return the indices, parent rows and labels of the candidates not known to be sent.
+        """Return the indices, parents and path labels of the successors that still need shuffling.
 
-        Slot changes are recorded for all candidates, including the dropped ones.
+        The effects of protocol steps are recorded for cycle detection, even for dropped successors.
         """
         candidates, rows, steps = self.search.candidates, len(batch), len(self.model.steps)
         total = int(candidates.size[:rows].sum())
@@ -168,7 +172,7 @@ class Expander:
                 return kept[: counts[0]], origin[: counts[0]], label[: counts[0]]
 
     def _record_changes(self, batch: Chunk, indices: U32, origin: U32) -> None:
-        """Record the slot changes made by the steps that produced these candidates."""
+        """Record how these successors differ from their parents `origin`, for cycle detection."""
         candidates, key = self.search.candidates, self.tables.key.array[:, 0]
         firings = (
             candidates.fingerprints[indices, 0]
@@ -251,9 +255,9 @@ class Expander:
         return source[:n], target[:n]
 
     def rows_admitting(self, block: Block, changes: Iterable[Change]) -> I64:
-        """Return the indices of the states that hold all old values of at least one change.
+        """Return the indices of the states in which one of the step effects `changes` could apply.
 
-        Raises CorruptDataError.
+        Such a state has all of that effect's old values. Raises CorruptDataError.
         """
         rows, offsets, slots, ids = decode_block(block, self.value_ids), [0], [], []
         id_by_key = [dict(self._keys(slot)) for slot in range(rows.shape[1])]
@@ -282,7 +286,7 @@ class Expander:
 
 
 def change_id(change: Change) -> int:
-    """Return a process-independent hash that distinguishes a change from its reverse."""
+    """Return a process-independent hash of a step's effect, distinct from that of its reverse."""
     return sum(3 * before + 5 * after for _, before, after in change) & ((1 << 64) - 1)
 
 

@@ -110,7 +110,7 @@ def read_row_groups(
 
 
 def write_frontier(folder: Path, stem: str, block: Block, durable: bool) -> FileRef:
-    """Write states that are sorted by label. Raises StoreError."""
+    """Write one partition's states of a BFS level, given in discovery order. Raises StoreError."""
     parts = [block.take(slice(lo, lo + BLOCK_STATES)) for lo in range(0, len(block), BLOCK_STATES)]
     rows = [{"states": len(part), **part.to_columns()} for part in parts]
     return write_table(
@@ -126,7 +126,7 @@ def read_frontier(folder: Path, file: FileRef) -> Iterator[Block]:
 
 
 def read_labels(folder: Path, file: FileRef) -> U64:
-    """Return the state labels of a frontier file. Raises CorruptDataError, StoreError."""
+    """Return the labels (encoded paths) of a file's states. Raises CorruptDataError, StoreError."""
     cells = [
         cell
         for table in read_row_groups(folder, file, ["labels"])
@@ -155,7 +155,7 @@ def read_fingerprints(folder: Path, file: FileRef) -> Iterator[U64]:
 def write_values(
     folder: Path, stem: str, values: Sequence[SerializedValue], durable: bool
 ) -> FileRef:
-    """Write slot values that are ordered by shared ID. Raises StoreError."""
+    """Write values of state variables, given in order of cluster-wide ID. Raises StoreError."""
     slots, keys, data = ([value[i] for value in values] for i in range(3))
     return write_table(
         folder,
@@ -167,7 +167,7 @@ def write_values(
 
 
 def read_values(folder: Path, file: FileRef) -> list[SerializedValue]:
-    """Return slot values, ordered by shared ID. Raises CorruptDataError, StoreError."""
+    """Return a file's values in order of cluster-wide ID. Raises CorruptDataError, StoreError."""
     return [
         SerializedValue(row["slot"], row["key"], row["data"])
         for table in read_row_groups(folder, file)
@@ -176,7 +176,7 @@ def read_values(folder: Path, file: FileRef) -> list[SerializedValue]:
 
 
 def write_changes(folder: Path, stem: str, changes: Mapping[int, Change], durable: bool) -> FileRef:
-    """Write changes by ID; an empty change is stored as slot -1. Raises StoreError."""
+    """Write step effects by ID, one row per changed variable (-1 if none). Raises StoreError."""
     rows = [(key, *entry) for key, entries in changes.items() for entry in entries or [(-1, 0, 0)]]
     columns = [[row[i] for row in rows] for i in range(4)]
     return write_table(
@@ -185,7 +185,7 @@ def write_changes(folder: Path, stem: str, changes: Mapping[int, Change], durabl
 
 
 def read_changes(folder: Path, file: FileRef) -> dict[int, Change]:
-    """Return the stored changes by ID. Raises CorruptDataError, StoreError."""
+    """Return the step effects kept for cycle detection. Raises CorruptDataError, StoreError."""
     changes: dict[int, Change] = {}
     for table in read_row_groups(folder, file):
         for key, slot, before, after in zip(

@@ -227,7 +227,10 @@ class DistributedSearch:
                 yield prop, (0, label, predicate)
 
     def next_job(self) -> LevelJob:
-        """Return the job for the next level, ranking the labels if they would overflow."""
+        """Return the job for the next BFS level.
+
+        If the labels (integers that encode paths) would overflow, it replaces them by their ranks.
+        """
         steps, depth = len(self.model.steps), len(self.levels) - 1
         if self.label_bound * steps > LABEL_LIMIT:
             self.ranked_depths.append(depth)
@@ -338,14 +341,14 @@ class DistributedSearch:
         )
 
     def add_values(self, values: Iterable[SerializedValue], depth: int) -> None:
-        """Assign shared IDs to new values and store them. Raises StoreError."""
+        """Give new values of state variables cluster-wide IDs and store them. Raises StoreError."""
         new = self.shared.add(values)
         if new:
             self.expander.value_ids.add_shared(new)
             self.value_files.append(write_values(self.folder, f"{depth:05}", new, self.durable))
 
     def add_changes(self, changes: Iterable[tuple[int, Change]], depth: int) -> None:
-        """Store the slot changes that were not known yet. Raises StoreError."""
+        """Store newly seen step effects, which cycle detection needs later. Raises StoreError."""
         new = {
             change: [(slot, before, after) for slot, before, after in slots]
             for change, slots in sorted(changes)

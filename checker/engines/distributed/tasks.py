@@ -155,7 +155,7 @@ def expand_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
 
 
 def label_ranks(job: LevelJob, partition: int) -> U64:
-    """Return the rank of each of a partition's labels within the whole level."""
+    """Return the position of each of a partition's states in the BFS order of the whole level."""
     file = job.frontier[partition]
     labels = read_labels(job.folder, file) if file else np.empty(0, np.uint64)
     ranks = np.arange(len(labels), dtype=np.uint64)
@@ -305,7 +305,7 @@ class EdgeScan:
 
 
 def scan(task: EdgeScan, batches: Batches) -> Iterator[pa.RecordBatch]:
-    """Write one file of matching edges per partition and depth, and yield a report for each."""
+    """Write the edges that may lie on a cycle; yield a report per file (partition and depth)."""
 
     def scan_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
         expander = job.expander(partition)
@@ -334,7 +334,7 @@ def scan(task: EdgeScan, batches: Batches) -> Iterator[pa.RecordBatch]:
 
 
 def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int) -> pa.RecordBatch:
-    """Return the edges from a block's states that match the scan. Raises CorruptDataError."""
+    """Return the edges from a block's states that may lie on a cycle. Raises CorruptDataError."""
     if task.changes is not None:
         block = block.take(expander.rows_admitting(block, task.changes))
     batch = expander.to_chunk(block)

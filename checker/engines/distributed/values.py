@@ -161,7 +161,7 @@ class ValueIdMap:
         self._shared_ids = np.full(1 << 10, -1, np.int32)  # [local ID]
 
     def add_shared(self, values: Iterable[SerializedValue]) -> None:
-        """Register `values` under the next shared IDs. Raises CorruptDataError."""
+        """Register `values` under the next cluster-wide IDs. Raises CorruptDataError."""
         for value in values:
             local_id = self.intern(value)
             self.local_ids[value.slot].append(local_id)
@@ -173,7 +173,9 @@ class ValueIdMap:
 
     @property
     def shared_ids(self) -> I32:
-        """The shared ID for each local ID, or -1 if it has none."""
+        """The cluster-wide ID of each value that this process has interned, or -1 if it has
+        none.
+        """
         missing = len(self.tables.values) - len(self._shared_ids)
         if missing > 0:
             self._shared_ids = np.concatenate(
@@ -192,10 +194,11 @@ class ValueIdMap:
     def encoding_table(
         self, shared_counts: Sequence[int], is_used: U8
     ) -> tuple[I32, list[int], list[SerializedValue]]:
-        """Assign block IDs to the values marked in `is_used`.
+        """Renumber this process's interned values, so that states can be sent to another process.
 
-        Returns the block ID for each local ID, the number of IDs per slot, and the values that the
-        block must carry because `shared_counts` does not cover them.
+        All processes know the first `shared_counts[v]` values of state variable v. Any other value
+        marked in `is_used` gets the next free number and must be sent along. Returns the new number
+        for each local ID, the count of numbers per variable, and the values to send along.
         """
         block_ids = self.shared_ids[: len(self.tables.values)].copy()
         limits = np.array(shared_counts, np.int32)[self.tables.slots]
@@ -213,9 +216,11 @@ class ValueIdMap:
     def decoding_table(
         self, shared_counts: Sequence[int], extra_values: Iterable[SerializedValue], widths: bytes
     ) -> tuple[I32, I64]:
-        """Return a flat table from block IDs to local IDs, and each slot's offset in it.
+        """Return a table from the value numbers in received states to this process's value IDs.
 
-        Each slot is padded with -1 to its bit width. Raises CorruptDataError.
+        The table has one section per state variable, padded with -1 to 2**width entries; the second
+        result holds their offsets. A section lists the values that all processes know
+        (`shared_counts`), then those sent along (`extra_values`). Raises CorruptDataError.
         """
         ids = [self.local_ids[slot][:count] for slot, count in enumerate(shared_counts)]
         for value in extra_values:

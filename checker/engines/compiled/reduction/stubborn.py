@@ -109,7 +109,10 @@ class Reduction:
         )
 
     def add_variant(self, value_id: int, value: Value) -> None:
-        """Compute the relations for a value of the narrowing slot, up to MAX_VARIANTS of them."""
+        """Compute sharper stubborn-set relations for one value of the variable that limits sends.
+
+        Beyond MAX_VARIANTS values, the general relations are used.
+        """
         if value_id >= len(self.variant_by_value):
             self.variant_by_value = np.concatenate(
                 [self.variant_by_value, np.full(value_id + 1, -1, np.int32)]
@@ -131,7 +134,11 @@ class Reduction:
 
 
 def relations(model: Model, accesses: list[SlotAccess], commutes: Commutes) -> tuple[Masks, Masks]:
-    """Return each step's conflicts, and its enabling set for each reason to be disabled."""
+    """Return the stubborn-set relations, as bit masks over the steps.
+
+    For each step: those that conflict with it and, per reason to be disabled, those that may enable
+    it.
+    """
     steps, changed, predicates = (
         range(len(model.steps)),
         [access.changes for access in accesses],
@@ -191,6 +198,7 @@ def mask(steps: int, members: Iterable[int]) -> Masks:
 
 
 def slot_access(model: Model, step: Step) -> SlotAccess:
+    """Return the state variables that a step may receive from, write or append to."""
     takes = frozenset(() if step.footprint.takes is None else (step.footprint.takes,))
     writes = {*step.footprint.reads, *(() if step.cost is None else (step.cost[0],))}
     selects = model.hints.dynamic_footprints.get((step.action, step.arguments), ())[:1]
@@ -221,7 +229,10 @@ def use_opposite_ends(model: Model, first: SlotAccess, second: SlotAccess, slot:
 
 
 def visible_predicates(model: Model) -> list[Predicate]:
-    """Return the invariant predicates that can fail transiently and are not per message."""
+    """Return the invariant predicates whose violation a reordering of steps could hide.
+
+    Violations that persist, or that concern a single message, show up in any order.
+    """
     predicates = [
         predicate
         for prop in model.properties
@@ -239,6 +250,9 @@ def observed_slots(predicate: Predicate, access: SlotAccess) -> frozenset[Slot]:
 
 
 def may_drain(model: Model, step: Step, access: SlotAccess, slot: Slot) -> bool:
-    """Return whether the step serves the slot or may make it idle. A FIFO append cannot."""
+    """Return whether the step handles or may clear the pending work of state variable `slot`.
+
+    Appending to a FIFO channel never clears it.
+    """
     adds = slot in access.appends and model.layout.slots[slot].append is not extend
     return step.serves == slot or slot in access.takes | access.writes or adds

@@ -120,7 +120,7 @@ def test_isomorphic_scenarios_are_enumerated_once(bounds: Bounds) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("bounds", LARGE_BOUNDS, ids=str)
 def test_isomorphic_scenarios_are_enumerated_once_for_large_bounds(bounds: Bounds) -> None:
-    test_each_isomorphism_class_is_enumerated_once(bounds)
+    test_isomorphic_scenarios_are_enumerated_once(bounds)
 
 
 def test_every_environment_action_of_an_enumerated_scenario_fires_in_some_run() -> None:

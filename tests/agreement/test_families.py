@@ -37,7 +37,7 @@ def fails(scenario, readings):
     ("n", "subscribers", "free", "bounce", "scenarios", "printed", "amended"), FAMILIES
 )
 @pytest.mark.integration
-def test_failure_counts_match_the_independent_implementation(
+def test_counts_of_failing_scenarios_match_the_independent_implementation(
     n, subscribers, free, bounce, scenarios, printed, amended
 ):
     family = [
@@ -113,11 +113,11 @@ def test_repaired_protocol_matches_the_independent_counts_and_holds(family, stat
         (Family("new", 4, newcomers=1), 47),
     ],
 )
-def test_family_sizes_match_the_independent_enumeration(family, scenarios):
+def test_scenario_family_sizes_match_the_independent_enumeration(family, scenarios):
     assert len([*members(family)]) == scenarios
 
 
-def test_a_publisher_moves_to_another_broker():
+def test_scenario_family_moves_each_publisher_to_a_different_broker():
     results = [*members(Family("roams", 2, publisher_moves=1))]
     assert len(results) == 4
     assert all(
@@ -125,7 +125,7 @@ def test_a_publisher_moves_to_another_broker():
     )
 
 
-def test_newcomers_subscribe_and_filters_change():
+def test_scenario_family_includes_late_subscriptions_and_filter_changes():
     first, *_ = members(Family("busy", 2, subscribers=2, newcomers=1, changes=2))
     assert [(move.do, move.subscriber, move.after) for move in first.moves] == [
         ("subscribe", "s2", ()),

@@ -46,7 +46,7 @@ def witnessed(by_name):
 
 
 @pytest.mark.integration
-def test_generator_covers_both_verdicts_of_every_property_and_the_main_actions():
+def test_random_networks_cover_both_verdicts_of_every_property_and_the_main_actions():
     outcomes, actions = defaultdict(set), set()
     for seed in range(SEEDS):
         result = check(random_network(seed))
@@ -61,27 +61,27 @@ def test_generator_covers_both_verdicts_of_every_property_and_the_main_actions()
 
 @seeds(fast=2)
 @pytest.mark.parametrize("style", STYLES)
-def test_coding_style_changes_no_verdict(seed, style):
+def test_equivalent_ways_to_write_a_node_give_the_same_verdicts(seed, style):
     assert verdicts(seed, STYLES[style]) == verdicts(seed)
 
 
 @seeds(fast=1, total=12)
 @pytest.mark.parametrize("order", ["fifo", "any"])
 @pytest.mark.parametrize("fault", ["losses", "duplicates"])
-def test_more_faults_never_remove_a_violation(seed, order, fault):
+def test_larger_fault_budget_never_removes_a_violation(seed, order, fault):
     found = [witnessed(verdicts(seed, order=order, **{fault: n})) for n in (0, 1, 2, ALL)]
     assert all(fewer <= more for fewer, more in pairwise(found)), found
 
 
 @seeds(fast=2)
-def test_check_violates_whatever_search_violates(seed):
+def test_exhaustive_check_finds_every_violation_that_random_search_finds(seed):
     strategy = ("random", "swarm", "hypothesis")[seed % 3]
     result = search(random_network(seed), strategy=strategy, examples=20, steps=30, seed=seed)
     assert witnessed(statuses(result)) <= witnessed(verdicts(seed))
 
 
 @seeds(fast=2)
-def test_check_violates_whatever_simulate_violates(seed):
+def test_exhaustive_check_finds_every_violation_that_simulation_finds(seed):
     network = random_network(seed)
     delay, loss = (0.001, 0.004), 0.2 if network.losses else 0.0
     timing = Timing(latency=delay, notice=delay, moves=0.005, loss=loss, most=0.06)
@@ -90,7 +90,7 @@ def test_check_violates_whatever_simulate_violates(seed):
 
 
 @seeds(fast=0)
-def test_check_violates_whatever_run_violates(seed, tmp_path):
+def test_exhaustive_check_finds_every_violation_seen_in_tcp_runs(seed, tmp_path):
     (tmp_path / "generated.py").write_text(
         "from support.random_networks import random_network\n"
         f"network = random_network({seed}, world='real', early=float('inf'))\n"
@@ -127,7 +127,7 @@ def test_partial_order_reduction_changes_no_verdict(seed, monkeypatch):
 
 
 @seeds(fast=1)
-def test_saved_traces_replay(seed, tmp_path):
+def test_saved_traces_of_random_networks_replay(seed, tmp_path):
     for name, trace in check(random_network(seed)).traces.items():
         trace.save(tmp_path / "trace.jsonl")
         again = replay(tmp_path / "trace.jsonl", random_network(seed))

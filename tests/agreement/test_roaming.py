@@ -30,7 +30,7 @@ def cases(*choices: str) -> list[Any]:
     ]
 
 
-def test_table_covers_every_scenario_with_a_roaming_subscriber() -> None:
+def test_stored_results_cover_every_scenario_with_a_roaming_subscriber() -> None:
     names = [name for name in bundled_scenarios() if roams(load_scenario(name))]
     applies = [
         name
@@ -42,11 +42,11 @@ def test_table_covers_every_scenario_with_a_roaming_subscriber() -> None:
 
 @pytest.mark.parametrize("key", cases())
 @pytest.mark.integration
-def test_counts_and_counterexample_lengths_match_the_table(key: str) -> None:
+def test_roaming_state_counts_and_trace_lengths_match_stored_results(key: str) -> None:
     assert row_of(key) == ROWS[key]
 
 
-def test_single_matching_differs_only_when_filters_change() -> None:
+def test_matching_events_at_the_first_or_every_broker_differs_only_if_filters_change() -> None:
     differ = {key.split()[0] for key, row in ROWS.items() if "same-matching" in row["violated"]}
     assert differ == {"filters-change-while-away"}
 
@@ -65,7 +65,7 @@ def quiescent_deliveries(key: str) -> set[Any]:
 
 @pytest.mark.parametrize("key", cases("wanted first-broker"))
 @pytest.mark.integration
-def test_final_deliveries_do_not_depend_on_where_events_are_matched(key: str) -> None:
+def test_final_deliveries_do_not_depend_on_which_brokers_match_events_to_filters(key: str) -> None:
     assert quiescent_deliveries(key) == quiescent_deliveries(
         key.replace("first-broker", "every-broker")
     )

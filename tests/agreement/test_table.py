@@ -140,13 +140,13 @@ def sample():
 
 
 @pytest.mark.parametrize(("key", "engine"), list(sample()), indirect=["engine"])
-def test_one_row_per_scenario_agrees_with_the_table(key, engine):
+def test_one_configuration_per_scenario_gives_the_stored_state_counts(key, engine):
     assert_agreement([key], engine=engine, reduce=False)
 
 
 @pytest.mark.parametrize("engine", FAST, indirect=True)
 @pytest.mark.parametrize("example", NETWORKS)
-def test_example_network_agrees_with_the_table(example, engine):
+def test_example_network_gives_the_stored_state_counts_and_verdicts(example, engine):
     file, *params = example.split()
     options = [f"--set={param}" for param in params] + ["--engine", engine, "--no-reduction"]
     record = json.loads(roamcheck("check", EXAMPLES / file, *options, "--json=-").stdout)
@@ -158,14 +158,14 @@ def test_example_network_agrees_with_the_table(example, engine):
 @pytest.mark.parametrize(
     ("keys", "engine"), list(cases("plain", "compiled", "reference")), indirect=["engine"]
 )
-def test_every_engine_agrees_with_the_table(keys, engine):
+def test_every_engine_gives_the_stored_state_counts_and_verdicts(keys, engine):
     assert_agreement(keys, engine=engine, reduce=False)
 
 
 @pytest.mark.parametrize(
     ("keys", "engine"), list(cases("compiled", min_states=MULTI_BATCH_STATES)), indirect=["engine"]
 )
-def test_parallel_small_batches_agree_with_the_table(monkeypatch, keys, engine):
+def test_parallel_search_in_small_batches_gives_the_stored_state_counts(monkeypatch, keys, engine):
     monkeypatch.setattr(memory, "BATCH_ROWS", MULTI_BATCH_STATES // 8)
     monkeypatch.setattr(workers, "MIN_PARALLEL_ROWS", MULTI_BATCH_STATES // 32)  # split every batch
     assert_agreement(keys, engine=engine, reduce=False, workers=2)
@@ -191,7 +191,7 @@ def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, key
 
 
 @pytest.mark.parametrize("key", sorted(EXPECTED))
-def test_the_independent_implementation_agrees_and_finds_nothing_shorter(key):
+def test_independent_implementation_has_the_same_verdicts_and_no_shorter_trace(key):
     result = check(load_row(f"ideal {key}"))
     for prop, shortest in EXPECTED[key]["violated"].items():
         verdict = result.verdicts[prop]
@@ -202,15 +202,15 @@ def test_the_independent_implementation_agrees_and_finds_nothing_shorter(key):
 
 
 @pytest.mark.parametrize("name", PEERS)
-def test_the_table_holds_the_counts_of_spin_tlc_and_rumur(name):
+def test_stored_state_counts_equal_those_of_spin_tlc_and_rumur(name):
     row = TABLES["ideal"][f"{name} mft-pubsub printed"]
     assert (row["states"], row["transitions"]) == PEERS[name]
 
 
-def test_every_bundled_scenario_is_in_the_table():
+def test_every_bundled_scenario_has_stored_expected_results():
     assert {key.split()[1] for key in TABLE} | {"peers-f"} == set(bundled_scenarios())
 
 
-def test_a_violation_on_an_ideal_network_is_one_on_a_real_network():
+def test_property_violated_on_an_ideal_network_is_also_violated_on_a_realistic_one():
     for key, row in TABLES["real"].items():
         assert TABLES["ideal"][key]["violated"].keys() <= row["violated"].keys(), key

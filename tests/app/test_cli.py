@@ -83,7 +83,7 @@ def test_bad_target_gives_a_json_error_and_the_others_are_still_checked(tmp_path
     assert good["scenario"] == "client-migration"
 
 
-def test_options_override_the_file(tmp_path):
+def test_command_line_options_override_the_scenario_file(tmp_path):
     scenario = bundled_scenarios()["child-above-parent"] + '\n[readings]\nhop-test = "path"\n'
     (tmp_path / "mine.toml").write_text(scenario)
     for args, expected in (
@@ -187,7 +187,7 @@ def test_a_trace_that_does_not_replay_exits_4(tmp_path):
     assert "cannot be executed as recorded" in result.stdout
 
 
-def test_world_both_prints_the_verdicts_side_by_side(tmp_path):
+def test_check_can_print_ideal_and_real_network_verdicts_side_by_side(tmp_path):
     args = (
         "check",
         "broker-migration-publish",
@@ -219,7 +219,7 @@ def test_world_both_prints_the_verdicts_side_by_side(tmp_path):
     ]
 
 
-def test_check_warns_about_a_move_that_never_fires(tmp_path):
+def test_check_warns_about_a_scenario_move_that_is_never_enabled(tmp_path):
     text = (
         bundled_scenarios()["client-migration"]
         + '\n[[moves]]\nid = "stuck"\ndo = "attach"\nsubscriber = "s1"\nto = "b2"\nafter ='
@@ -272,7 +272,7 @@ def test_replay_supports_exports_single_steps_and_interactive_mode(form, tmp_pat
     ],
 )
 @pytest.mark.integration
-def test_list_as_a_table_and_as_json(what, minimum, keys, tmp_path):
+def test_list_command_prints_a_table_or_json(what, minimum, keys, tmp_path):
     records = [
         json.loads(line) for line in roamcheck("list", what, "--json", "-").stdout.splitlines()
     ]
@@ -285,7 +285,7 @@ def test_list_as_a_table_and_as_json(what, minimum, keys, tmp_path):
     assert len((tmp_path / "out.json").read_text().splitlines()) == len(records)
 
 
-def test_scenarios_list_show_and_validate(tmp_path):
+def test_scenarios_command_lists_shows_and_validates_scenarios(tmp_path):
     shown = roamcheck("scenarios", "show", "figure-1b")
     (tmp_path / "copy.toml").write_text(shown.stdout)
     result = roamcheck("scenarios", "validate", "copy.toml", "figure-1a", cwd=tmp_path)
@@ -370,7 +370,7 @@ def test_scenarios_with_the_same_name_get_separate_trace_files(tmp_path):
     }
 
 
-def test_full_stdout_prints_one_line_and_exits_2():
+def test_stdout_on_a_full_disk_gives_a_one_line_error_and_exits_2():
     with open("/dev/full", "w") as full:
         result = subprocess.run(
             [sys.executable, "-m", "roamcheck", "list", "protocols"],

@@ -23,7 +23,7 @@ def terminal(monkeypatch):
     monkeypatch.setenv("NO_COLOR", "1")
 
 
-def test_demo_fits_80_columns_with_unbroken_paths(terminal, tmp_path):
+def test_check_output_fits_80_columns_without_wrapping_file_paths(terminal, tmp_path):
     output = roamcheck("check", "child-above-parent", cwd=tmp_path).stdout
     assert max(map(len, output.splitlines())) <= 80
     paths = {str(path.relative_to(tmp_path)) for path in tmp_path.rglob("*.jsonl")}
@@ -32,7 +32,7 @@ def test_demo_fits_80_columns_with_unbroken_paths(terminal, tmp_path):
 
 
 @pytest.mark.parametrize("topic", ["protocols", "properties", "assumptions", "scenarios"])
-def test_list_fits_80_columns_with_unbroken_names(terminal, topic):
+def test_list_output_fits_80_columns_without_wrapping_names(terminal, topic):
     output = roamcheck("list", topic).stdout
     assert max(map(len, output.splitlines())) <= 80
     assert {row["name"] for row in lists.LISTS[topic]()} <= {*output.split()}
@@ -48,7 +48,7 @@ def test_piped_output_has_no_trailing_spaces(command, tmp_path):
 @pytest.mark.parametrize(
     ("returned", "details"), [(False, "not true: the phone is silent;"), ("it rang", "it rang;")]
 )
-def test_violated_row_describes_the_failure(returned, details):
+def test_verdict_table_describes_why_a_property_is_violated(returned, details):
     def silent(phone):
         """the phone is silent"""
         return phone.rang == 0 or returned
@@ -58,7 +58,7 @@ def test_violated_row_describes_the_failure(returned, details):
 
 
 @pytest.mark.parametrize("world", ["real", "both"])
-def test_open_shows_the_trace_that_is_printed(world, monkeypatch, tmp_path):
+def test_open_flag_shows_the_printed_trace_in_a_browser(world, monkeypatch, tmp_path):
     urls = []
     monkeypatch.setattr("webbrowser.open", lambda url: urls.append(url) or True)
     result = roamcheck("check", "child-above-parent", "--open", "--world", world, cwd=tmp_path)

@@ -58,7 +58,7 @@ def test_old_cli_module_exports_main_with_a_warning():
 
 
 @pytest.mark.parametrize(("reading", "scenario", "prop", "length"), REMOVED_READINGS)
-def test_removed_reading_gives_the_released_counterexample(
+def test_deprecated_option_that_disables_a_protocol_fix_still_gives_its_counterexample(
     reading, scenario, prop, length, tmp_path
 ):
     options = f"--protocol mft-pubsub-r --world ideal --property {prop} --first --json -".split()
@@ -71,7 +71,7 @@ def test_removed_reading_gives_the_released_counterexample(
     assert run("replay", record["properties"][prop]["trace"]).returncode == 0
 
 
-def test_all_removed_readings_can_be_combined_with_coverage():
+def test_deprecated_options_that_disable_protocol_fixes_work_together_with_coverage():
     assert EDITS.keys() == ABLATIONS.keys() == {row[0] for row in REMOVED_READINGS}
     readings = [f"--reading={name}=taken-out" for name in ABLATIONS]
     options = ["--protocol=mft-pubsub-r", "--counts", "--json=-"]
@@ -80,7 +80,7 @@ def test_all_removed_readings_can_be_combined_with_coverage():
 
 @pytest.mark.integration
 @pytest.mark.parametrize("reading", ["reroot-is-nothing", "home-answers"])
-def test_removed_reading_breaks_the_inductive_proof(reading):
+def test_disabling_a_protocol_fix_breaks_the_inductive_proof(reading):
     options = [
         "--property=arrow",
         "--readings=printed",
@@ -90,14 +90,14 @@ def test_removed_reading_breaks_the_inductive_proof(reading):
     assert json.loads(run("prove", "mft-pubsub-r", *options).stdout)["verdict"] != "proved"
 
 
-def test_without_partial_order_explores_every_state():
+def test_deprecated_without_partial_order_flag_explores_every_state():
     checked = run("check", "peers-b", "--world=ideal", "--without=partial-order", "--json=-")
     assert json.loads(checked.stdout)["states"] == 29_463
     assert "deprecated" in checked.stderr
 
 
 @pytest.mark.parametrize("strategy", ["hypothesis", "swarm"])
-def test_generate_writes_a_scenario_that_violates_the_property(strategy, tmp_path):
+def test_search_generate_flag_saves_a_violating_scenario(strategy, tmp_path):
     options = ["--brokers=3", "--subscribers=1", "--budget=1", "--examples=20", "--json=-"]
     searched = run(
         "search", "--generate=20", "--strategy", strategy, "--traces", tmp_path, *options
@@ -108,13 +108,13 @@ def test_generate_writes_a_scenario_that_violates_the_property(strategy, tmp_pat
     assert run("check", tmp_path / f"{drawn['scenario']}.toml", "--json=-").returncode == 1
 
 
-def test_generate_is_undecided_when_no_scenario_fails():
+def test_search_generate_flag_is_inconclusive_when_no_scenario_fails():
     searched = run("search", "--generate=3", "--budget=0", "--examples=5", "--json=-")
     assert (searched.returncode, json.loads(searched.stdout)["scenario"]) == (3, None)
 
 
 @pytest.mark.parametrize(("command", "flag"), [("check", "--without"), ("search", "--generate")])
-def test_deprecated_flags_are_hidden(command, flag):
+def test_deprecated_flags_are_hidden_from_help(command, flag):
     text = run(command, "--help").stdout
     assert "--json" in text
     assert flag not in text
@@ -157,14 +157,14 @@ def adder(limit):
 
 
 @pytest.mark.parametrize("engine", ["tabled", "reference", "search"])
-def test_fixture_checks_a_hand_written_model(roamcheck, engine):
+def test_deprecated_fixture_method_still_checks_a_low_level_model(roamcheck, engine):
     with pytest.deprecated_call():
         roamcheck.model(adder(3), engine=engine).holds()
     claim = roamcheck.model(adder(2), engine=engine).violated("small", within=4)
     assert "sum: 2 → 3" in claim.story("small")
 
 
-def test_fixture_results_keep_their_former_names(roamcheck):
+def test_pytest_fixture_results_still_support_their_deprecated_names(roamcheck):
     def silent(phone):
         return phone.rang == 0
 

@@ -10,6 +10,8 @@ from roamcheck import ReplayMismatch, replay
 SAMPLES = Path(__file__).parent / "samples" / "c5a61bd" / "networks"
 LENGTHS = {
     "origins": 1,
+    "idle_at_rest": 1,
+    "idle_in_cycle": 2,
     "namesakes": 2,
     "function_move": 2,
     "repeated_request": 3,
@@ -18,13 +20,13 @@ LENGTHS = {
 
 
 @pytest.mark.parametrize("name", LENGTHS)
-def test_stored_trace_replays(name):
+def test_trace_saved_before_a_fix_to_network_semantics_still_replays(name):
     trace = replay(SAMPLES / f"{name}.small.jsonl", f"{SAMPLES / 'models.py'}:{name}")
     assert (trace.property, trace.length) == ("small", LENGTHS[name])
 
 
 @pytest.mark.parametrize("name", LENGTHS)
-def test_corrections_do_not_excuse_a_different_state(name, tmp_path):
+def test_replay_of_an_old_network_trace_rejects_a_wrong_state_digest(name, tmp_path):
     text = (SAMPLES / f"{name}.small.jsonl").read_text()
     digest = json.loads(text.splitlines()[1])["digest"]
     (tmp_path / "trace.jsonl").write_text(text.replace(digest, "0" * 16))

@@ -354,14 +354,14 @@ def assert_refused(result, text):
     assert text in result.stderr
 
 
-def test_option_table_covers_every_command():
+def test_cli_option_test_cases_cover_every_command():
     top = [commands.get_command(None, name) for name in COMMANDS]
     nested = [sub for command in top for sub in getattr(command, "commands", {}).values()]
     assert {*map(command_of, FORMS)} == {*top, *nested}
 
 
 @pytest.mark.parametrize(("form", "name", "param"), [*cases()])
-def test_option_is_applied_refused_or_warned_about(stored, form, name, param):
+def test_no_cli_option_is_silently_ignored(stored, form, name, param):
     assert name in VALUES, f"add an example of --{name} to VALUES"
     option = f" --{name} {(VALUES | examples(form.values))[name]}".rstrip()
     call, line = partial(run, stored, form.kind), form.line.replace(option, "")
@@ -398,7 +398,7 @@ def test_option_is_applied_refused_or_warned_about(stored, form, name, param):
         "search MODEL --guide z3 --reach x",
     ],
 )
-def test_scenario_features_refuse_a_network(stored, line):
+def test_features_for_toml_scenarios_refuse_a_python_model(stored, line):
     assert_refused(run(stored, "network", line), "applies only to")
 
 
@@ -422,7 +422,7 @@ def test_scenario_features_refuse_a_network(stored, line):
         ("replay TRACE --to itf", "--interactive"),
     ],
 )
-def test_conflicting_option_is_refused(stored, line, option):
+def test_conflicting_cli_options_are_refused(stored, line, option):
     assert_refused(run(stored, "scenario", f"{line} {option}"), option.split()[0])
 
 
@@ -449,7 +449,7 @@ def test_conflicting_option_is_refused(stored, line, option):
         ("prove --filters MODEL", "--json out.json"),
     ],
 )
-def test_overridden_option_is_warned_about(stored, line, option):
+def test_cli_option_overridden_by_another_gives_a_warning(stored, line, option):
     result = run(stored, "scenario", f"{line} {option}")
     assert result.returncode in (0, 1, 3), result.stderr
     assert re.search(f"warning: .*{option.split()[0]}.* has no effect", result.stderr)

@@ -123,7 +123,7 @@ def assert_applied_or_refused(function, call, kind, name, error):
         for k in keywords_of(f)
     ],
 )
-def test_api_keyword_is_applied_or_refused(kind, function, name):
+def test_no_api_keyword_argument_is_silently_ignored(kind, function, name):
     def call(**keywords):
         result = getattr(api, function)(MODELS[kind], **keywords)
         return api.check(result, max_states=100) if function == "load" else result
@@ -148,21 +148,21 @@ def item(request, monkeypatch):
 
 
 @pytest.mark.parametrize("name", [name for name in fixture.KEYWORDS if name != "scenario"])
-def test_fixture_keyword_is_applied_or_refused(item, kind, name):
+def test_no_pytest_fixture_keyword_is_silently_ignored(item, kind, name):
     def call(**keywords):
         return fixture.Checker(item)(scenario=MODELS[kind], **{"max_states": 100} | keywords).result
 
     assert_applied_or_refused("fixture", call, kind, name, pytest.fail.Exception)
 
 
-def test_fixture_refuses_other_keywords(roamcheck, kind):
+def test_pytest_fixture_refuses_unsupported_keyword_arguments(roamcheck, kind):
     for name in sorted(VALUES.keys() - fixture.KEYWORDS):
         with pytest.raises(pytest.fail.Exception, match=f"takes no {name}"):
             roamcheck(MODELS[kind], **{name: VALUES[name]})
 
 
 @pytest.mark.parametrize("name", ["max_states", "debug"])
-def test_fixture_warns_about_keywords_that_search_does_not_have(item, kind, name):
+def test_pytest_fixture_warns_about_keywords_that_random_search_ignores(item, kind, name):
     claim = fixture.Checker(item)(MODELS[kind], engine="search", **{name: VALUES[name]})
     with pytest.warns(UserWarning, match=f"{name} has no effect"):
         observe(lambda: claim.result, SAMPLER)

@@ -56,7 +56,7 @@ def edit(kind, path):
         *((f"{command} --property misspelt", 2) for command in ("check", SEARCH, SIMULATE)),
     ],
 )
-def test_scenario_and_network_give_the_same_json_keys_and_exit_code(line, code):
+def test_toml_and_python_models_give_the_same_json_keys_and_exit_code(line, code):
     shapes = []
     for kind, model in MODELS.items():
         actual, record = as_json(line.replace("HOLDING", HOLDING[kind]), model)
@@ -67,7 +67,7 @@ def test_scenario_and_network_give_the_same_json_keys_and_exit_code(line, code):
     assert shapes[0] == shapes[1]
 
 
-def test_run_validate_and_replay_give_the_same_json_keys_for_both_inputs(stored):
+def test_run_validate_and_replay_give_the_same_json_keys_for_toml_and_python(stored):
     arguments = {"link", "move"}  # of the first step's action
     scenario, network = (
         [
@@ -90,7 +90,7 @@ def test_run_validate_and_replay_give_the_same_json_keys_for_both_inputs(stored)
         pytest.param("check --checkpoint saved", marks=pytest.mark.integration),
     ],
 )
-def test_saved_traces_replay(kind, world, line):
+def test_traces_saved_by_each_command_replay(kind, world, line):
     lossy = [
         "--losses",
         1,
@@ -167,7 +167,7 @@ def pairs():
 
 
 @pytest.mark.integration
-def test_reductions_are_disclosed(kind):
+def test_check_output_says_when_partial_order_reduction_was_used(kind):
     Path("pairs.py").write_text(INDEPENDENT)
     line = {"scenario": "check peers-b", "network": "check pairs.py"}[kind]
     (code, reduced), (full_code, full) = as_json(line), as_json(line, "--no-reduction")

@@ -54,7 +54,7 @@ def run_and_kill(search: Callable[[Path], Any], folder: Path, after: float) -> b
 
 @pytest.mark.slow
 @pytest.mark.parametrize("search", [tabled, distributed, sweep])
-def test_kills_never_change_the_result(search, tmp_path):
+def test_randomly_killed_and_resumed_search_gives_the_same_result(search, tmp_path):
     expected = search(tmp_path / "first")  # also loads the kernels for the forked children
     began, random, kills, attempt = time.monotonic(), Random(0), 0, 0
     assert not run_and_kill(search, tmp_path / "calm", after=300)

@@ -34,7 +34,7 @@ CASES = [
 
 
 @pytest.mark.parametrize(("scenario", "protocol", "readings", "prop", "limit"), CASES)
-def test_known_fault_is_found_within_the_known_length(
+def test_known_protocol_bug_is_found_within_its_recorded_trace_length(
     roamcheck, scenario, protocol, readings, prop, limit
 ):
     roamcheck(scenario, protocol=protocol, readings=readings, world="ideal").violated(
@@ -43,7 +43,7 @@ def test_known_fault_is_found_within_the_known_length(
 
 
 @pytest.mark.roamcheck("child-above-parent", violated="eventual-quiescence")
-def test_child_above_parent_has_a_lasso_counterexample(roamcheck_answer):
+def test_broker_migrating_below_its_former_child_causes_a_livelock(roamcheck_answer):
     assert roamcheck_answer.counterexample("eventual-quiescence").loop is not None
 
 
@@ -57,5 +57,5 @@ def test_child_above_parent_has_a_lasso_counterexample(roamcheck_answer):
         "overlap-queue",
     ],
 )
-def test_amended_readings_fix_known_faults(roamcheck, scenario):
+def test_amended_pseudocode_fixes_known_protocol_bugs(roamcheck, scenario):
     roamcheck(scenario, readings="amended").holds().holds("publisher-order")

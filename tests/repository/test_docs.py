@@ -43,7 +43,7 @@ def run_in_shell(command: str, cwd: Path) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.slow
-def test_generated_parts_are_up_to_date():
+def test_generated_documentation_sections_are_up_to_date():
     process = subprocess.run(
         [sys.executable, str(ROOT / "benchmarks" / "update_docs.py"), "--check"], check=False
     )
@@ -59,22 +59,22 @@ def test_generated_parts_are_up_to_date():
         "docs/findings/repair-checks.md",
     ],
 )
-def test_published_figures_match_the_stored_results(name: str) -> None:
+def test_numbers_in_the_docs_match_the_stored_benchmark_results(name: str) -> None:
     prefixes = tuple(update_docs.GENERATORS.keys() - {"$"})  # transcripts are in the slow tier
     assert update_docs.regenerate(PAGES[name], prefixes) == PAGES[name]
 
 
-def test_transcripts_drop_elapsed_time_but_keep_simulated_time() -> None:
+def test_command_output_in_docs_drops_elapsed_time_but_keeps_simulated_time() -> None:
     output = "200 runs of at most 1.5 s\nall 9 states; 1.40 s\n"
     assert without_elapsed_time(output) == "200 runs of at most 1.5 s\nall 9 states\n"
 
 
-def test_no_page_installs_roamcheck_from_pypi() -> None:
+def test_docs_never_say_to_install_roamcheck_from_pypi() -> None:
     by_name = re.compile(r"pip install ['\"]?roamcheck(?!\S* @ )")
     assert [name for name, text in PAGES.items() if by_name.search(text)] == []
 
 
-def test_readme_or_findings_links_to_every_page() -> None:
+def test_every_docs_page_is_linked_from_readme_or_findings_md() -> None:
     index = PAGES["README.md"] + PAGES["FINDINGS.md"]
     assert [page for page in DOCS if f"]({page.relative_to(ROOT)}" not in index] == []
 
@@ -93,7 +93,7 @@ def anchors(text: str) -> set[str]:
 
 
 @pytest.mark.parametrize("name", PAGES)
-def test_relative_links_and_anchors_resolve(name):
+def test_relative_links_and_anchors_in_the_docs_resolve(name):
     for link in re.findall(r"\]\(([^)\s]+)\)", FENCED.sub("", PAGES[name])):
         if link.startswith("https://"):
             continue
@@ -103,7 +103,7 @@ def test_relative_links_and_anchors_resolve(name):
         assert not anchor or anchor in anchors(target.read_text(encoding="utf-8")), link
 
 
-def test_every_page_is_in_the_menu():
+def test_every_docs_page_is_in_the_mkdocs_menu():
     menu = (ROOT / "mkdocs.yml").read_text(encoding="utf-8")
     assert [name for name in MANUAL if f": {name}\n" not in menu] == []
 
@@ -138,7 +138,7 @@ def folder(tmp_path):
     return tmp_path
 
 
-def test_api_examples_print_what_the_page_shows(
+def test_api_examples_print_the_documented_output(
     folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(folder)
@@ -181,11 +181,11 @@ def test_slow_documented_commands_run(block, folder):
 
 @pytest.mark.parametrize("command", FAILING_COMMANDS)
 @pytest.mark.integration
-def test_readme_findings_are_reproducible(command, folder):
+def test_readme_commands_for_protocol_bugs_find_a_violation(command, folder):
     assert run_in_shell(command, folder).returncode == 1
 
 
-def test_retry_example_needs_durable_state() -> None:
+def test_retry_example_violates_at_most_once_unless_its_state_is_durable() -> None:
     model = ROOT / "examples" / "retry.py"
     check(model).assert_violated("at_most_once").assert_holds("completes")
     assert check(load(model, params={"durable": True})).ok
@@ -237,7 +237,7 @@ def test_documented_pytest_examples_have_the_stated_outcome(
         assert "north detects that its link to phone is down" in process.stdout
 
 
-def test_the_semantics_name_every_assumption_property_and_world():
+def test_semantics_page_names_every_property_network_assumption_and_preset():
     values = {f"`{value}`" for values in ASSUMPTIONS.values() for value in values}
     assert {
         name

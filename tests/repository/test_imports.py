@@ -184,7 +184,9 @@ def sources() -> dict[str, ast.AST]:
 
 
 @pytest.mark.parametrize("rule", RULES)
-def test_sources_follow_the_rule(rule: Callable[[str, ast.AST], Iterator[str]]) -> None:
+def test_source_files_follow_each_architecture_rule(
+    rule: Callable[[str, ast.AST], Iterator[str]],
+) -> None:
     assert [violation for file, tree in sources().items() for violation in rule(file, tree)] == []
 
 
@@ -200,7 +202,7 @@ def test_there_are_no_import_cycles() -> None:
 
 
 @pytest.mark.parametrize("library", IMPORTED_IN)
-def test_library_is_imported_only_by_its_designated_packages(library: str) -> None:
+def test_third_party_library_is_imported_only_by_its_designated_packages(library: str) -> None:
     importers = [
         file
         for file, tree in sources().items()
@@ -225,7 +227,7 @@ def test_cli_does_not_import_heavy_libraries_at_startup() -> None:
     )
 
 
-def test_no_file_is_too_long() -> None:
+def test_no_python_file_exceeds_the_line_count_limit() -> None:
     files = [
         path
         for folder in (*LAYERS, "tests", "benchmarks")
@@ -295,7 +297,7 @@ def test_no_tracked_file_contains_a_machine_path() -> None:
         (input_kind_violations, "checker/check.py", "from .loader import is_python as test"),
     ],
 )
-def test_rule_rejects_a_violating_source(
+def test_architecture_rule_rejects_a_violating_source(
     rule: Callable[[str, ast.AST], Iterator[str]], file: str, source: str
 ) -> None:
     assert list(rule(file, ast.parse(source))) != []
@@ -343,7 +345,7 @@ def test_rule_rejects_a_violating_source(
         (input_kind_violations, LOADER, "is_python(target)"),
     ],
 )
-def test_rule_accepts_a_conforming_source(
+def test_architecture_rule_accepts_a_conforming_source(
     rule: Callable[[str, ast.AST], Iterator[str]], file: str, source: str
 ) -> None:
     assert list(rule(file, ast.parse(source))) == []

@@ -138,14 +138,14 @@ def to_its_own_branch(scenario):
         ),
     ],
 )
-def test_generator_rejects_inexpressible_scenarios(generate, change, why):
+def test_promela_generator_rejects_inexpressible_scenarios(generate, change, why):
     with pytest.raises(generate.InexpressibleError) as refused:
         generate.header(change(PEERS))
     assert why in str(refused.value)
     assert "\n" not in str(refused.value)
 
 
-def test_rejection_is_one_line_and_exit_code_2():
+def test_promela_generator_reports_an_unsupported_scenario_in_one_line_and_exits_2():
     process = subprocess.run(
         [sys.executable, str(ROOT / "benchmarks" / "spin" / "generate.py"), "figure-1b"],
         capture_output=True,
@@ -158,7 +158,7 @@ def test_rejection_is_one_line_and_exit_code_2():
 
 
 @pytest.mark.parametrize("name", ["peers-b", "peers-c", "peers-d", "peers-e", "peers-f"])
-def test_generator_accepts_the_peers_scenarios(generate, name):
+def test_promela_generator_accepts_the_benchmark_scenarios(generate, name):
     assert f"#define NS {len(load_scenario(name).subscribers)}\n" in generate.header(
         load_scenario(name)
     )

@@ -29,7 +29,7 @@ def test_stored_trace_replays_and_round_trips_byte_for_byte(path):
 
 
 @pytest.mark.integration
-def test_every_figure_and_violated_property_has_a_shortest_trace():
+def test_stored_traces_cover_each_paper_figure_and_each_shortest_violation():
     shortest: dict[str, int] = {}
     for key, row in TABLE.items():
         scenario, protocol, readings = key.split()

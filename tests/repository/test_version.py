@@ -12,7 +12,7 @@ PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
 STALE = "the install is older than the sources: run `make install`"
 
 
-def test_one_version_everywhere() -> None:
+def test_package_version_matches_pyproject_and_installed_metadata() -> None:
     assert roamcheck.__version__ == PYPROJECT["project"]["version"]
     assert metadata.version("roamcheck") == roamcheck.__version__, STALE
 
@@ -22,7 +22,7 @@ def test_the_changelog_has_this_version() -> None:
     assert re.search(rf"^## \[{re.escape(roamcheck.__version__)}\]", changelog, re.MULTILINE)
 
 
-def test_every_package_is_declared() -> None:
+def test_every_package_is_declared_in_pyproject() -> None:
     declared = PYPROJECT["tool"]["setuptools"]["packages"]
     actual = {"roamcheck"} | {
         ".".join(("roamcheck", *init.relative_to(ROOT).parent.parts))
@@ -47,7 +47,7 @@ def test_every_source_folder_is_a_package() -> None:
     ] == []
 
 
-def test_the_scenarios_are_installed() -> None:
+def test_bundled_scenario_files_are_installed_with_the_package() -> None:
     sources = {path.name for path in (ROOT / "model" / "scenarios").glob("*.toml")}
     shipped = resources.files("roamcheck.model") / "scenarios"
     installed = (

@@ -89,14 +89,14 @@ NETWORKS = {
 
 
 @pytest.mark.parametrize("name", NETWORKS)
-def test_run_accepts_its_own_logs(name, tmp_path):
+def test_logs_of_tcp_runs_pass_validation_against_the_model(name, tmp_path):
     for _, result in run(NETWORKS[name], tmp_path, 12 if name == "link_up once" else 3):
         assert result.ok, result
 
 
 @pytest.mark.integration
 @pytest.mark.parametrize("seed", range(40))
-def test_logs_of_random_networks_with_losses_are_executions(seed, tmp_path):
+def test_logs_of_lossy_tcp_runs_of_random_networks_conform_to_the_model(seed, tmp_path):
     network = random_network(seed, early=ALL)
     for ran, result in run(network, tmp_path, most=0.1, loss=0.2 * bool(network.losses)):
         assert result.verdict in (Conformance.RUN, ran.is_quiescent or Conformance.UNFINISHED), (
@@ -104,17 +104,17 @@ def test_logs_of_random_networks_with_losses_are_executions(seed, tmp_path):
         )
 
 
-def test_run_draws_among_the_alternatives_of_a_move(tmp_path):
+def test_tcp_runs_take_both_branches_of_a_nondeterministic_choice(tmp_path):
     runs = run(Network({"a": Coin(), "reader": Reader()}, moves=[Tell("a", 1)]), tmp_path, 8)
     assert {"heads" in ran.logs["reader"] for ran, _ in runs} == {True, False}
 
 
-def test_validate_backtracks_over_an_unlogged_choice(tmp_path):
+def test_log_validation_backtracks_over_an_unlogged_nondeterministic_choice(tmp_path):
     write_logs(tmp_path, a=[take(None, 1)], reader=[take("a", "tails")])
     assert validate(tmp_path, Network({"a": Coin(), "reader": Reader()}, moves=[Tell("a", 1)])).ok
 
 
-def test_values_arrive_with_their_exact_types(tmp_path):
+def test_values_sent_over_tcp_arrive_with_their_exact_types(tmp_path):
     @dataclass(frozen=True)
     class Doubled:
         n: int
@@ -207,7 +207,7 @@ def network(handler=""):
 @pytest.mark.parametrize(
     "handler", ["start", "tell", "receive", "link_up", "link_down", "timeout", "timers", "sent"]
 )
-def test_an_exception_violates_no_exception(handler, tmp_path):
+def test_handler_exception_in_a_tcp_run_is_reported_as_a_violation(handler, tmp_path):
     (tmp_path / "raising.py").write_text(RAISING)
     options = "--set", f"handler={handler}", "--tasks", "--times", 2, "--logs", "logs"
     results = [roamcheck("run", "raising.py", *options, cwd=tmp_path)]
@@ -221,7 +221,7 @@ def test_an_exception_violates_no_exception(handler, tmp_path):
         assert "in visit: raise KeyError(handler)" in result.stdout
 
 
-def test_a_log_of_a_step_that_raises_in_the_model_is_no_execution(tmp_path):
+def test_log_validation_rejects_a_step_that_raises_in_the_model(tmp_path):
     write_logs(tmp_path, a=[take(None, "x")])
     result = validate(tmp_path, Network({"a": Countdown()}, moves=[Tell("a", "x")]))
     assert result.verdict is Conformance.NONE

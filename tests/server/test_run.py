@@ -52,7 +52,7 @@ def roamcheck(*args: object, **options: Any) -> subprocess.Popen[str]:
 
 @pytest.mark.parametrize("protocol", ["mft-pubsub", "mft-pubsub-r"])
 @pytest.mark.integration
-def test_runs_of_bundled_scenarios_conform_to_the_model(protocol: str, tmp_path: Path) -> None:
+def test_tcp_runs_of_bundled_scenarios_conform_to_the_model(protocol: str, tmp_path: Path) -> None:
     for name in WITHOUT_FREE_MOVES[::4]:
         if "peers" not in name:
             for record, validation in run_model(name, tmp_path / name, protocol=protocol):
@@ -61,17 +61,17 @@ def test_runs_of_bundled_scenarios_conform_to_the_model(protocol: str, tmp_path:
 
 
 @pytest.mark.parametrize("example", ["cafe", "paxos", "phone", "home_agent"])
-def test_runs_of_example_networks_conform_to_the_model(example: str, tmp_path: Path) -> None:
+def test_tcp_runs_of_example_networks_conform_to_the_model(example: str, tmp_path: Path) -> None:
     for _, validation in run_model(str(EXAMPLES / f"{example}.py"), tmp_path, 3):
         assert validation.verdict is Conformance.RUN
 
 
-def test_run_reproduces_a_violation_that_check_finds(tmp_path: Path) -> None:
+def test_tcp_run_reproduces_a_violation_found_by_model_checking(tmp_path: Path) -> None:
     runs = run_model("client-then-broker", tmp_path, 2, processes=True)
     assert all("delivered" in validation.violations for _, validation in runs)
 
 
-def test_validation_blames_the_node_with_the_mutant(tmp_path: Path) -> None:
+def test_log_validation_blames_the_node_that_runs_mutated_code(tmp_path: Path) -> None:
     fault = "tr19-1-l34-no-flush@b1"
     runs = run_model("client-migration-publish", tmp_path, 8, fault, protocol="phoenix")
     rejected = [validation for _, validation in runs if validation.verdict is Conformance.NONE]
@@ -89,7 +89,7 @@ def test_acknowledged_links_retransmit_lost_messages(tmp_path: Path) -> None:
     assert {validation.verdict for _, validation in runs} == {Conformance.RUN}
 
 
-def test_run_is_cut_off_at_its_time_limit(tmp_path: Path) -> None:
+def test_tcp_run_is_cut_off_at_its_time_limit(tmp_path: Path) -> None:
     ((record, validation),) = run_model(
         "child-above-parent", tmp_path, timing=RunTiming(time_limit=0.001)
     )
@@ -100,7 +100,7 @@ def test_run_is_cut_off_at_its_time_limit(tmp_path: Path) -> None:
 # ---- Commands ------------------------------------------------------------------------------------
 
 
-def test_summary_includes_the_verdicts_of_check(tmp_path: Path) -> None:
+def test_run_command_summary_includes_the_model_checking_verdicts(tmp_path: Path) -> None:
     command = roamcheck("run", "client-then-broker", "--times", 2, "--logs", tmp_path / "runs.d")
     output, _ = command.communicate(timeout=60)
     assert command.returncode == 1
@@ -124,7 +124,9 @@ def test_summary_includes_the_verdicts_of_check(tmp_path: Path) -> None:
     ],
 )
 @pytest.mark.integration
-def test_bad_input_gets_one_line_and_exit_code_2(args: list[str], message: str) -> None:
+def test_run_command_reports_bad_input_in_one_line_and_exits_2(
+    args: list[str], message: str
+) -> None:
     command = roamcheck("run", *args)
     output, _ = command.communicate(timeout=60)
     assert (command.returncode, output.count("\n")) == (2, 1)
@@ -162,7 +164,7 @@ def write_deployment(folder: Path) -> tuple[Path, Path, dict[str, int]]:
 
 
 @pytest.mark.integration
-def test_run_drives_nodes_started_by_serve(tmp_path: Path) -> None:
+def test_run_command_drives_nodes_started_by_the_serve_command(tmp_path: Path) -> None:
     scenario, peers, ports = write_deployment(tmp_path)
     nodes = [roamcheck("serve", scenario, name, "--peers", peers) for name in ports]
     for node in nodes:

@@ -74,7 +74,7 @@ def never(net):
 
 
 @pytest.mark.parametrize("order", ["fifo", "any"])
-def test_alternatives_are_equally_likely(order):
+def test_simulation_picks_nondeterministic_alternatives_with_equal_probability(order):
     def agrees(reader):
         return reader.vote != "no"
 
@@ -85,7 +85,9 @@ def test_alternatives_are_equally_likely(order):
 @pytest.mark.parametrize(
     ("patience", "early", "violations"), [(0.001, ALL, 5), (0.001, 1, 5), (0.001, 0, 0), (1, 1, 0)]
 )
-def test_a_peer_timer_fires_early_if_allowed_and_due(patience, early, violations):
+def test_simulated_timeout_precedes_a_reply_only_if_short_and_early_timeouts_are_allowed(
+    patience, early, violations
+):
     def patient(client):
         return client.state != "gave up"
 
@@ -93,19 +95,19 @@ def test_a_peer_timer_fires_early_if_allowed_and_due(patience, early, violations
     assert simulate(net, runs=5)[patient].runs == violations
 
 
-def test_a_timer_keeps_running_while_others_come_and_go():
+def test_simulated_timer_is_not_reset_when_other_timers_start_or_stop():
     def in_time(a):
         return not a.late
 
     assert simulate(Network({"a": Blinker()}, always=[in_time]), runs=1)[in_time].first_time == 4.5
 
 
-def test_a_timer_needs_a_duration():
+def test_simulating_a_timer_without_a_duration_raises_model_error():
     with pytest.raises(ModelError, match="timer 'server' needs a non-negative number"):
         simulate(Network({"client": Client(None), "server": Echo()}))
 
 
-def test_any_message_of_an_unordered_channel_can_be_lost():
+def test_simulation_can_lose_any_message_of_an_unordered_channel():
     def only_x(reader):
         return reader.got != ("x",)
 
@@ -114,7 +116,7 @@ def test_any_message_of_an_unordered_channel_can_be_lost():
     assert 25 < simulate(net, runs=100, timing=Timing(loss=1))[only_x].runs < 75
 
 
-def test_a_run_stops_at_the_state_constraint():
+def test_simulation_stops_at_the_state_constraint():
     def small(a):
         return a.tried <= 2
 
@@ -128,7 +130,7 @@ def test_a_run_stops_at_the_state_constraint():
 @pytest.mark.parametrize(
     "prop", [{"at_last": [never]}, {"rests": True}, {"leads_to": [(lambda a: True, never)]}]
 )
-def test_liveness_is_undecided_in_a_run_that_is_cut_off(prop):
+def test_liveness_is_undecided_when_a_simulation_hits_its_time_limit(prop):
     net = Network({"a": Heart(), "reader": Listener()}, **prop)
     result = simulate(net, runs=2, timing=Timing(most=5))
     (name,) = result
@@ -137,18 +139,18 @@ def test_liveness_is_undecided_in_a_run_that_is_cut_off(prop):
     assert "undecided in 2" in repr(result)
 
 
-def test_listed_moves_do_not_use_up_the_time_limit():
+def test_default_simulation_time_limit_lets_all_scripted_events_happen():
     net = Network({"a": Reader()}, moves=[[Tell("a", m) for m in "uvwxyz"]], rests=True)
     result = simulate(net, runs=20)
     assert (result.exit_code, result.steps) == (0, 120)
 
 
-def test_a_run_that_can_only_repeat_its_state_is_decided():
+def test_simulation_stuck_in_a_self_loop_reports_liveness_violations():
     net = Network({"a": Idler()}, at_last=[never], leads_to=[(lambda a: True, never)], rests=True)
     assert simulate(net, runs=1).traces.keys() == check(net).traces.keys() >= {"never"}
 
 
-def test_an_exception_counts_only_if_its_step_happens():
+def test_simulation_reports_a_handler_exception_only_if_its_step_is_taken():
     net = Network({"a": Blinker(raises=True)})
     early = simulate(net, runs=1, timing=Timing(most=4))
     assert (early.ok, early.steps) == (True, 4)

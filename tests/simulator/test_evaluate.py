@@ -25,7 +25,9 @@ def evaluate(*args: str, cwd: Path) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_resume_repeats_a_truncated_run_and_keeps_the_others(tmp_path: Path) -> None:
+def test_resumed_evaluate_command_repeats_only_the_run_with_a_truncated_record(
+    tmp_path: Path,
+) -> None:
     options = ("C2", *SMALL, "--protocols", "mft-pubsub,aodv", "--master", "none")
     first = evaluate(*options, "--json", "-", cwd=tmp_path)
     assert first.returncode == 0
@@ -43,7 +45,7 @@ def test_resume_repeats_a_truncated_run_and_keeps_the_others(tmp_path: Path) -> 
     assert len([*(tmp_path / "drawn").glob("*.svg")]) == 5
 
 
-def test_bad_input_is_rejected_before_anything_runs(tmp_path: Path) -> None:
+def test_evaluate_command_rejects_bad_input_before_simulating(tmp_path: Path) -> None:
     for args, message in (
         (("C3",), "no configuration 'C3'"),
         (("C2", "--speeds", "fast"), "expected a number"),

@@ -25,7 +25,7 @@ HISTORY = [
 LOST = DeliveryFailure("p1-10", "p1", "s1", 10.0)
 
 
-def test_scenario_lists_the_moves_around_the_failed_event() -> None:
+def test_scenario_built_from_a_failed_delivery_lists_the_topology_changes_around_it() -> None:
     scenario = failure_scenario(LOST, BROKERS, HISTORY, 1, 2)
     assert scenario is not None
     assert scenario.links == (("b2", "b1"), ("b3", "b1"))
@@ -39,13 +39,13 @@ def test_scenario_lists_the_moves_around_the_failed_event() -> None:
     assert [m.after for m in scenario.moves[:2]] == [(), ("m1",)]
 
 
-def test_leader_that_gains_a_next_hop_becomes_a_merge_move() -> None:
+def test_root_broker_gaining_a_parent_in_simulation_is_extracted_as_a_tree_merge() -> None:
     scenario = failure_scenario(DeliveryFailure("p1-3", "p1", "s1", 3.5), BROKERS, HISTORY, 9, 0)
     assert scenario is not None
     assert [m.do for m in scenario.moves] == ["merge", "merge", "publish"]
 
 
-def test_cyclic_next_hops_give_no_scenario() -> None:
+def test_no_scenario_is_extracted_from_a_simulation_with_a_routing_loop() -> None:
     ring = [Attachment(1.0, "b1", "b2"), Attachment(1.5, "b2", "b1"), *HISTORY[2:4]]
     assert failure_scenario(LOST, BROKERS, ring, 0, 0) is None
 

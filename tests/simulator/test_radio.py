@@ -58,7 +58,7 @@ def test_frame_loss_matches_the_bit_error_rate_at_each_distance(metres: float) -
     assert len(clock.received) / frames == pytest.approx((1 - error_rate) ** (SIZE * 8), abs=0.02)
 
 
-def test_equal_signals_collide_and_a_stronger_one_is_captured() -> None:
+def test_equally_strong_radio_frames_collide_but_a_much_stronger_one_is_received() -> None:
     near, far = milliwatts(5), milliwatts(40)
     for strength, heard in ((near, []), (far, [1])):  # 0 and 1 are hidden terminals
         clock = RadioHarness([[0, 0, strength], [0, 0, near], [strength, near, 0]])
@@ -77,7 +77,7 @@ def test_sender_backs_off_while_the_channel_is_busy() -> None:
     assert [frame.payload for _, frame in clock.received] == ["a", "b"]
 
 
-def test_nodes_respect_the_speed_limit_and_the_area() -> None:
+def test_random_waypoint_nodes_stay_within_the_speed_limit_and_the_area() -> None:
     walkers = RandomWaypoint(5, 30.0, RadioParameters(speed=3.0), Random(2))
     for _ in range(100):
         before = walkers.positions[:]
@@ -97,7 +97,7 @@ def simulate(name: str, protocol: str, seed: int = 0, **changes: float) -> Metri
     return run.metrics()
 
 
-def test_smallest_configuration_delivers_in_two_hops_reproducibly() -> None:
+def test_smallest_radio_simulation_delivers_in_two_hops_reproducibly() -> None:
     metrics = simulate("C2", "mft-pubsub")
     assert metrics.rate > 0.99
     assert 2.0 <= metrics.hops < 2.05

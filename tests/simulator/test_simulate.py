@@ -69,7 +69,7 @@ def has_rung_twice(w: Alarm) -> bool:
     return w.fired == 2
 
 
-def test_each_of_two_racing_messages_wins_half_of_the_runs() -> None:
+def test_each_of_two_racing_messages_arrives_first_in_half_of_the_simulations() -> None:
     nodes = {"a": Sender("a"), "b": Sender("b"), "c": Receiver()}
     net = Network(nodes, [("a", "c"), ("b", "c")], always=[a_is_first])
     low, high = simulate(net, runs=2000, timing=UNIFORM_TIMING).interval(a_is_first)
@@ -100,12 +100,12 @@ def test_timers_fire_after_their_declared_duration() -> None:
     assert (seen.first_run, seen.first_time, seen.path.length) == (1, 4.0, 2)
 
 
-def test_run_is_cut_off_at_its_time_limit() -> None:
+def test_simulation_is_cut_off_at_its_time_limit() -> None:
     net = Network({"w": Alarm()}, sometimes=[has_rung_twice])
     assert simulate(net, runs=1, timing=replace(UNIFORM_TIMING, most=3.9))[has_rung_twice].runs == 0
 
 
-def test_moves_happen_within_the_configured_time() -> None:
+def test_simulated_environment_events_happen_within_the_configured_time() -> None:
     net = Network({"c": Receiver()}, moves=[Tell("c", "x")], sometimes=[has_received])
     seen = simulate(net, runs=200, timing=replace(UNIFORM_TIMING, moves=10.0))[has_received]
     assert 0 < seen.first_time < 10
@@ -114,7 +114,7 @@ def test_moves_happen_within_the_configured_time() -> None:
 
 @pytest.mark.parametrize("protocol", ["mft-pubsub", "mft-pubsub-r"])
 @pytest.mark.integration
-def test_every_simulated_violation_is_in_the_agreement_table(protocol: str) -> None:
+def test_every_simulated_violation_is_in_the_stored_model_checking_results(protocol: str) -> None:
     """The moves are close together, so that they race."""
     seen = set()
     for name in bundled_scenarios():
@@ -130,7 +130,9 @@ def test_every_simulated_violation_is_in_the_agreement_table(protocol: str) -> N
 
 
 @pytest.mark.integration
-def test_same_seed_gives_the_same_output_and_replayable_traces(tmp_path: Path) -> None:
+def test_simulating_with_the_same_seed_gives_the_same_output_and_replayable_traces(
+    tmp_path: Path,
+) -> None:
     args = ("simulate", "child-above-parent", "--moves", "1", "--runs", "50", "--traces", "t")
     first, second = (roamcheck(*args, cwd=tmp_path) for _ in range(2))
     assert first.stdout == second.stdout

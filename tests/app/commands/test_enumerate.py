@@ -56,7 +56,7 @@ def test_enumerate_prints_one_line_per_scenario(tmp_path: Path) -> None:
     assert not [*tmp_path.iterdir()]
 
 
-def test_saved_scenarios_can_be_checked(tmp_path: Path) -> None:
+def test_scenario_files_written_by_enumerate_can_be_checked(tmp_path: Path) -> None:
     process = roamcheck("scenarios", *SMALL, "--at-most", "3", "--out", "found", cwd=tmp_path)
     assert process.returncode == 0, process.stderr
     files = sorted(f"found/{path.name}" for path in (tmp_path / "found").iterdir())
@@ -87,7 +87,7 @@ def test_check_enumerate_reports_causes_and_saves_replayable_traces(tmp_path: Pa
 
 
 @pytest.mark.integration
-def test_worker_count_does_not_change_results(tmp_path: Path) -> None:
+def test_worker_count_does_not_change_check_enumerate_results(tmp_path: Path) -> None:
     args = ("check", *SMALL, "--moves", "2", "--unordered", "--json", "-")
     serial, parallel = (
         roamcheck(*args, cwd=tmp_path),
@@ -108,7 +108,7 @@ def test_worker_count_does_not_change_results(tmp_path: Path) -> None:
     assert not [*tmp_path.iterdir()]
 
 
-def test_simple_routing_holds_on_all_static_scenarios() -> None:
+def test_simple_routing_has_no_violation_in_scenarios_without_mobility() -> None:
     process = roamcheck(
         "check",
         "--enumerate",
@@ -177,7 +177,7 @@ def test_enumeration_kills_a_mutant_of_each_algorithm(mutant: str) -> None:
     )
 
 
-def test_equally_frequent_causes_are_ranked_by_line_numbers() -> None:
+def test_equally_frequent_violation_causes_are_ranked_by_pseudocode_line() -> None:
     scenario, summary = (
         to_scenario(next(enumerate_scenarios(Bounds((Size(2),), CLIENTS)))),
         batch.BatchSummary(),
@@ -188,7 +188,7 @@ def test_equally_frequent_causes_are_ranked_by_line_numbers() -> None:
     assert [cause.lines[0].numbers for cause, _ in summary.ranked_causes()] == [(1,), (2,)]
 
 
-def test_summary_counts_scenarios_with_a_move_that_never_fires() -> None:
+def test_enumeration_summary_counts_scenarios_with_a_never_enabled_move() -> None:
     feasible = next(enumerate_scenarios(Bounds((Size(3),), BROKERS)))
     infeasible = replace(feasible, moves=((MIGRATE, 0, 1),))  # the leader, into its own subtree
     summary, options = batch.BatchSummary(), batch.BatchOptions(make_config)
@@ -197,7 +197,7 @@ def test_summary_counts_scenarios_with_a_move_that_never_fires() -> None:
     assert (summary.scenarios, summary.unfired) == (2, 1)
 
 
-def test_mutant_cases_cover_every_algorithm() -> None:
+def test_mutants_used_to_test_enumeration_cover_every_algorithm() -> None:
     assert {MUTANTS[name].algorithm for name in MUTANT_CASES} == {
         mutant.algorithm for mutant in MUTANTS.values()
     }
@@ -277,7 +277,7 @@ def test_missing_z3_gives_install_hint(
         ("scenarios", "--enumerate", "list"),
     ],
 )
-def test_exactly_one_of_target_and_enumerate_is_required(
+def test_check_needs_a_target_or_enumerate_but_not_both(
     args: tuple[str, ...], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     code, _, err = run_main(args, monkeypatch, capsys)

@@ -8,7 +8,7 @@ from support.commands import roamcheck
 
 
 @pytest.mark.parametrize("args", [[], ["my model.py"]])
-def test_suggested_commands_pass_then_find_a_replayable_bug(args, tmp_path):
+def test_commands_suggested_by_init_pass_then_find_a_replayable_bug(args, tmp_path):
     def run(line):
         return roamcheck(*shlex.split(line)[1:], cwd=tmp_path)
 

@@ -21,7 +21,7 @@ def lasso() -> Trace:
     return check(SYSTEM).traces["eventual-quiescence"]
 
 
-def test_next_and_previous_traverse_the_whole_trace() -> None:
+def test_interactive_replay_next_and_previous_traverse_the_whole_trace() -> None:
     session = Session(SYSTEM, lasso())
     for number in range(1, 10):
         assert session.execute("n" if number % 2 else "next").startswith(f"{number:>4}  ")
@@ -39,7 +39,7 @@ def test_next_and_previous_traverse_the_whole_trace() -> None:
     assert session.state == lasso().vectors[0]
 
 
-def test_go_jumps_to_a_step_and_rejects_bad_numbers() -> None:
+def test_interactive_replay_go_command_jumps_to_a_step_and_rejects_bad_numbers() -> None:
     session = Session(SYSTEM, lasso())
     assert session.execute("g 3").startswith(
         "   3  b4 receives BMIG(C=[(s1, 1, 2)], O=[], h=0) from b3"
@@ -52,7 +52,7 @@ def test_go_jumps_to_a_step_and_rejects_bad_numbers() -> None:
     assert Session(SYSTEM, lasso(), 3).prompt == "[3/9] "
 
 
-def test_state_prints_a_broker_client_or_channel() -> None:
+def test_interactive_replay_state_command_prints_a_broker_client_or_channel() -> None:
     session = Session(SYSTEM, lasso())
     session.execute("g 2")
     assert session.execute("s b4").splitlines()[0] == "b4"
@@ -68,7 +68,7 @@ def test_state_prints_a_broker_client_or_channel() -> None:
     assert "b1→b2" not in shown  # empty
 
 
-def test_enabled_lists_steps_and_why_names_the_guard() -> None:
+def test_interactive_replay_lists_enabled_steps_and_explains_disabled_ones() -> None:
     session = Session(SYSTEM, lasso())
     session.execute("g 2")
     assert "deliver(b3, b4)" in session.execute("e").splitlines()
@@ -85,7 +85,7 @@ def test_enabled_lists_steps_and_why_names_the_guard() -> None:
     assert "deliver(b3, b4)" in session.execute("w fly")
 
 
-def test_help_unknown_command_and_quit() -> None:
+def test_interactive_replay_prints_help_reports_unknown_commands_and_quits() -> None:
     session = Session(SYSTEM, lasso())
     assert session.execute("h") == HELP
     assert session.execute("sing") == "unknown command 'sing'; h lists the commands"
@@ -103,7 +103,7 @@ def test_help_unknown_command_and_quit() -> None:
         max_size=6,
     )
 )
-def test_every_input_line_gets_a_response(lines: list[str]) -> None:
+def test_interactive_replay_responds_to_every_input_line(lines: list[str]) -> None:
     session = Session(SYSTEM, lasso())
     for line in lines:
         assert session.execute(line) or session.done
@@ -141,14 +141,14 @@ def test_interactive_replay_reads_piped_input_to_the_end(trace_file: Path, typed
         assert "deliver(b4, b1) can fire" in out
 
 
-def test_interactive_replay_honours_step_and_rejects_json(trace_file: Path) -> None:
+def test_interactive_replay_honours_step_flag_and_rejects_json_flag(trace_file: Path) -> None:
     assert "[3/9] " in run_replay(trace_file, "--interactive", "--step", "3")[1]
     code, out, err = run_replay(trace_file, "--interactive", "--json", "-", typed=b"n\n")
     assert (code, out) == (2, "")
     assert "leave out --interactive" in err
 
 
-def test_step_option_warns_with_exports_and_checks_its_range(trace_file: Path) -> None:
+def test_replay_step_flag_warns_when_exporting_and_must_be_in_range(trace_file: Path) -> None:
     code, out, err = run_replay(trace_file, "--step", "3", "--to", "itf")
     assert (code, out) == run_replay(trace_file, "--to", "itf")[:2]
     assert code == 0

@@ -42,7 +42,7 @@ def test_counterexample_is_printed_saved_and_replayed(tmp_path: Path) -> None:
     assert run("replay", trace, "--model", "cafe.py", cwd=tmp_path).returncode == 4
 
 
-def test_set_parameter_is_applied_and_listed_in_json(tmp_path: Path) -> None:
+def test_set_flag_overrides_a_model_parameter_and_is_listed_in_json(tmp_path: Path) -> None:
     process = run("check", COMMIT, "--set", "workers=5", "--json", "-", cwd=tmp_path)
     output = json.loads(process.stdout)
     assert (output["states"], output["set"]) == (8832, {"workers": "5"})
@@ -104,7 +104,7 @@ def test_bad_model_or_option_exits_2_without_traceback(
     assert "Traceback" not in output.stderr
 
 
-def test_counts_lists_transitions_by_action_and_moves_never_taken(tmp_path: Path) -> None:
+def test_counts_flag_lists_transitions_by_action_and_moves_never_taken(tmp_path: Path) -> None:
     text = Path(CAFE).read_text(encoding="utf-8")
     text = text.replace('leaves="b1", joins="b2"', 'leaves="b2", joins="b1"')
     (tmp_path / "cafe.py").write_text(text, encoding="utf-8")

@@ -106,7 +106,9 @@ def served() -> Iterator[str]:
     server.server_close()
 
 
-def test_clicking_next_steps_reaches_the_violation(tab: Any, served: str) -> None:
+def test_clicking_successor_steps_in_the_explorer_reaches_a_violation(
+    tab: Any, served: str
+) -> None:
     tab.goto(served)
     for step in (
         "b4 moves to b1",

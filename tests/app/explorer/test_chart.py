@@ -52,20 +52,20 @@ def test_labels_stay_inside_the_chart_and_never_overlap(size):
         assert chart.svg().count("<title>") == size
 
 
-def test_box_is_crossed_only_by_a_segment_that_touches_it():
+def test_label_box_is_crossed_only_by_a_segment_that_touches_it():
     diagonal = (0, 0), (100, 100)
     assert Box(55, 50, 20, 10).is_crossed_by(*diagonal)
     assert not Box(80, 50, 20, 10).is_crossed_by(*diagonal)
     assert not Box(120, 120, 20, 10).is_crossed_by(*diagonal)
 
 
-def test_short_labels_keep_the_field_that_distinguishes_messages():
+def test_shortened_chart_labels_keep_the_field_that_distinguishes_messages():
     labels = message_labels([Publish("temperature", 0), Publish("temperature", 1)])
     assert labels[1] == ("Publish(packet_id=1, …)", "Publish")
     assert message_labels([Publish("t", 0)])[0][0] == "Publish(topic=t, packet_id=0)"
 
 
-def test_dropped_messages_end_next_to_their_receiver():
+def test_chart_arrows_of_dropped_messages_end_next_to_their_receiver():
     chart = fit_chart(view_of(dropped_burst(4)))
     assert [*chart.x] == ["a", "b", "c"]
     assert [0 < chart.x["c"] - x <= chart.pitch / 2 for x, _ in chart.tips] == [True] * 4
@@ -77,18 +77,18 @@ def test_link_is_half_open_until_the_peer_detects_the_disconnect():
     assert [("a", "c") in topology.links for topology in topologies] == [True, True, False, False]
 
 
-def test_link_that_comes_up_has_no_cross():
+def test_chart_draws_no_failure_cross_when_a_link_comes_up():
     rows = (INITIAL_ROW, Row("", "", link=("a", "c"), is_link_up=True))
     svg = fit_chart(replace(view_of(dropped_burst(1)), rows=rows, arrows=())).svg()
     assert ">link up<" in svg
     assert "cross" not in svg
 
 
-def test_caption_does_not_call_a_quiescent_state_final():
+def test_chart_caption_does_not_call_a_quiescent_state_final():
     assert view_of(dropped_burst(1)).end == "✗ Violated in this quiescent state."
 
 
-def test_link_change_is_translated_for_display_but_not_in_json():
+def test_link_down_text_is_reworded_for_display_but_unchanged_in_json():
     trace = dropped_burst(1)
     assert view_of(trace).rows[2].changes == ("c: link to a goes down",)
     assert {"slot": "c", "what": "its link to a falls"} in step_records(trace)[1]["changes"]

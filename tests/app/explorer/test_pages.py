@@ -75,7 +75,7 @@ def random_trace(system: System, seed: int) -> Trace:
         ("free-star", {}),
     ],
 )
-def test_view_of_a_random_trace_agrees_with_its_text(
+def test_chart_and_text_of_a_random_trace_agree(
     scenario: str, reading: dict[str, str], seed: int, tmp_path: Path
 ) -> None:
     system = load(scenario, protocol="mft-pubsub-r", reading=reading, world="ideal")
@@ -90,7 +90,7 @@ def test_view_of_a_random_trace_agrees_with_its_text(
 
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("links", [{"duplicates": ALL, "order": "any"}, {"duplicates": 1}])
-def test_unfinished_arrows_match_the_messages_in_flight(links: Any, seed: int) -> None:
+def test_unfinished_chart_arrows_match_the_messages_in_flight(links: Any, seed: int) -> None:
     trace = random_trace(load(replace(network_of("cafe"), losses=1, **links)), seed)
     arrows = network_view.build_view(trace).arrows
     held = len(trace.states[-1].in_flight)
@@ -111,19 +111,19 @@ def dark(a: Any) -> bool:
     return not a.on
 
 
-def test_every_property_has_an_explainer() -> None:
+def test_every_builtin_property_has_a_function_that_explains_its_violation() -> None:
     assert EXPLAINERS.keys() == PROPERTIES.keys()
 
 
 @pytest.mark.parametrize("path", TRACES, ids=lambda path: path.stem)
-def test_explanation_has_no_missing_values(path: Path) -> None:
+def test_violation_explanation_has_no_unfilled_placeholders(path: Path) -> None:
     trace = replay(path)
     explanation = explain_violation(trace, trace.system.presenter.messages(trace))
     assert "?" not in explanation.sentence + explanation.detail
     assert explanation.sentence
 
 
-def test_point_of_no_return_separates_can_fail_from_must_fail() -> None:
+def test_violation_is_avoidable_before_the_point_of_no_return_and_inevitable_after() -> None:
     trace = replay(next(path for path in TRACES if path.stem == "modular.no-duplicate"))
     states = trace.vectors
     (prop,) = [prop for prop in trace.model.properties if prop.name == "no-duplicate"]
@@ -136,7 +136,7 @@ def test_point_of_no_return_separates_can_fail_from_must_fail() -> None:
     assert (before.label, after.label) == ("can fail", "must fail")
 
 
-def test_outlook_does_not_depend_on_earlier_queries() -> None:
+def test_explorer_failure_prediction_does_not_depend_on_earlier_queries() -> None:
     result = check(network_of("phone"))
     model = result.model
     (prop,) = model.properties
@@ -168,7 +168,7 @@ def works(a: Any) -> bool:
     return not a.broken
 
 
-def test_infinite_execution_can_satisfy_an_invariant() -> None:
+def test_explorer_calls_a_violation_avoidable_if_an_infinite_execution_avoids_it() -> None:
     net = Network({"a": Clock()}, may=[Tell("a", "break")], at_most=1, always=[works])
     model = check(net).model
     outlook = Lookahead(model, model.properties[0]).outlook_from(model.initial_states[0])
@@ -213,20 +213,20 @@ def hostile_page() -> str:
     return page.render_trace(view, f"{HOSTILE}.jsonl", HOSTILE, [f"roamcheck replay {HOSTILE}"])
 
 
-def test_lost_message_is_labelled_as_lost() -> None:
+def test_trace_page_labels_a_lost_message_as_lost() -> None:
     view = network_view.build_view(check(load(CAFE, losses=1)).traces["arrives"])
     assert "news is lost" in [row.brief for row in view.rows]
     assert sorted(arrow.message.fate for arrow in view.arrows) == ["gone", "lost"]
 
 
-def test_markup_in_names_is_escaped() -> None:
+def test_trace_page_escapes_html_in_node_names() -> None:
     text = hostile_page()
     assert "<script>alert" not in text
     assert "alert(1)" in text
     assert len(text) < 300_000
 
 
-def test_shiviz_reads_each_event_with_its_clock() -> None:
+def test_shiviz_export_gives_each_event_a_vector_clock() -> None:
     trace = hostile_trace()
     lines = shiviz.log(network_view.build_view(trace)).splitlines()[2:]
     clocks = [json.loads(re.fullmatch(r"\S* (\{.*\})", line)[1]) for line in lines[1::2]]  # type: ignore[index]
@@ -250,7 +250,7 @@ NODES = {"a": Inbox(("x", "y")), "b": Inbox()}
         ("-1 == len(b.got)", False),
     ],
 )
-def test_condition_is_evaluated_on_the_nodes(text: str, holds: bool) -> None:
+def test_explorer_search_condition_is_evaluated_on_node_states(text: str, holds: bool) -> None:
     assert parse(text, NODES)(NODES) is holds
 
 
@@ -271,18 +271,18 @@ def test_condition_is_evaluated_on_the_nodes(text: str, holds: bool) -> None:
         ("2 ** 99999999", "only names, fields"),
     ],
 )
-def test_invalid_condition_is_rejected(text: str, expected: str) -> None:
+def test_invalid_explorer_search_condition_is_rejected(text: str, expected: str) -> None:
     with pytest.raises(ConditionError, match=re.escape(expected)):
         parse(text, NODES)
 
 
 @pytest.mark.parametrize("name", ["edge-2", "10.0.0.1", "rack/1", "my phone", "in", "1"])
-def test_condition_accepts_node_names_that_are_not_identifiers(name: str) -> None:
+def test_explorer_search_condition_accepts_node_names_that_are_not_identifiers(name: str) -> None:
     nodes = {"edge": Inbox(), "phone": Inbox(), name: Inbox((f"{name}.got",))}
     assert parse(f'"{name}.got" in {name}.got and len(edge.got) < 1.5', nodes)(nodes)
 
 
-def test_example_condition_on_an_enum_in_a_named_tuple_is_valid() -> None:
+def test_explorer_suggests_a_valid_search_condition_for_an_enum_in_a_named_tuple() -> None:
     class Device(NamedTuple):
         state: Enum
 
@@ -291,7 +291,7 @@ def test_example_condition_on_an_enum_in_a_named_tuple_is_valid() -> None:
     assert parse(example_condition(nodes), nodes)(nodes)
 
 
-def test_page_of_a_long_trace_stays_small() -> None:
+def test_html_page_of_a_long_trace_stays_small() -> None:
     (path,) = [path for path in TRACES if path.stem == "figure-4"]
     text = page_export.render(replay(path), "html", path)
     assert len(text.encode()) < 300_000

@@ -50,25 +50,25 @@ def marks(network, moves=0):
     return re.findall(r'</em> <i class="\w*">([^<]*)</i>', page)
 
 
-def test_a_step_into_a_livelock_must_fail():
+def test_explorer_labels_a_step_into_a_livelock_as_must_fail():
     for nodes in (PLAYERS, {"a": Player("a")}):
         network = Network(nodes, moves=[Tell("a", 0)], at_last=[lambda net: not net.under_way])
         assert marks(network) == ["must fail"]
 
 
-def test_an_unfair_cycle_is_no_failure():
+def test_explorer_does_not_count_an_unfair_cycle_as_a_liveness_failure():
     moves = [[Tell("a", 0), Tell("c", "on")]]
     network = Network({**PLAYERS, "c": Lamp()}, moves=moves, at_last=[lambda c: c.on])
     assert marks(network) == ["safe"]
 
 
-def test_no_step_is_safe_after_an_invariant_was_violated():
+def test_explorer_labels_no_step_safe_after_an_invariant_was_violated():
     moves = [[Tell("a", "on"), Tell("a", "off")]]
     network = Network({"a": Lamp()}, moves=moves, always=[lambda a: not a.on])
     assert marks(network, 1) == ["must fail"]
 
 
-def test_a_bounded_look_ahead_is_not_called_safe():
+def test_explorer_does_not_label_a_step_safe_if_a_state_constraint_cuts_the_search():
     network = Network({"a": Worker()}, within=lambda a: a.tried < 3, always=[lambda a: a.tried < 9])
     assert marks(network) == ["no failure within bounds"]
 
@@ -103,7 +103,7 @@ def test_an_idle_connection_does_not_block_the_server():
         assert "At the start" in get(root)
 
 
-def test_addresses_survive_a_rebuild_with_more_branches():
+def test_explorer_urls_stay_valid_when_the_model_is_recompiled_for_more_choices():
     with serving() as (_, root, get):
         paths = [root]
         for _ in range(5):
@@ -112,12 +112,12 @@ def test_addresses_survive_a_rebuild_with_more_branches():
         assert next_links(get(paths[1])) == [paths[2]]
 
 
-def test_find_rebuilds_the_model():
+def test_explorer_search_reaches_states_that_require_recompiling_the_model():
     with serving() as (_, root, get):
         assert "After 6 steps" in get(get(f"{root}find?where=a.n%3D%3D8"))
 
 
-def test_disabled_move_is_listed_with_its_guard():
+def test_explorer_lists_a_disabled_step_with_its_unmet_guard():
     result = check(Network({"a": Lamp()}, moves=[[Tell("a", "on"), Tell("a", "off")]]))
     model = result.model
     step = next(step for step in model.steps if str(step) == "tell(a, off)")
@@ -127,7 +127,7 @@ def test_disabled_move_is_listed_with_its_guard():
 
 
 @pytest.mark.parametrize("edited", ["model.py", "explored_settings.py"])
-def test_page_warns_while_a_source_file_differs(edited, tmp_path):
+def test_explorer_warns_while_model_source_differs_from_the_loaded_one(edited, tmp_path):
     source = (Path(__file__).parents[3] / "examples" / "phone.py").read_text("utf-8")
     (tmp_path / "model.py").write_text(f"{source}\nimport explored_settings\n", "utf-8")
     (tmp_path / "explored_settings.py").write_text("")

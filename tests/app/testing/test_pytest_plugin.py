@@ -49,7 +49,7 @@ def stdout_of(result: pytest.RunResult) -> str:
 # ---- collection ----------------------------------------------------------------------------------
 
 
-def test_scenario_without_expectations_is_not_collected(scenario):
+def test_pytest_does_not_collect_a_scenario_file_without_expected_verdicts(scenario):
     (scenario.path / "pyproject.toml").write_text('[tool.other]\nformat = "x"\n')
     assert scenario.runpytest_inprocess(*QUIET).ret == pytest.ExitCode.NO_TESTS_COLLECTED
 
@@ -57,14 +57,14 @@ def test_scenario_without_expectations_is_not_collected(scenario):
 @pytest.mark.parametrize(
     "args", [("--roamcheck",), ("mine.toml",), ("-o", "roamcheck_collect=true")]
 )
-def test_scenario_is_collected_on_request(scenario, args):
+def test_pytest_collects_a_scenario_file_when_explicitly_requested(scenario, args):
     result = scenario.runpytest_inprocess(*QUIET, "--collect-only", "-q", *args)
     assert "mine.toml::delivered" in stdout_of(result)
     assert "mine.toml::hop-count-exact" not in stdout_of(result), "the papers do not promise it"
     assert "11 tests collected" in stdout_of(result)
 
 
-def test_expect_table_decides_which_scenario_tests_pass(scenario):
+def test_expected_verdicts_in_a_scenario_file_decide_which_tests_pass(scenario):
     text = SCENARIO + (
         '\n[expect]\ndelivered = "violated"\nno-routing-loop = { violated-within = 3'
         ' }\nno-duplicate = "violated"\n'
@@ -78,7 +78,7 @@ def test_expect_table_decides_which_scenario_tests_pass(scenario):
     assert "routing-converged is violated, and was expected to hold" in stdout_of(result)
 
 
-def test_scenario_may_have_expectations_for_several_protocols_and_readings(scenario):
+def test_scenario_file_may_list_expected_verdicts_for_several_protocol_variants(scenario):
     expect = (
         '\n[[expect]]\nreadings = "amended"\n[[expect]]\nprotocol = "modular"\nno-duplicate ='
         ' "holds"\n'
@@ -114,7 +114,7 @@ def test_scenario_with_an_unsupported_move_is_a_collection_error(scenario):
 # ---- failure messages ----------------------------------------------------------------------------
 
 
-def test_failure_shows_the_counterexample_without_traceback(pytester):
+def test_pytest_failure_shows_the_counterexample_without_traceback(pytester):
     pytester.makepyfile(
         'def test_it(roamcheck):\n    roamcheck("child-above-parent",'
         ' world="ideal").violated("delivered").holds("no-routing-loop")\n'
@@ -261,7 +261,7 @@ def test_invalid_fixture_call_fails_without_traceback(pytester, call, message):
         ("", False),
     ],
 )
-def test_marker_expectations_decide_the_outcome(pytester, marker_args, passes):
+def test_verdicts_expected_by_pytest_marker_decide_pass_or_fail(pytester, marker_args, passes):
     pytester.makepyfile(
         f"import pytest\n\n@pytest.mark.roamcheck({marker_args})\ndef test_it():\n    pass\n"
     )
@@ -269,7 +269,7 @@ def test_marker_expectations_decide_the_outcome(pytester, marker_args, passes):
     result.assert_outcomes(passed=int(passes), failed=int(not passes))
 
 
-def test_marker_with_reading_instead_of_readings_gets_a_hint(pytester):
+def test_pytest_marker_suggests_the_plural_for_a_misused_reading_keyword(pytester):
     pytester.makepyfile(
         "import pytest\n"
         "@pytest.mark.roamcheck('child-above-parent', reading='amended')\n"
@@ -281,7 +281,7 @@ def test_marker_with_reading_instead_of_readings_gets_a_hint(pytester):
     assert not [line for line in lines if "Error" in line]
 
 
-def test_marker_supplies_defaults_to_both_fixtures(pytester):
+def test_pytest_marker_supplies_default_arguments_to_the_roamcheck_fixtures(pytester):
     pytester.makepyfile("""
         import unittest, pytest
         pytestmark = pytest.mark.roamcheck("child-above-parent", protocol="modular")
@@ -314,7 +314,7 @@ def test_roamcheck_answer_fixture_requires_a_marker(pytester):
 
 
 @pytest.mark.integration
-def test_example_tests_pass(pytester):
+def test_pytest_tests_in_the_examples_folder_pass(pytester):
     for path in EXAMPLES.glob("*.py"):
         (pytester.path / path.name).write_text(path.read_text(encoding="utf-8"), encoding="utf-8")
     pytester.runpytest_subprocess(*QUIET).assert_outcomes(passed=22)
@@ -328,7 +328,7 @@ from cafe import cafe
 """
 
 
-def test_marker_accepts_a_network_and_a_missing_assertion_fails(pytester):
+def test_pytest_marker_accepts_a_network_and_a_check_without_assertions_fails(pytester):
     pytester.makepyfile(cafe=CAFE)
     pytester.makepyfile(
         IMPORTS
@@ -396,7 +396,7 @@ def test_xdist_workers_report_failures_and_traces(scenario):
 
 
 @pytest.mark.integration
-def test_search_engine_finds_a_violation(pytester):
+def test_pytest_plugin_finds_a_violation_by_random_search(pytester):
     pytester.makepyfile(
         'def test_it(roamcheck):\n    roamcheck("child-above-parent").violated("no-routing-loop")\n'
     )
@@ -411,7 +411,7 @@ def test_search_engine_finds_a_violation(pytester):
     pytester.runpytest_inprocess(*QUIET, *options).assert_outcomes(passed=1)
 
 
-def test_search_engine_without_hypothesis_prints_an_install_hint(pytester, monkeypatch):
+def test_random_search_without_hypothesis_prints_an_install_hint(pytester, monkeypatch):
     monkeypatch.setitem(sys.modules, "roamcheck.checker.sampling.hypothesis_guide", None)
     monkeypatch.delattr("roamcheck.checker.sampling.hypothesis_guide", raising=False)
     pytester.makepyfile(
@@ -422,7 +422,7 @@ def test_search_engine_without_hypothesis_prints_an_install_hint(pytester, monke
     assert "pip install '.[guides]'" in stdout_of(result)
 
 
-def test_summary_counts_assertions_that_passed_by_sampling_only(pytester, monkeypatch):
+def test_pytest_summary_counts_assertions_that_passed_by_sampling_only(pytester, monkeypatch):
     verdicts = {
         "delivered": HoldsWithin("9 runs"),
         "eventual-delivery": Unknown("not violated in 9 runs"),

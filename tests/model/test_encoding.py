@@ -128,7 +128,7 @@ def test_message_round_trips_through_json(message: Message) -> None:
     assert message_from_data(data) == message
 
 
-def test_to_data_uses_field_names() -> None:
+def test_serialized_state_values_are_keyed_by_field_name() -> None:
     broker: Any = Broker(
         "b1",
         ("b2",),
@@ -199,7 +199,7 @@ def test_unsupported_state_types_are_rejected() -> None:
         ),
     ],
 )
-def test_invalid_message_reports_path_and_problem(
+def test_decoding_an_invalid_message_reports_the_json_path_and_problem(
     data: object, path: tuple[str, ...], problem: str
 ) -> None:
     with pytest.raises(InvalidMessage) as refused:
@@ -225,7 +225,7 @@ JUNK: st.SearchStrategy[Any] = st.recursive(
 
 
 @given(JUNK)
-def test_arbitrary_json_round_trips_or_is_rejected(data: object) -> None:
+def test_message_decoder_round_trips_or_rejects_arbitrary_json(data: object) -> None:
     try:
         message = message_from_data(data)
     except InvalidMessage:
@@ -259,11 +259,11 @@ def test_equal_encodings_mean_equal_values_of_equal_types(one: Any, other: Any) 
         (Left(1), ("Left", 1)),
     ],
 )
-def test_different_types_never_collide(one: Any, other: Any) -> None:
+def test_values_of_different_types_never_share_an_encoding(one: Any, other: Any) -> None:
     assert digest((one,)) != digest((other,))
 
 
-def test_digest_is_stable_across_releases() -> None:
+def test_state_digest_is_stable_across_releases() -> None:
     """Stored traces contain digests, so changing the encoding would invalidate them."""
     state: Any = (
         Sub("f1", "s1", 1, INFINITE),
@@ -282,7 +282,7 @@ def test_digest_is_stable_across_releases() -> None:
     assert DIGEST.fullmatch(digest(state))
 
 
-def test_digest_ignores_set_insertion_order() -> None:
+def test_state_digest_ignores_set_insertion_order() -> None:
     names = [f"x{k}" for k in range(40)]
     assert digest((frozenset(names),)) == digest((frozenset(reversed(names)),))
 

@@ -18,14 +18,14 @@ MESSAGES = {
 
 
 @pytest.mark.parametrize(("figure", "messages"), MESSAGES.items())
-def test_figure_is_a_complete_execution(figure, messages):
+def test_message_diagram_from_the_paper_replays_as_a_complete_execution(figure, messages):
     model, steps, state = follow(figure)
     assert sum(model.steps[number].action == "deliver" for number in steps) == messages
     assert model.quiescent(state)  # every message sent was one of the figure's
 
 
 @pytest.mark.parametrize("figure", FIGURES)
-def test_settled_initial_state_has_correct_routes_and_hop_counts(figure):
+def test_initial_state_of_each_paper_figure_has_correct_routes_and_hop_counts(figure):
     model, _, _ = follow(figure)
     b7 = model.initial_states[0][model.layout.index("b7")]
     assert [entry.next_hop for entry in b7.routing] == ["b3", "b3", "b3", "b3", "b3", "b3", "s7"]
@@ -34,7 +34,7 @@ def test_settled_initial_state_has_correct_routes_and_hop_counts(figure):
         assert dict(b7.timestamps)["s4"] == (1, 1 if figure.endswith("-repaired") else 5)
 
 
-def test_figure_4_bmig_reaches_b6_with_hop_count_2():
+def test_migration_message_in_paper_figure_4_reaches_broker_6_with_hop_count_2():
     """The paper prints h = 1, but T_6(s6).h = 1 and b6 replies only to a larger h (Alg. 6 l.28)."""
     model, steps, _ = follow("figure-4")
     state = model.initial_states[0]

@@ -79,7 +79,7 @@ EVENT: Attributes = parse_attributes({"topic": "t6", "value": 31, "ratio": 0.5, 
         ),
     ],
 )
-def test_each_operator_accepts_and_rejects_events(
+def test_each_filter_operator_accepts_and_rejects_the_expected_events(
     table: str, met: tuple[object, ...], missed: tuple[object, ...]
 ) -> None:
     assert [matches(parse_filter(f), EVENT) for f in met] == [True] * len(met), table
@@ -102,7 +102,7 @@ def test_filters_distinguish_true_from_1() -> None:
     assert len(Constraint("a", "in", (True, 1, 1.0)).value) == 2  # type: ignore[arg-type]
 
 
-def test_describe_formats_filters() -> None:
+def test_describe_formats_event_filters_as_text() -> None:
     assert (
         describe(parse_filter({"value": {"ge": 30}, "topic": "t6"})) == "topic = t6 and value >= 30"
     )
@@ -198,13 +198,13 @@ def test_invalid_filter_error_gives_location_and_hint(table: object, message: st
     assert str(caught.value) == message
 
 
-def test_attributes_are_sorted_and_checked() -> None:
+def test_event_attributes_are_sorted_and_validated() -> None:
     assert parse_attributes({"b": 2.0, "a": "x"}) == (("a", "x"), ("b", 2))
     with pytest.raises(FilterError, match=r"^a = \[1\]: not a value"):
         parse_attributes({"a": [1]})
 
 
-def test_show_truncates_and_escapes_values() -> None:
+def test_displayed_filter_values_are_truncated_and_escaped() -> None:
     assert (
         show('a"\n\x1b\x7f\u2028' + "x" * 100) == '"a\\"\\n\\u001b\\x7f\\u2028' + "x" * 54 + '..."'
     )
@@ -245,14 +245,16 @@ def test_show_truncates_and_escapes_values() -> None:
         ({"exists": True, "eq": 1}, True),
     ],
 )
-def test_satisfiable_decides_boundary_cases(constraints: dict[str, object], expected: bool) -> None:
+def test_filter_satisfiability_is_correct_in_boundary_cases(
+    constraints: dict[str, object], expected: bool
+) -> None:
     f = parse_filter({"a": constraints})
     assert satisfiable(f) is expected
     assert satisfiable(parse_filter({"a": constraints, "b": 1})) is expected
     assert not satisfiable(Filter((*f.constraints, *parse_filter({"b": {"in": []}}).constraints)))
 
 
-def test_attributes_are_satisfied_independently() -> None:
+def test_filter_satisfiability_is_decided_per_attribute() -> None:
     assert satisfiable(parse_filter({"a": {"lt": 1}, "b": {"gt": 1}}))
     assert not satisfiable(
         Filter(
@@ -297,7 +299,7 @@ ALL_EVENTS: list[Attributes] = [
 
 
 @given(FILTERS)
-def test_satisfiable_agrees_with_brute_force(f: Filter) -> None:
+def test_filter_satisfiability_agrees_with_brute_force(f: Filter) -> None:
     assert satisfiable(f) is any(matches(f, attributes) for attributes in ALL_EVENTS)
 
 
@@ -311,11 +313,13 @@ def operator_table(f: Filter) -> dict[str, object]:
 
 
 @given(st.dictionaries(st.sampled_from("abc"), FILTERS.map(operator_table), max_size=3))
-def test_filter_round_trips_through_table(tables: dict[str, dict[str, object]]) -> None:
+def test_event_filter_round_trips_through_a_toml_table(
+    tables: dict[str, dict[str, object]],
+) -> None:
     f = parse_filter({name: table for name, table in tables.items() if table})
     assert parse_filter(filter_table(f)) == f
 
 
-def test_filter_table_rejects_repeated_operator() -> None:
+def test_filter_with_a_repeated_operator_cannot_become_a_toml_table() -> None:
     with pytest.raises(ValueError, match="a has two constraints !=; a table can hold only one"):
         filter_table(Filter((Constraint("a", "!=", 1), Constraint("a", "!=", 2))))

@@ -69,12 +69,12 @@ def counting_closure():
         (counting_closure(), "calls"),
     ],
 )
-def test_mutation_is_refused(receive, what):
+def test_handler_that_mutates_state_raises_model_error(receive, what):
     with pytest.raises(ModelError, match=rf"a\.receive\(.* mutates .*{what}"):
         check(receive=receive, shared=[])
 
 
-def test_plain_class_that_mutates_itself_is_refused():
+def test_non_dataclass_node_that_mutates_itself_raises_model_error():
     class Sink:
         def __init__(self):
             self.got = []
@@ -86,7 +86,7 @@ def test_plain_class_that_mutates_itself_is_refused():
         roamcheck.check(Network({"a": Sink()}, moves=[Tell("a", "x")]))
 
 
-def test_reading_caching_and_logging_are_accepted():
+def test_handler_may_read_shared_data_use_caches_and_log():
     config, double = {"step": 1}, cache(lambda n: 2 * n)
 
     def receive(self, sender, message):
@@ -103,7 +103,7 @@ def test_reading_caching_and_logging_are_accepted():
         (lambda self, *_: (self, repeat(("a", 1))), "sends"),
     ],
 )
-def test_endless_generator_is_refused(receive, what):
+def test_handler_that_yields_forever_raises_model_error(receive, what):
     with pytest.raises(ModelError, match=rf"a\.receive\(.* yields more than 10,000 {what}"):
         check(receive=receive)
 
@@ -126,11 +126,11 @@ def expire(self, name):
         ({"on_start": expire}, "did you mean start"),
     ],
 )
-def test_handler_that_is_never_called_is_refused(members, message):
+def test_misdeclared_handler_that_would_never_run_raises_model_error(members, message):
     with pytest.raises(ModelError, match=message):
         check(**members)
 
 
-def test_data_may_have_the_name_of_a_handler():
+def test_node_data_field_may_have_the_name_of_a_handler():
     result = check([("sent", int, 0), ("timeout", float, 1.5)], arrived=property(lambda _: True))
     assert result.stats.states == 2

@@ -144,7 +144,7 @@ def assert_like_distinct_strings(route, pair):
 
 
 @pytest.mark.parametrize("name", PAIRS)
-def test_similar_values_are_distinct_states(name):
+def test_lookalike_values_such_as_1_and_true_give_distinct_states(name):
     assert_like_distinct_strings("unordered", PAIRS[name])
 
 
@@ -152,7 +152,7 @@ def test_similar_values_are_distinct_states(name):
 @pytest.mark.parametrize(
     "route", ["initial", "fifo", "lossy", "duplicated", "note", "move", "ground"]
 )
-def test_values_stay_distinct_on_every_route(route, name):
+def test_equal_but_distinguishable_values_stay_distinct_however_they_reach_a_node(route, name):
     assert_like_distinct_strings(route, PAIRS[name])
 
 
@@ -164,7 +164,7 @@ VALUES = st.recursive(
 
 
 @given(st.lists(VALUES, max_size=8))
-def test_encoding_is_injective(values):
+def test_canonical_state_encoding_is_injective(values):
     assert len({*map(canonical, values)}) == len({*map(repr, values)})
 
 
@@ -184,11 +184,11 @@ def test_encoding_is_injective(values):
         lambda n: frozenset({8, 0, n}),
     ],
 )
-def test_library_values_are_compared_by_content(build):
+def test_standard_library_values_in_states_are_compared_by_content(build):
     assert identity(build(1)) == identity(build(1)) != identity(build(2))
 
 
-def test_cached_property_is_not_state():
+def test_cached_property_does_not_affect_state_identity():
     @dataclass(frozen=True)
     class Square:
         side: int
@@ -204,7 +204,7 @@ def test_cached_property_is_not_state():
     assert identity(square) == before
 
 
-def test_cyclic_value_is_encoded():
+def test_self_referential_values_in_states_are_compared_by_structure():
     first, second = [], []
     first.append(first)
     second.append(second)
@@ -223,7 +223,7 @@ def test_node_without_eq_is_compared_by_fields():
     assert [roamcheck.check(net, **options).stats.states for options in ENGINES] == [2, 2, 2]
 
 
-def test_spark_refuses_a_value_that_it_would_alter():
+def test_spark_serialization_rejects_a_value_that_would_not_round_trip():
     with pytest.raises(ModelError, match="cannot be sent to Spark"):
         serialize_value(Undeclared(1))
 
@@ -236,7 +236,7 @@ def delivering(message):
     return replace(network("fifo", message, message), sometimes=(), always=[stays_empty])
 
 
-def test_new_trace_has_exact_digests_and_old_trace_replays(tmp_path):
+def test_trace_digests_distinguish_value_types_and_legacy_traces_still_replay(tmp_path):
     path = tmp_path / "trace.jsonl"
     roamcheck.check(delivering(Commit(1)))["stays_empty"].trace.save(path)
     assert roamcheck.replay(path, delivering(Commit(1))).length == 2
@@ -254,7 +254,7 @@ def test_new_trace_has_exact_digests_and_old_trace_replays(tmp_path):
     assert recording.has_state(0, ((0,), (False,)))
 
 
-def test_trace_shows_a_change_between_equal_values():
+def test_trace_shows_a_change_between_equal_values_of_different_types():
     def never_aborts(keeper):
         return type(keeper.value) is not Abort
 

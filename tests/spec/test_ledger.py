@@ -65,19 +65,21 @@ def not_modelled(module: str, span: LineRange) -> list[int]:
     return lines
 
 
-def test_every_printed_algorithm_has_its_module() -> None:
+def test_every_published_algorithm_has_a_source_module() -> None:
     assert {name: (span.first, span.last) for name, (_, span) in MODULES.items()} == PRINTED
 
 
 @pytest.mark.parametrize("algorithm", PRINTED)
-def test_every_paper_line_is_tagged_once_or_listed_as_not_modelled(algorithm: str) -> None:
+def test_every_pseudocode_line_is_cited_once_in_code_or_listed_as_not_modelled(
+    algorithm: str,
+) -> None:
     module, span = MODULES[algorithm]
     accounted = Counter(tagged(module, span) + not_modelled(module, span))
     first, last = PRINTED[algorithm]
     assert accounted == Counter(range(first, last + 1))
 
 
-def test_every_unmodelled_line_has_a_reason() -> None:
+def test_every_unmodelled_pseudocode_line_has_a_reason() -> None:
     reasons = {
         (name, key): reason
         for name, module in ALGORITHMS.items()
@@ -87,7 +89,7 @@ def test_every_unmodelled_line_has_a_reason() -> None:
     assert all(reasons.values())
 
 
-def test_modules_without_pseudocode_have_no_tags() -> None:
+def test_modules_without_pseudocode_have_no_line_number_comments() -> None:
     assert [module for module in ALGORITHMS if not transcribed_ranges(module)] == [
         "single_matching",
         "clients",
@@ -96,7 +98,7 @@ def test_modules_without_pseudocode_have_no_tags() -> None:
     assert "# l." not in source("clients") + source("returns") + source("single_matching")
 
 
-def test_all_line_tags_are_well_formed() -> None:
+def test_all_pseudocode_line_number_comments_are_well_formed() -> None:
     for module in ALGORITHMS:
         candidates = [
             line
@@ -106,7 +108,7 @@ def test_all_line_tags_are_well_formed() -> None:
         assert candidates == list(tags(module))
 
 
-def test_tags_follow_the_order_of_the_paper() -> None:
+def test_pseudocode_line_number_comments_follow_the_order_of_the_paper() -> None:
     """The exceptions are lookups that Python must do before the guard that uses them."""
     swapped = {
         "TR19 Alg. 1": [(18, 17), (30, 29)],

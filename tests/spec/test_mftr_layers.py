@@ -79,7 +79,7 @@ def test_out_of_order_frame_is_discarded_and_acknowledged_cumulatively() -> None
 # ---- custody -------------------------------------------------------------------------------------
 
 
-def test_custody_record_is_redirected_returned_and_released() -> None:
+def test_brokers_retained_event_copy_is_redirected_resent_and_released() -> None:
     i = custody.hold(ArrowBroker("b1", ("b2", "b3"), (), ()), "e1", "s1", "b2", LOST).enqueued(
         "e1", "s1"
     )  # type: ignore[arg-type]
@@ -115,7 +115,9 @@ def test_acknowledged_links_tolerate_lost_control_messages() -> None:
 @pytest.mark.parametrize(
     "scenario", ["client-migration", "merge-below-a-crash", "migrate-to-strangers"]
 )
-def test_any_frame_or_acknowledgement_may_be_lost(scenario: str) -> None:
+def test_acknowledged_links_tolerate_the_loss_of_any_frame_or_acknowledgement(
+    scenario: str,
+) -> None:
     assert not violated(
         check_layer(scenario, "acknowledged-links", losses=1, radio="silent", bounce="later")
     )
@@ -137,7 +139,7 @@ def test_acknowledged_links_tolerate_premature_timeouts(scenario: str, repeats: 
 
 
 @pytest.mark.integration
-def test_ignoring_frame_numbers_violates_arrow_under_retransmission(
+def test_ignoring_frame_numbers_breaks_the_routing_invariant_on_retransmission(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def accept_any_frame(line: Line, frame: Frame) -> Receipt:
@@ -152,7 +154,7 @@ def test_ignoring_frame_numbers_violates_arrow_under_retransmission(
     }
 
 
-def test_repeats_need_acknowledged_links() -> None:
+def test_repeats_option_is_rejected_without_acknowledged_links() -> None:
     with pytest.raises(
         UsageError,
         match=("--repeats needs acknowledged links: add --reading acknowledged-links=on"),
@@ -163,7 +165,9 @@ def test_repeats_need_acknowledged_links() -> None:
 @pytest.mark.parametrize(
     "assumptions", [{}, {"bounce": "later"}, {"client-links": "instant"}, {"in-flight": "lost"}]
 )
-def test_only_custody_tolerates_a_volatile_crash(assumptions: dict[str, str]) -> None:
+def test_events_survive_a_crash_with_state_loss_only_if_brokers_retain_copies(
+    assumptions: dict[str, str],
+) -> None:
     # With bounce = later, the broker is notified after its crash and so keeps the event.
     if assumptions.get("bounce") != "later":
         assert violated(check_layer("crash-volatile", "acknowledged-links", **assumptions)) == {
@@ -180,7 +184,9 @@ def test_only_custody_tolerates_a_volatile_crash(assumptions: dict[str, str]) ->
         ("loss-silent-event", "acknowledged-links"),
     ],
 )
-def test_all_engines_agree_on_layers(scenario: str, layer: str) -> None:
+def test_engines_agree_on_state_counts_with_each_reliability_layer(
+    scenario: str, layer: str
+) -> None:
     repeats = 1 if layer == "acknowledged-links" else None
     compiled, reference = (
         check_layer(scenario, layer, engine, repeats=repeats).stats
@@ -195,7 +201,7 @@ def test_all_engines_agree_on_layers(scenario: str, layer: str) -> None:
 
 
 @pytest.mark.parametrize("layer", ["acknowledged-links", "custody"])
-def test_traces_with_a_layer_are_replayed(layer: str, tmp_path: Path) -> None:
+def test_trace_recorded_with_a_reliability_layer_replays(layer: str, tmp_path: Path) -> None:
     scenario = "crash-volatile" if layer == "acknowledged-links" else "loss-silent-event"
     result = check_layer(scenario, layer)
     result.traces["delivered"].save(tmp_path / "trace.jsonl")
@@ -208,7 +214,7 @@ def test_traces_with_a_layer_are_replayed(layer: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("layer", ["acknowledged-links", "custody"])
-def test_layer_is_rejected_for_other_protocols(layer: str) -> None:
+def test_reliability_layers_are_rejected_outside_the_repaired_protocol(layer: str) -> None:
     with pytest.raises(
         UsageError,
         match=f"reading {layer} applies only to mft-pubsub-r, not to modular; omit it",

@@ -41,7 +41,7 @@ def check_scenario(scenario: str, prop: str = "", protocol: str = "phoenix", **r
 # ---- migrate(replay), resume(replay) -------------------------------------------------------------
 
 
-def test_attach_without_replay_cancels_missed_events() -> None:
+def test_subscriber_that_reattaches_without_replay_declines_missed_events() -> None:
     s, sends = clients.attach(S, "b2", RULES, anew=True)
     assert sends == (Mig("s1", "b1", 2, anew=True),)
     assert (s.owed, s.unwanted) == (("e1",), ("e2",))
@@ -49,7 +49,7 @@ def test_attach_without_replay_cancels_missed_events() -> None:
 
 
 @pytest.mark.parametrize("on_mig", [alg1.on_mig, alg4.on_mig])
-def test_mig_without_replay_discards_the_queue(on_mig: Any) -> None:
+def test_client_migration_without_replay_discards_queued_events(on_mig: Any) -> None:
     i = B.with_queue("s1", ["e1"])
     for anew in (False, True):
         after, sends = on_mig(i, "b3", Mig("s1", "b9", 2, 0, anew), RULES)
@@ -59,13 +59,13 @@ def test_mig_without_replay_discards_the_queue(on_mig: Any) -> None:
         assert mig.anew == anew
 
 
-def test_receiving_a_declined_event_violates_no_replay() -> None:
+def test_receiving_a_declined_event_violates_the_no_replay_property() -> None:
     back, _ = clients.attach(S, "b2", RULES, anew=True)
     assert no_replay(back) is None
     assert no_replay(replace(back, received=("e1", "e2"))) is not None
 
 
-def test_per_move_replay_flag_equals_the_reading() -> None:
+def test_disabling_event_replay_per_attach_matches_disabling_it_globally() -> None:
     scenario = load_scenario("overlap-queue")
     moves = tuple(
         replace(move, replay=False) if move.do == "attach" else move for move in scenario.moves
@@ -94,7 +94,9 @@ def test_scenario_file_parses_and_validates_replay_flag() -> None:
             parse_scenario(wrong, where="a file")
 
 
-def test_event_in_flight_violates_no_replay(tmp_path: Path) -> None:
+def test_event_in_flight_during_reattachment_violates_the_no_replay_property(
+    tmp_path: Path,
+) -> None:
     """PUB(e1) is between two brokers when s1 reattaches, and looks like a new event."""
     result = check_scenario("overlap-queue", "no-replay", replay="unwanted")
     trace = result.traces["no-replay"]
@@ -110,24 +112,24 @@ def test_event_in_flight_violates_no_replay(tmp_path: Path) -> None:
 # ---- single matching -----------------------------------------------------------------------------
 
 
-def test_the_first_broker_matches_and_names_all_subscribers() -> None:
+def test_publishers_broker_lists_all_matching_subscribers_in_the_event() -> None:
     _, sends = alg1.on_pub(B, "p1", Pub("e1"), SINGLE_MATCHING)
     assert sends == (("b2", Pub("e1", matched=("s1",))),)
 
 
-def test_later_brokers_route_by_subscriber_list() -> None:
+def test_downstream_brokers_route_by_the_subscriber_list_in_the_event() -> None:
     m: Any = Pub("e1", matched=("s2",))
     assert alg1.on_pub(B, "b3", m, SINGLE_MATCHING).sends == (("s2", m),)
     assert alg1.on_pub(B, "b3", m, RULES).sends != (("s2", m),)
 
 
-def test_single_matching_queues_only_for_listed_subscribers() -> None:
+def test_event_with_a_subscriber_list_is_queued_only_for_those_subscribers() -> None:
     cut = replace(B, neighbours=())
     after, _ = alg1.on_pub(cut, "s2", Pub("e1", matched=("s1", "s2")), SINGLE_MATCHING)
     assert after.queues == (("s1", ("e1",)),)
 
 
-def test_differing_table_violates_same_matching() -> None:
+def test_brokers_matching_an_event_to_different_subscribers_is_a_violation() -> None:
     assert same_matching(B, "b3", Pub("e1", matched=("s1",)), SINGLE_MATCHING) is None
     result = same_matching(B, "b3", Pub("e1", matched=("s1", "s2")), SINGLE_MATCHING)
     assert dict(result.values)["named"] == "s1, s2"
@@ -136,14 +138,14 @@ def test_differing_table_violates_same_matching() -> None:
 
 @pytest.mark.parametrize("protocol", PHOENIX)
 @pytest.mark.parametrize("scenario", ["client-migration-publish", "hot-and-cold", "late-joiner"])
-def test_same_matching_holds_without_subscription_changes_in_flight(
+def test_brokers_match_events_alike_if_no_subscription_change_is_in_flight(
     scenario: str, protocol: str
 ) -> None:
     result = check_scenario(scenario, "same-matching", protocol, matching="first-broker")
     assert isinstance(result.verdicts["same-matching"], Holds)
 
 
-def test_uns_in_flight_violates_same_matching() -> None:
+def test_unsubscribe_in_flight_makes_brokers_match_an_event_differently() -> None:
     result = check_scenario("filters-change-while-away", "same-matching", matching="first-broker")
     trace = result.traces["same-matching"]
     assert trace.length == 11
@@ -152,6 +154,6 @@ def test_uns_in_flight_violates_same_matching() -> None:
     assert "b2 receives UNS" not in text
 
 
-def test_same_matching_requires_first_broker_reading() -> None:
+def test_same_matching_property_is_rejected_without_first_broker_matching() -> None:
     with pytest.raises(UsageError, match="add --reading matching=first-broker"):
         check_scenario("client-migration", "same-matching")

@@ -531,7 +531,7 @@ CONJUNCTS: list[tuple[str, str, Edits, Edits, str]] = [
 
 
 @pytest.mark.parametrize(("name", "protocol", "valid", "invalid", "message"), CONJUNCTS)
-def test_conjunct_accepts_valid_state_and_reports_invalid_state(
+def test_each_property_predicate_accepts_a_valid_state_and_reports_an_invalid_one(
     name, protocol, valid, invalid, message
 ):
     assert violations(name, protocol, valid) == []
@@ -543,7 +543,7 @@ def test_every_state_property_has_a_violating_example():
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_settled_initial_state_satisfies_all_properties(protocol):
+def test_initial_state_with_converged_routes_satisfies_all_properties(protocol):
     assert [violations(prop.name, protocol, {}) for prop in model(protocol).properties] == [
         []
     ] * len(model(protocol).properties)
@@ -586,13 +586,13 @@ def test_settled_initial_state_satisfies_all_properties(protocol):
         (Bsub("s1", ("f1",), Timestamp(1, 1), 0), Bsub("s1", ("f9",), Timestamp(1, 1), 0)),
     ],
 )
-def test_well_formed_rejects_undeclared_identifiers_in_messages(good, bad):
+def test_well_formedness_invariant_rejects_undeclared_identifiers_in_messages(good, bad):
     assert violations("well-formed", MFT, {"b1→b2": in_flight(Fmig(), good)}) == []
     (message,) = violations("well-formed", MFT, {"b1→b2": in_flight(Fmig(), good, bad)})
     assert message.startswith("a message names things that exist; message = ")
 
 
-def test_well_formed_requires_anonymous_messages_in_simple_routing():
+def test_well_formedness_invariant_forbids_subscriber_ids_in_simple_routing():
     assert (
         violations("well-formed", STATIC, {"b1→b2": in_flight(Sub("f1", ""), Uns("f1", ""))}) == []
     )
@@ -671,7 +671,7 @@ def test_inapplicable_properties_are_omitted_with_a_reason(protocol):
         assert protocol in reasons[name]
 
 
-def test_applicability_table_covers_every_protocol():
+def test_table_of_applicable_properties_covers_every_protocol():
     assert set(MISSING) == set(APPLICABLE_COUNT) == set(PROTOCOLS)
 
 
@@ -708,7 +708,7 @@ def test_properties_have_the_documented_kind_and_required_flag():
     }
 
 
-def test_only_invariants_over_history_have_persistent_violations():
+def test_only_invariants_over_event_history_are_marked_as_staying_violated():
     """Received events stay on record, while tables and timestamps can be corrected later."""
     recoverable = {
         prop.name

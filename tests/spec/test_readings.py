@@ -538,13 +538,15 @@ EXAMPLES = [
 
 
 @pytest.mark.parametrize(("name", "index", "value"), EXAMPLES)
-def test_reading_value_has_the_documented_effect(name: str, index: int, value: str) -> None:
+def test_each_pseudocode_interpretation_has_its_documented_effect(
+    name: str, index: int, value: str
+) -> None:
     observe, expected = CASES[name][index]
     assert observe(PRINTED.with_values({name: value})) == expected[value]
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_values_of_a_reading_are_distinguishable(name: str) -> None:
+def test_alternative_pseudocode_interpretations_behave_differently(name: str) -> None:
     (reading,) = [reading for reading in READINGS if reading.name == name]
     for _, expected in CASES[name]:
         assert tuple(expected) == reading.values
@@ -552,7 +554,7 @@ def test_values_of_a_reading_are_distinguishable(name: str) -> None:
         assert any(expected[first] != expected[second] for _, expected in CASES[name])
 
 
-def test_every_reading_has_an_example() -> None:
+def test_every_pseudocode_ambiguity_has_a_test_example() -> None:
     # the others: test_mftr_layers.py
     assert list(CASES) == [reading.name for reading in READINGS if not reading.only]
 
@@ -560,7 +562,7 @@ def test_every_reading_has_an_example() -> None:
 # ---- behaviour that no reading changes -----------------------------------------------------------
 
 
-def test_mig_is_never_forwarded_to_its_subscriber() -> None:
+def test_client_migration_message_is_never_forwarded_to_the_migrating_client() -> None:
     i = broker(up="b2", clients="s1", R="f1 s1 s1")
     for value in ("named-broker", "routing-table"):
         chosen = rules(PRINTED.with_values({"mig-stop": value}))
@@ -568,14 +570,14 @@ def test_mig_is_never_forwarded_to_its_subscriber() -> None:
         assert sends(reaction) == [("s1", Filters(("f1",)))]
 
 
-def test_split_horizon_still_replies_without_a_next_hop() -> None:
+def test_broker_using_split_horizon_still_replies_if_it_has_no_next_hop() -> None:
     i = broker(up="b2", T={"s1": (3, 2)})
     chosen = rules(PRINTED.with_values({"split-horizon": "on"}))
     reaction = alg7_consistency.on_bquery(i, "b2", Bquery("s1", 1, 1), chosen)
     assert sends(reaction) == [("b2", Bsub("s1", (), Timestamp(3, 2), 0))]
 
 
-def test_returned_event_is_queued_once_per_subscriber() -> None:
+def test_undelivered_event_is_queued_once_per_subscriber() -> None:
     for value in ("table", "original"):
         i = broker(R="f1 b2 s1, f2 b2 s1")
         reaction = returns.on_return(
@@ -584,7 +586,7 @@ def test_returned_event_is_queued_once_per_subscriber() -> None:
         assert reaction.broker.queues == QUEUED
 
 
-def test_protocol_without_queues_drops_returned_events() -> None:
+def test_protocol_without_queues_drops_undelivered_events() -> None:
     for return_to in ("table", "original"):
         for on_return in ("queue", "reroute"):
             chosen = replace(
@@ -595,6 +597,6 @@ def test_protocol_without_queues_drops_returned_events() -> None:
             assert returns.on_return(i, "b2", Pub("e1", ("s1",)), chosen) == (i, ())
 
 
-def test_entries_and_sends_equal_their_shorthand() -> None:
+def test_routing_entry_and_send_objects_equal_their_string_and_tuple_fixtures() -> None:
     assert broker(R="f1 b2 s1").routing == (Entry("f1", "b2", "s1"),)
     assert Send("b2", Pub("e1")) == ("b2", Pub("e1"))

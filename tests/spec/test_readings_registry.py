@@ -39,19 +39,19 @@ def rows() -> dict[str, list[str]]:
     }
 
 
-def test_registry_matches_the_documented_readings() -> None:
+def test_registered_pseudocode_interpretations_match_the_documentation() -> None:
     general = {reading.name: list(reading.values) for reading in READINGS if not reading.only}
     assert general == {name: [v.strip("•") for v in values] for name, values in rows().items()}
 
 
-def test_printed_set_uses_each_first_value() -> None:
+def test_as_published_preset_uses_the_first_interpretation_of_each_ambiguity() -> None:
     assert NAMED_SETS["printed"] == PRINTED
     assert PRINTED.as_dict("modular") == {
         name: values[0].strip("•") for name, values in rows().items()
     }
 
 
-def test_amended_set_differs_only_in_the_marked_values() -> None:
+def test_amended_preset_differs_from_the_published_one_only_as_documented() -> None:
     marked = {
         name: value.strip("•")
         for name, values in rows().items()
@@ -63,7 +63,7 @@ def test_amended_set_differs_only_in_the_marked_values() -> None:
     assert AMENDED.as_dict() == {**PRINTED.as_dict(), **marked}
 
 
-def test_only_the_journal_protocol_defaults_to_flush_spin() -> None:
+def test_only_the_journal_papers_protocol_defaults_to_a_busy_looping_queue_flush() -> None:
     assert {
         name: protocol.printed() for name, protocol in PROTOCOLS.items() if protocol.printed()
     } == {"mft-pubsub-2023": {"flush": "spin"}}
@@ -78,7 +78,7 @@ def test_only_the_journal_protocol_defaults_to_flush_spin() -> None:
         )
 
 
-def test_an_unknown_reading_or_value_is_refused_with_the_choices() -> None:
+def test_unknown_pseudocode_interpretation_is_rejected_with_the_valid_choices() -> None:
     with pytest.raises(ReadingError, match="unknown reading 'hop'; expected one of queue, flush"):
         PRINTED.with_values({"hop": "home"})
     with pytest.raises(
@@ -87,7 +87,7 @@ def test_an_unknown_reading_or_value_is_refused_with_the_choices() -> None:
         PRINTED.with_values({"hop-test": "house"})
 
 
-def test_with_values_changes_only_the_named_reading() -> None:
+def test_overriding_one_pseudocode_interpretation_leaves_the_others_unchanged() -> None:
     changed = PRINTED.with_values({"hop-test": "home"})
     assert {
         name for name, value in changed.as_dict().items() if value != PRINTED.as_dict()[name]

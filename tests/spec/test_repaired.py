@@ -91,13 +91,13 @@ def with_explicit_waits(scenario: Scenario) -> Scenario:
 
 
 @pytest.mark.parametrize("scenario", EXPECTED_COUNTS)
-def test_counts_match_an_independent_exploration(scenario: str) -> None:
+def test_repaired_protocol_state_counts_match_an_independent_exploration(scenario: str) -> None:
     system = load(with_explicit_waits(load_scenario(scenario)), protocol=REPAIRED, world="ideal")
     stats = check(system, reduce=False).stats
     assert (stats.states, stats.transitions) == EXPECTED_COUNTS[scenario]
 
 
-def test_custody_and_arrow_are_rejected_for_other_protocols() -> None:
+def test_options_specific_to_the_repaired_protocol_are_rejected_for_others() -> None:
     scenario = load_scenario("free-star")
     with pytest.raises(
         UsageError,

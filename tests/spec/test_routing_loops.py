@@ -64,7 +64,7 @@ def broken_paths(view: OverlayView, home: str, path: tuple[str, ...]) -> Iterato
 @example(frozenset({("b1", "b2"), ("b2", "b3")}), {"b1": ["s1"], "b2": ["b1"], "b3": ["b1"]}, "b1")
 # a hop to an already visited broker without an entry
 @example(frozenset({("b1", "b2"), ("b2", "b3")}), {"b1": ["s1"], "b3": ["b2"]}, "b1")
-def test_no_routing_loop_agrees_with_path_enumeration(
+def test_routing_loop_detection_agrees_with_path_enumeration(
     links: frozenset[tuple[str, str]], hops: dict[str, list[str]], home: BrokerId
 ) -> None:
     view, s = view_of(links, hops), Subscriber(S, home, True, (), 0, (), (), ())

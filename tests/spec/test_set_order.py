@@ -59,19 +59,19 @@ def results(compute, peers="bcd"):
         (lambda s: list(s) == list(s), [True]),
     ],
 )
-def test_every_order_is_explored(compute, expected):
+def test_handler_that_iterates_over_a_set_is_explored_in_every_order(compute, expected):
     assert sorted(results(compute)) == [*expected]
 
 
-def test_sorting_incomparable_members_depends_on_order():
+def test_min_of_incomparable_set_members_is_explored_in_every_order():
     assert len(results(lambda s: min(s), [frozenset("a"), frozenset("b")])) == 2
 
 
-def test_one_member_of_a_large_set_is_explored():
+def test_handler_that_picks_from_a_large_set_is_explored_for_every_member():
     assert results(lambda s: next(iter(s)), range(130)) == [*range(130)]
 
 
-def test_set_inside_a_message_is_explored():
+def test_set_inside_a_message_is_explored_in_every_iteration_order():
     class Offer(NamedTuple):
         options: frozenset
 
@@ -97,16 +97,16 @@ def probe(node, message):
 
 @pytest.mark.parametrize("handle", [broadcast, broadcast_twice])
 @pytest.mark.parametrize("peers", ["bcd", MANY])
-def test_broadcast_has_one_outcome(handle, peers):
+def test_broadcast_to_a_set_of_peers_does_not_branch_on_iteration_order(handle, peers):
     ((_, sends),) = outcomes(handle, peers)
     assert [*dict(sends)] == [*peers]
 
 
-def test_alternatives_come_in_sorted_order():
+def test_handler_outcomes_yielded_from_a_set_come_in_sorted_order():
     assert [sends[0][0] for _, sends in outcomes(probe, MANY)] == [*MANY]
 
 
-def test_order_of_sends_counts_where_it_is_observable():
+def test_sending_from_a_set_branches_only_if_the_send_order_is_observable():
     def flush(node, _):
         return node, [("b", item) for item in node.peers]
 
@@ -115,7 +115,7 @@ def test_order_of_sends_counts_where_it_is_observable():
     assert len(outcomes(broadcast, order=SendOrder(observed="bc"))) == 2
 
 
-def test_orders_that_cannot_be_explored_are_refused():
+def test_set_iteration_orders_that_cannot_be_explored_raise_model_error():
     with pytest.raises(ModelError, match=r"a\.receive.*more than 120 orders"):
         results(tuple, MANY)
     with pytest.raises(ModelError, match=r"a\.receive.*LATER"):
@@ -125,7 +125,7 @@ def test_orders_that_cannot_be_explored_are_refused():
         NodeState(node, frozenset()).react("a", "link_up", "b")
 
 
-def test_order_dependent_timers_and_moves_are_refused():
+def test_timers_and_environment_actions_that_depend_on_set_order_are_rejected():
     class Waiter(Node):
         def timers(self):
             return {next(iter(self.peers)): 1}
@@ -156,7 +156,7 @@ def probing():
     return Network(nodes, moves=[Tell("a", frozenset("xyz"))], always=[spared])
 
 
-def test_violation_under_one_order_is_found():
+def test_violation_that_needs_one_set_iteration_order_is_found():
     assert roamcheck.check(probing())["spared"].trace.length == 2
 
 
@@ -173,7 +173,7 @@ def test_trace_replays_under_any_hash_seed(tmp_path):
         assert run(seed, "replay", "probing.spared.jsonl", "--model", model) == 0
 
 
-def test_old_trace_with_alternatives_in_hash_order_replays(tmp_path):
+def test_legacy_trace_with_choices_numbered_in_hash_order_still_replays(tmp_path):
     text = roamcheck.check(probing())["spared"].trace.dumps()
     header, first, second = map(json.loads, text.splitlines())
     del header["exact_digests"], second["way"]

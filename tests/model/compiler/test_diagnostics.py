@@ -83,12 +83,12 @@ def test_disabled_step_states_its_unmet_condition(network, steps, guard):
         (pair(), False),
     ],
 )
-def test_link_up_on_a_node_that_only_opens_links_is_reported(network, warns):
+def test_link_up_handler_on_a_node_that_only_opens_links_is_reported(network, warns):
     assert any("a.link_up was never called" in text for text in check(network).warnings) == warns
 
 
 @pytest.mark.parametrize(("keywords", "warns"), [({}, True), ({"early": 0}, False)])
-def test_explicit_early_silences_the_peer_timer_warning(keywords, warns):
+def test_setting_the_early_timeout_budget_silences_the_timer_warning(keywords, warns):
     assert bool(check(pair(WAITING, rests=True, **keywords)).warnings) == warns
 
 

@@ -26,7 +26,7 @@ SCRIPTS = {
 
 @pytest.mark.parametrize("engine", ["tabled", "reference"])
 @pytest.mark.parametrize("script", SCRIPTS)
-def test_request_calls_the_expected_handlers(script, engine):
+def test_opening_or_closing_a_link_calls_the_expected_handlers(script, engine):
     assert check(scripted(*SCRIPTS[script]), engine=engine)["has_events"].status == "holds"
 
 
@@ -34,13 +34,13 @@ def test_request_calls_the_expected_handlers(script, engine):
     ("retry", "status", "states"),
     [("never", "violated", 8), ("timer", "holds", 8), ("failure", "holds", 6)],
 )
-def test_client_connects_only_if_it_retries(retry, status, states):
+def test_client_is_guaranteed_to_connect_only_if_it_retries(retry, status, states):
     result = check(dial(retry), max_states=100)
     assert result["accepted"].status == "holds"
     assert (result["connected"].status, result.stats.states) == (status, states)
 
 
-def test_request_is_dropped_only_if_it_repeats_the_latest_one_for_its_peers():
+def test_link_request_is_dropped_only_if_it_repeats_the_latest_one_for_that_peer():
     opens, closes, other = (make_request([send]) for send in (OPEN, CLOSE, Open("other")))
     assert enqueue((), [opens, other, opens, other]) == (opens, other)
     assert enqueue((), [opens, closes, opens]) == (opens, closes, opens)
@@ -49,13 +49,13 @@ def test_request_is_dropped_only_if_it_repeats_the_latest_one_for_its_peers():
 @pytest.mark.parametrize(
     ("send", "message"), [(Open("nobody"), "no node 'nobody'"), (Close("client"), "to itself")]
 )
-def test_invalid_peer_is_refused(send, message):
+def test_link_request_to_an_unknown_node_or_to_itself_raises_model_error(send, message):
     with pytest.raises(ModelError, match=message):
         check(scripted((send,), ()))
 
 
 @pytest.mark.parametrize("crashes", [[CRASH], []])
-def test_validate_accepts_open_failed_only_if_the_peer_can_be_down(crashes, tmp_path):
+def test_log_validation_accepts_a_failed_connect_only_if_the_peer_can_be_down(crashes, tmp_path):
     lines = [
         {"do": "take", "from": None, "message": "go"},
         {"do": "open_failed", "to": "server"},
@@ -71,7 +71,7 @@ def test_validate_accepts_open_failed_only_if_the_peer_can_be_down(crashes, tmp_
     "network",
     [*(f"scripted{args}" for args in SCRIPTS.values()), "dial('timer')", "dial('failure')"],
 )
-def test_run_dials_as_the_model_does(network, tmp_path):
+def test_run_command_opens_and_closes_links_as_the_model_does(network, tmp_path):
     (tmp_path / "dialler.py").write_text(
         "from roamcheck import Close, Crash, Open, Restart\n"
         f"from support.dialling import dial, scripted\nnetwork = {network}\n"

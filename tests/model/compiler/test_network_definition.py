@@ -70,7 +70,7 @@ def statuses(network):
     return default
 
 
-def test_every_keyword_accepts_an_iterator():
+def test_network_collection_arguments_accept_iterators():
     def build(wrap):
         return Network(
             wrap([{"a": Recorder(), "b": Starter((("a", "x"),))}]),
@@ -88,24 +88,24 @@ def test_every_keyword_accepts_an_iterator():
     assert statuses(build(iter)) == ["violated", "violated", "violated", "never", "violated"]
 
 
-def test_one_iterator_can_serve_several_networks():
+def test_iterator_argument_can_be_reused_by_several_networks():
     pairs = zip([untouched], [told_twice], strict=True)
     for _ in range(2):
         assert statuses(Network({"a": Recorder()}, leads_to=pairs)) == ["violated"]
 
 
-def test_infinite_iterator_is_refused():
+def test_infinite_iterator_as_a_network_argument_raises_model_error():
     with pytest.raises(ModelError, match="moves yields more than"):
         Network({"a": Recorder()}, moves=repeat(poke))
 
 
-def test_set_of_moves_has_a_fixed_order():
+def test_environment_actions_given_as_a_set_get_a_deterministic_order():
     moves = [Tell("a", letter) for letter in "uvwxyz"]
     assert Network({"a": Recorder()}, moves=set(moves)).moves == moves
 
 
 @pytest.mark.parametrize("keyword", ["moves", "may", "settles"])
-def test_function_moves_with_one_name_are_distinct(keyword):
+def test_custom_environment_actions_with_the_same_name_stay_distinct(keyword):
     def advance(ground, phase):
         return Change(tells=iter([("a", "x")]), ground=phase + 1) if ground == phase else "not now"
 
@@ -115,7 +115,7 @@ def test_function_moves_with_one_name_are_distinct(keyword):
 
 
 @pytest.mark.parametrize("name", ["deliver", "deliver_mail", "lose", "timeout", "relink", "crash"])
-def test_function_move_may_be_named_like_a_built_in_step(name):
+def test_custom_environment_action_may_be_named_like_a_built_in_step(name):
     move = partial(poke)
     move.__name__ = name
     network = Network({"a": Recorder()}, moves=[move], always=[untouched])
@@ -124,7 +124,7 @@ def test_function_move_may_be_named_like_a_built_in_step(name):
 
 
 @pytest.mark.parametrize("optional", [1, "1"])
-def test_optional_move_does_not_stand_in_for_a_listed_one(optional):
+def test_optional_action_does_not_satisfy_fairness_for_an_equal_scripted_one(optional):
     @dataclass(frozen=True)
     class Lamp:
         on: bool = False
@@ -139,7 +139,7 @@ def test_optional_move_does_not_stand_in_for_a_listed_one(optional):
 
 
 @pytest.mark.parametrize("moves", [{"moves": [poke]}, {"may": [poke], "at_most": 1}])
-def test_function_move_spends_its_budget(moves):
+def test_custom_environment_action_fires_no_more_often_than_its_budget(moves):
     assert statuses(Network({"a": Recorder()}, sometimes=[told_twice], **moves)) == ["never"]
 
 
@@ -152,7 +152,7 @@ def test_function_move_spends_its_budget(moves):
         (Change(forgets="a"), "expected a list"),
     ],
 )
-def test_invalid_change_is_refused(change, message):
+def test_environment_action_returning_an_invalid_change_raises_model_error(change, message):
     with pytest.raises(ModelError, match=message):
         check(Network({"a": Recorder()}, moves=[lambda a: change]))
 
@@ -163,7 +163,7 @@ def test_node_restarts_in_the_initial_state_of_its_execution(reset):
     assert statuses(Network(initial, moves=[reset], always=[lambda a, b: a == b])) == ["holds"]
 
 
-def test_start_runs_after_a_change_resets_the_node():
+def test_start_handler_runs_again_after_the_environment_resets_a_node():
     network = Network({"a": Starter()}, moves=[forget], always=[lambda a: a.started])
     assert statuses(network) == ["holds"]
 
@@ -180,12 +180,12 @@ def swapped_roles(follower, **options):
     return Network([{"a": Leader(), "b": follower}, {"a": follower, "b": Leader()}], **options)
 
 
-def test_class_parameter_covers_every_initial_state():
+def test_property_over_a_node_class_covers_its_nodes_in_every_initial_state():
     network = swapped_roles(Recorder(), moves=[Tell("b", "x")], always=[is_idle])
     assert statuses(network) == ["violated"]
 
 
-def test_class_parameter_skips_a_node_while_it_has_another_class():
+def test_property_over_a_node_class_skips_a_node_while_it_has_another_class():
     network = swapped_roles(
         Recorder(("x",)),
         within=is_idle,
@@ -196,7 +196,7 @@ def test_class_parameter_skips_a_node_while_it_has_another_class():
     assert statuses(network) == ["holds", "never", "holds", "holds"]
 
 
-def test_class_parameter_can_stand_for_a_node_named_net():
+def test_property_over_a_node_class_also_checks_a_node_named_net():
     assert statuses(Network({"net": Leader()}, always=[is_busy])) == ["violated"]
 
 
@@ -212,7 +212,7 @@ def test_property_that_matches_no_nodes_is_marked_vacuous(keyword):
     assert any("matches no nodes" in warning for warning in result.warnings)
 
 
-def test_function_move_waits_for_a_crashed_node():
+def test_environment_action_that_messages_a_crashed_node_waits_for_its_restart():
     def build(*moves):
         return Network({"a": Recorder()}, moves=[[Crash("a"), poke], *moves], at_last=[untouched])
 
@@ -228,7 +228,7 @@ def test_crashed_node_opens_no_link():
     assert statuses(network) == ["holds"]
 
 
-def test_at_once_message_to_a_crashed_node_does_not_arrive():
+def test_synchronous_message_to_a_crashed_node_does_not_arrive():
     @dataclass(frozen=True)
     class Monitor:
         arrivals: int = 0
@@ -245,7 +245,7 @@ def test_at_once_message_to_a_crashed_node_does_not_arrive():
     assert statuses(network) == ["holds"]
 
 
-def test_timer_whose_only_effect_is_an_at_once_message_fires():
+def test_timer_whose_only_effect_is_a_synchronous_message_fires():
     @dataclass(frozen=True)
     class Beacon:
         def timers(self):
@@ -265,7 +265,7 @@ def test_timer_whose_only_effect_is_an_at_once_message_fires():
     assert statuses(Network(nodes, at_once=[("a", "b")], at_last=[lambda b: b.heard])) == ["holds"]
 
 
-def test_node_starts_before_it_receives_an_at_once_message():
+def test_node_starts_before_it_receives_a_synchronous_message():
     nodes = {"a": Starter((("b", "x"),)), "b": Starter((("a", "x"),))}
     assert statuses(Network(nodes, at_once=[("a", "b")], rests=True)) == ["holds"]
 
@@ -273,6 +273,6 @@ def test_node_starts_before_it_receives_an_at_once_message():
 @pytest.mark.parametrize(
     ("send", "message"), [(("b", "later"), "cannot start"), (Note("b", 1), "no method `noted`")]
 )
-def test_send_that_cannot_be_handled_is_refused(send, message):
+def test_send_that_the_recipient_cannot_handle_raises_model_error(send, message):
     with pytest.raises(ModelError, match=message):
         check(Network({"a": Starter((send,)), "b": Starter()}, at_once=[("a", "b")]))

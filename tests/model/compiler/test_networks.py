@@ -141,14 +141,16 @@ SWITCHES = [[Tell(lamp, "on"), Tell(lamp, "off")] for lamp in ("a", "b")]
         ),
     ],
 )
-def test_corner_case_verdicts(net: Network, verdict: tuple[str, Any], engine: str) -> None:
+def test_corner_case_networks_get_the_expected_verdict_in_each_engine(
+    net: Network, verdict: tuple[str, Any], engine: str
+) -> None:
     assert [*verdicts(net, engine=engine).values()] == [verdict]
 
 
 # ---- disconnects, crashes and termination --------------------------------------------------------
 
 
-def test_each_end_detects_a_disconnect_separately_in_the_real_world() -> None:
+def test_each_end_detects_a_disconnect_separately_under_realistic_assumptions() -> None:
     """The inn sends on a half-open link, and gets the letter back on detection."""
     away = replace(LETTER, moves=[Tell("a", "letter"), LinkDown("reader", "a")], at_last=[])
 
@@ -183,7 +185,7 @@ def test_infinite_execution_violates_termination() -> None:
     assert isinstance(check(Network(GREETING, rests=True)).verdicts["rests"], Holds)
 
 
-def test_at_rest_is_unknown_without_quiescent_states() -> None:
+def test_property_of_quiescent_states_is_unknown_if_there_are_none() -> None:
     result = check(replace(BEATS, at_last=[], at_rest=[arrives]))
     assert isinstance(result.verdicts["arrives"], Unknown)
 
@@ -204,7 +206,7 @@ def lands(coin: Coin) -> bool:
     return coin.side == "tails"
 
 
-def test_every_handler_alternative_is_explored() -> None:
+def test_every_nondeterministic_outcome_of_a_handler_is_explored() -> None:
     result = verdicts(Network({"coin": Coin()}, moves=[Tell("coin", "flip")], sometimes=[lands]))
     assert result == {"lands": ("Reachable", 1)}
 
@@ -396,7 +398,9 @@ class PeerTimerSender:
         ),
     ],
 )
-def test_limited_verdict_comes_with_a_warning(net: Network, note: str | None) -> None:
+def test_check_warns_when_the_model_limits_what_a_verdict_covers(
+    net: Network, note: str | None
+) -> None:
     warnings = "\n".join(check(net).warnings)
     assert (note in warnings) if note else not warnings
 
@@ -408,7 +412,7 @@ def got_all(reader: Any) -> bool:
     return bool(reader.got == ("news", "news"))
 
 
-def test_at_once_message_is_delivered_in_the_sending_step() -> None:
+def test_synchronous_message_is_delivered_in_the_sending_step() -> None:
     net = Network(GREETING, at_once=[("sender", "reader")], always=[got_all])
     assert check(net).stats.states == 1
     assert verdicts(net) == {"got_all": ("Holds", None)}
@@ -434,7 +438,7 @@ def handed_over(net: Any) -> bool:
     return bool(net.nodes["reader"].came_from == "a" and ("b", "reader") in net.links)
 
 
-def test_node_hands_over_with_close_and_open() -> None:
+def test_node_switches_peers_by_closing_one_link_and_opening_another() -> None:
     nodes = {"a": Inn(("reader",)), "b": Inn(), "reader": Roamer()}
     net = Network(nodes, [("a", "reader")], [Tell("reader", "go")], at_last=[handed_over])
     assert verdicts(net) == {"handed_over": ("Holds", None)}
@@ -452,7 +456,9 @@ class Retransmitter:
 
 
 @pytest.mark.parametrize(("loss_told", "verdict"), [(True, "Holds"), (False, "Violated")])
-def test_loss_told_returns_lost_messages(loss_told: bool, verdict: str) -> None:
+def test_lost_messages_return_to_the_sender_if_loss_notification_is_on(
+    loss_told: bool, verdict: str
+) -> None:
     nodes = {"sender": Retransmitter(), "reader": Reader()}
     net = Network(nodes, losses=2, loss_told=loss_told, at_last=[arrives])
     assert verdicts(net)["arrives"][0] == verdict
@@ -472,13 +478,13 @@ def shrinks(ground: int) -> Change | str:
 @pytest.mark.parametrize(
     ("room", "reached"), [(0, "Unreachable"), (1, "Reachable"), (2, "Reachable")]
 )
-def test_function_move_reads_the_environment_state(room: int, reached: str) -> None:
+def test_custom_environment_action_reads_the_environment_state(room: int, reached: str) -> None:
     nodes = {"a": Inn(), "reader": Reader()}
     net = Network(nodes, [], [enters], ground=room, settles=[shrinks], sometimes=[arrives])
     assert verdicts(net)["arrives"][0] == reached
 
 
-def test_settles_moves_run_until_quiescence() -> None:
+def test_network_is_not_quiescent_while_a_settling_action_is_enabled() -> None:
     net = Network({"reader": Reader()}, [], ground=3, settles=[shrinks], at_rest=[arrives])
     result = check(net)
     assert result.stats.states == 3

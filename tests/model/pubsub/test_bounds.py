@@ -34,20 +34,20 @@ def accessed_slots(run: Run, text: str) -> tuple[set[str], set[str]]:
         ({"free": {"merges": 1}}, {B1: (B2, B3), B2: (B1, B3), B3: (B1, B2)}),
     ],
 )
-def test_possible_parents_follow_from_the_moves(
+def test_possible_parents_of_a_broker_are_inferred_from_scenario_actions(
     options: Any, parents: dict[BrokerId, tuple[BrokerId, ...]]
 ) -> None:
     world = Run(CHAIN, **options).world
     assert {b: possible_parents(world.scenario, b, world.linkable[b]) for b in parents} == parents
 
 
-def test_merge_makes_every_neighbour_a_possible_parent() -> None:
+def test_tree_merge_makes_every_neighbour_a_possible_parent_of_a_broker() -> None:
     world = Run(TWO, {}, ("a: merge b6 b2",), leaders=("b1", "b3")).world
     assert possible_parents(world.scenario, B3, world.linkable[B3]) == (B4,)
     assert possible_parents(world.scenario, B2, world.linkable[B2]) == (B1, BrokerId("b6"))
 
 
-def test_possible_brokers_follow_from_attach_moves() -> None:
+def test_possible_brokers_of_a_client_are_inferred_from_its_attach_actions() -> None:
     run = Run(moves=("a: attach s1 b1", "b: attach p1 b3"))
     assert (run.world.possible_brokers("s1"), run.world.possible_brokers("p1")) == (
         (B1, B3),
@@ -56,7 +56,7 @@ def test_possible_brokers_follow_from_attach_moves() -> None:
     assert Run(free={"client-moves": 1}).world.possible_brokers("s1") == (B1, B2, B3)
 
 
-def test_migration_footprint_covers_possible_old_parents() -> None:
+def test_broker_migration_declares_access_to_all_possible_old_parents() -> None:
     run = Run(moves=("a: migrate b3 b1",))
     assert accessed_slots(run, "migrate b3 b1") == (
         {"(overlay)", "b1", "b2", "b3", "b2→b3", "b3→b2"},
@@ -64,7 +64,7 @@ def test_migration_footprint_covers_possible_old_parents() -> None:
     )
 
 
-def test_instant_publish_reads_the_publishers_possible_brokers() -> None:
+def test_synchronous_publish_declares_reads_of_the_publishers_possible_brokers() -> None:
     reads, _ = accessed_slots(
         Run(moves=("a: publish e1", "b: attach p1 b2"), assume={"client-links": "instant"}),
         "publish",
@@ -72,7 +72,7 @@ def test_instant_publish_reads_the_publishers_possible_brokers() -> None:
     assert reads == {"p1", "b1", "b2"}
 
 
-def test_crash_reads_all_possible_neighbours() -> None:
+def test_crash_step_declares_reads_of_all_possible_neighbours() -> None:
     assert accessed_slots(Run(moves=("a: crash b1 durable", "b: migrate b3 b1")), "crash")[0] >= {
         "b1",
         "b2",
@@ -84,7 +84,7 @@ def test_crash_reads_all_possible_neighbours() -> None:
     assert "b3" not in accessed_slots(Run(moves=("a: crash b1 durable",)), "crash")[0]
 
 
-def test_impossible_move_has_an_empty_footprint() -> None:
+def test_action_that_can_never_fire_has_empty_read_and_write_sets() -> None:
     assert accessed_slots(Run(moves=("a: link-down b1 b3",)), "link-down") == (set(), set())
     assert accessed_slots(Run(), "turn b3") == (set(), set())
     assert accessed_slots(Run(free={"merges": 1}), "turn b3") != (set(), set())

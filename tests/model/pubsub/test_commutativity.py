@@ -125,7 +125,7 @@ def test_independent_steps_commute(
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_commute_hint_is_symmetric(case: str) -> None:
+def test_declared_commutativity_of_steps_is_symmetric(case: str) -> None:
     model = model_of(case)
     for slot in (
         *model.budget,
@@ -138,7 +138,7 @@ def test_commute_hint_is_symmetric(case: str) -> None:
             )
 
 
-def test_only_independent_costs_commute_on_the_budget() -> None:
+def test_steps_sharing_a_budget_commute_only_if_their_costs_are_independent() -> None:
     model, slot = model_of("two subscribers roam"), model_of("two subscribers roam").layout.index
     publish, other = find_step(model, "publish", "p1", "e1"), find_step(model, "detach", "s1")
     assert model.hints.commute(slot("(environment)"), publish, other)
@@ -195,7 +195,7 @@ RESUBSCRIBES = {"moves": ("a: unsubscribe s1 f1", "b: subscribe s1 f1 after a", 
     ],
 )
 @pytest.mark.integration
-def test_unsound_commute_hint_is_detected(
+def test_steps_wrongly_declared_to_commute_are_detected(
     options: dict[str, Any], mutant: Callable[[Model], Commute], message: str
 ) -> None:
     model = Run(**options).model
@@ -205,7 +205,7 @@ def test_unsound_commute_hint_is_detected(
         check_commute(model, independent(model, mutant(model)), states)
 
 
-def test_unsound_dynamic_footprint_is_detected() -> None:
+def test_unsound_state_dependent_read_write_set_is_detected() -> None:
     """The mutated hint assumes that a roaming publisher never moves."""
     case = "publisher roams, instant"
     model = model_of(case)
@@ -361,7 +361,7 @@ DISABLED_CASES: list[tuple[dict[str, Any], str, str, str, bool]] = [
 
 
 @pytest.mark.parametrize(("options", "before", "step", "guard", "permanent"), DISABLED_CASES)
-def test_disabled_step_reports_guard_and_permanence(
+def test_disabled_step_reports_its_guard_and_whether_it_stays_disabled(
     options: dict[str, Any], before: str, step: str, guard: str, permanent: bool
 ) -> None:
     run = Run(**options).do(*filter(None, before.split(",")))
@@ -389,7 +389,7 @@ def with_disabled_fields(model: Model, action: str, **overrides: Any) -> Model:
     return replace(model, steps=tuple(steps))
 
 
-def test_wrongly_permanent_guard_is_detected() -> None:
+def test_step_wrongly_declared_permanently_disabled_is_detected() -> None:
     with pytest.raises(Dependent, match="permanently disabled, but fires"):
         check_permanent_guards(
             with_disabled_fields(model_of("client and broker move"), "attach", permanent=True), 250
@@ -406,7 +406,7 @@ def test_wrongly_permanent_guard_is_detected() -> None:
     [{}, INSTANT, LATER, INSTANT | LATER],
     ids=["queued", "instant", "later", "instant later"],
 )
-def test_hints_are_sound_in_every_bundled_scenario(
+def test_partial_order_reduction_hints_are_sound_in_every_bundled_scenario(
     protocol: str, assumptions: dict[str, str]
 ) -> None:
     for name in bundled_scenarios():

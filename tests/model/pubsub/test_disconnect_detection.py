@@ -61,7 +61,7 @@ def test_reconnect_waits_until_both_ends_have_detected_the_disconnect() -> None:
     assert run.settle()["s1"].received == ("e1",)
 
 
-def test_old_parent_detects_a_migration_later() -> None:
+def test_old_parent_detects_a_brokers_migration_in_a_later_step() -> None:
     run = Run(
         TWO_LINKS, {"s1": {"at": "b3", "filters": ["f1"]}}, ("a: migrate b3 b1",), assume=APART
     ).do("migrate b3 b1")
@@ -84,7 +84,7 @@ def test_neighbours_detect_a_crash_separately() -> None:
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_engines_agree_for_every_protocol(protocol: str) -> None:
+def test_engines_agree_for_every_protocol_with_delayed_disconnect_detection(protocol: str) -> None:
     config = ideal_config(
         load_scenario("link-lost-and-found"), protocol=protocol, assumptions=APART
     )
@@ -116,7 +116,9 @@ def test_engines_agree_for_every_protocol(protocol: str) -> None:
         "merge-reroot",
     ],
 )
-def test_repaired_protocol_holds_with_separate_detection(scenario: str) -> None:
+def test_repaired_protocol_holds_when_link_ends_detect_disconnects_separately(
+    scenario: str,
+) -> None:
     exploration = compiled.explore(
         ideal_config(load_scenario(scenario), protocol="mft-pubsub-r", assumptions=APART).model()
     )
@@ -126,7 +128,7 @@ def test_repaired_protocol_holds_with_separate_detection(scenario: str) -> None:
     } <= {"publisher-order"}
 
 
-def test_notice_is_serialized_only_when_set() -> None:
+def test_disconnect_detection_setting_is_serialized_only_when_set() -> None:
     scenario = load_scenario("free-star")
     data = as_data(scenario)
     assert "notice" not in data["assume"]  # type: ignore[operator]
@@ -136,7 +138,7 @@ def test_notice_is_serialized_only_when_set() -> None:
     assert as_data(reloaded)["assume"] == data["assume"]
 
 
-def test_trace_stores_the_notice_assumption_and_replays(tmp_path: Path) -> None:
+def test_trace_stores_the_disconnect_detection_setting_and_replays(tmp_path: Path) -> None:
     system = load("child-above-parent", protocol="mft-pubsub", assumptions=APART, world="ideal")
     trace = check(system).traces["no-routing-loop"]
     assert loads(trace.dumps(), "mine").header.assume.notice == "apart"

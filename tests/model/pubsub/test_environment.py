@@ -24,7 +24,7 @@ from support.runs import E1, E2, S1_AT_B3, Run, merging
 # ---- the start -----------------------------------------------------------------------------------
 
 
-def test_settled_start_has_flooded_routes_and_timestamps():
+def test_converged_initial_state_has_flooded_routes_and_timestamps():
     run = Run(subscribers={"s1": {"at": "b3", "filters": ["f1", "f2"]}})
     assert (run["s1"].sent, run["s1"].attached, run["s1"].broker) == (2, True, "b3")
     assert {b: dict(run[b].timestamps) for b in ("b1", "b2", "b3")} == {
@@ -39,7 +39,7 @@ def test_settled_start_has_flooded_routes_and_timestamps():
     assert run["b1"].publishers == ("p1",)
 
 
-def test_unsettled_start_converges_to_the_settled_start():
+def test_flooding_initial_subscriptions_reaches_the_precomputed_converged_state():
     for protocol in PROTOCOLS:
         for links in ("queued", "instant"):
             options = {
@@ -50,14 +50,14 @@ def test_unsettled_start_converges_to_the_settled_start():
             assert Run(**options, start="none").settle().state == Run(**options).state
 
 
-def test_settled_subscription_stays_within_its_component():
+def test_initial_subscription_spreads_only_within_its_connected_component():
     run = Run([["b1", "b2"], ["b3", "b4"]], leaders=("b1", "b4"))
     assert run["b4"].routing == (("f1", "b3", "s1"),)
     assert (run["b1"].routing, run["b1"].timestamps) == ((), ())
 
 
 @pytest.mark.parametrize("protocol", ["phoenix", "modular-2016"])
-def test_settled_start_has_no_timestamps_if_the_protocol_has_none(protocol):
+def test_initial_state_has_no_timestamps_if_the_protocol_has_none(protocol):
     run = Run(protocol=protocol)
     assert (run["s1"].sent, run["b1"].timestamps, run["b1"].routing) == (
         0,
@@ -70,7 +70,7 @@ def test_simple_routing_entries_have_no_subscriber():
     assert Run(protocol="simple-routing")["b1"].routing == (("f1", "b2", ""),)
 
 
-def test_initial_parents_point_towards_the_leader():
+def test_initial_broker_parents_point_towards_the_tree_root():
     run = Run([["b1", "b2"], ["b2", "b3"], ["b4", "b5"]], leaders=("b2", "b5"))
     assert dict(run["(overlay)"].parents) == {
         "b1": "b2",
@@ -81,13 +81,13 @@ def test_initial_parents_point_towards_the_leader():
     }
 
 
-def test_unsettled_start_has_subscriptions_in_flight():
+def test_unconverged_initial_state_has_subscriptions_in_flight():
     run = Run(subscribers={"s1": {"at": "b3", "filters": ["f1", "f2"]}}, start="none")
     assert run.in_flight() == {"s1→b3": (Sub("f1", "s1", 1, 0), Sub("f2", "s1", 2, 0))}
     assert (run["s1"].sent, run["b3"].routing, run.quiescent) == (2, (), False)
 
 
-def test_unsettled_start_on_instant_links_reaches_the_home_broker():
+def test_initial_subscription_on_a_synchronous_link_reaches_the_clients_broker():
     run = Run(start="none", assume={"client-links": "instant"})
     assert run.in_flight() == {"b3→b2": (Sub("f1", "s1", 1, 1),)}
     assert run["b3"].stamp("s1") == (1, 1)
@@ -98,7 +98,7 @@ def test_unsettled_start_on_instant_links_reaches_the_home_broker():
 NOWHERE = {"s1": {"filters": ["f1", "f2"]}}
 
 
-def test_first_attach_sends_sub_and_later_attach_sends_mig():
+def test_client_subscribes_on_first_attach_and_announces_migration_on_later_ones():
     run = Run(
         subscribers=NOWHERE,
         moves=("a: attach s1 b1", "b: detach s1 after a", "c: attach s1 b2 after b"),
@@ -114,19 +114,19 @@ def test_first_attach_sends_sub_and_later_attach_sends_mig():
     assert (run["s1"].sent, run["s1"].broker) == (3, "b2")
 
 
-def test_reattach_to_the_same_broker_names_it_in_mig():
+def test_client_reattaching_to_the_same_broker_names_it_in_the_migration_message():
     run = Run(moves=("a: detach s1", "b: attach s1 b3 after a")).do("detach s1", "attach s1 b3")
     assert run["s1→b3"] == (Mig("s1", "b3", 2, 0),)
 
 
-def test_mig_is_unnumbered_without_timestamps():
+def test_client_migration_message_has_no_sequence_number_without_timestamps():
     run = Run(moves=("a: detach s1", "b: attach s1 b1 after a"), protocol="phoenix").do(
         "detach s1", "attach s1 b1"
     )
     assert run["s1→b1"] == (Mig("s1", "b3", 0, 0),)
 
 
-def test_subscriber_without_filters_sends_only_mig():
+def test_subscriber_without_filters_sends_only_a_migration_message():
     run = Run(
         subscribers={"s1": {"filters": []}},
         moves=("a: attach s1 b1", "b: detach s1 after a", "c: attach s1 b2 after b"),
@@ -151,7 +151,7 @@ def test_only_sent_messages_advance_the_sequence_number():
     assert run.do("attach s1 b3")["s1→b3"] == (Mig("s1", "b3", 4, 0),)
 
 
-def test_subscriber_reconciles_its_subscriptions_on_filters():
+def test_subscriber_reconciles_its_subscriptions_with_the_brokers_filter_list():
     moves = (
         "a: detach s1",
         "b: subscribe s1 f2 after a",
@@ -169,7 +169,7 @@ def test_subscriber_reconciles_its_subscriptions_on_filters():
     assert (run["s1"].wants, run["s1"].asked) == (("f2",), ("f1", "f2"))
 
 
-def test_instant_attach_completes_the_handshake_in_one_step():
+def test_attach_over_a_synchronous_link_completes_the_handshake_in_one_step():
     moves = ("a: detach s1", "b: subscribe s1 f2 after a", "c: attach s1 b2 after b")
     run = Run(moves=moves, assume={"client-links": "instant"}).do(
         "detach s1", "subscribe s1 f2", "attach s1 b2"
@@ -180,7 +180,7 @@ def test_instant_attach_completes_the_handshake_in_one_step():
     assert run["b2→b3"] == (Mig("s1", "b3", 2, 1), Sub("f2", "s1", 3, 1))
 
 
-def test_client_moves_require_the_right_attachment_state():
+def test_client_actions_are_enabled_only_in_the_right_attachment_state():
     run = Run(moves=("a: attach s1 b1", "b: detach s1", "c: attach p1 b2", "d: detach p1"))
     assert (run.refused("attach s1"), run.refused("attach p1")) == (
         "s1 is detached",
@@ -244,7 +244,7 @@ def radio(**assume: Any) -> Run:
     )
 
 
-def test_silent_loss_drops_the_head_and_spends_the_budget():
+def test_silent_loss_drops_a_channels_first_message_and_spends_the_loss_budget():
     run = radio(radio="silent").do("publish p1 e2", "deliver p1 b1")
     assert run["b1→b2"] == (E1, E2)
     run.do("lose b1 b2")
@@ -263,13 +263,13 @@ def test_detected_loss_returns_the_message_to_its_sender():
     assert run.do("return b2 b1")["b1"].queue("s1") == ("e1",)
 
 
-def test_detected_loss_is_returned_even_under_in_flight_lost():
+def test_detected_loss_returns_the_message_even_if_disconnects_drop_messages():
     assert radio(**{"radio": "detected", "in-flight": "lost"}).do("lose b1 b2")["b1"].queue(
         "s1"
     ) == ("e1",)
 
 
-def test_amended_reading_resends_a_detected_loss():
+def test_amended_protocol_resends_a_message_after_a_detected_loss():
     run = Run(
         moves=("a: publish e1",),
         free={"losses": 1},
@@ -286,12 +286,12 @@ def test_a_publisher_does_not_learn_of_a_loss():
     assert (run.quiescent, run["b1"].queues, run["s1"].owed) == (True, (), ())
 
 
-def test_only_the_lossy_kinds_are_lost():
+def test_only_message_kinds_declared_lossy_can_be_lost():
     assert radio(radio="silent", lossy=["SUB", "REP"]).refused("lose b1 b2") == "PUB may be lost"
     assert radio(radio="silent", lossy=["PUB"]).offered("lose") == ["lose b1 b2"]
 
 
-def test_unused_losses_do_not_keep_the_budget_unspent():
+def test_environment_counts_as_finished_even_with_loss_budget_left():
     run = radio(radio="silent")
     assert not run.spent
     assert run.do("publish p1 e2").spent
@@ -300,7 +300,7 @@ def test_unused_losses_do_not_keep_the_budget_unspent():
 # ---- client links: queued and instant ------------------------------------------------------------
 
 
-def test_instant_client_links_deliver_without_channels():
+def test_synchronous_client_links_deliver_without_channels():
     run = Run(
         [["b1", "b2"]],
         {"s1": {"at": "b1", "filters": ["f1"]}},
@@ -346,7 +346,7 @@ def states_and_violations(scenario: str, links: str, readings: str) -> tuple[int
 
 @pytest.mark.parametrize("readings", ["printed", "amended"])
 @pytest.mark.parametrize("scenario", AGREE)
-def test_instant_links_keep_the_verdicts_and_add_no_states(scenario, readings):
+def test_synchronous_client_links_keep_the_verdicts_and_add_no_states(scenario, readings):
     queued, instant = (
         states_and_violations(scenario, "queued", readings),
         states_and_violations(scenario, "instant", readings),
@@ -363,7 +363,7 @@ def test_instant_links_keep_the_verdicts_and_add_no_states(scenario, readings):
         ("child-above-parent", "eventual-quiescence"),
     ],
 )
-def test_the_known_faults_are_found_over_either_kind_of_client_link(scenario, name):
+def test_known_protocol_bugs_are_found_with_queued_and_synchronous_client_links(scenario, name):
     assert name in states_and_violations(scenario, "queued", "printed")[1]
     assert name in states_and_violations(scenario, "instant", "printed")[1]
 
@@ -371,7 +371,7 @@ def test_the_known_faults_are_found_over_either_kind_of_client_link(scenario, na
 # ---- free budgets, quiescence, spent -------------------------------------------------------------
 
 
-def test_attach_after_a_free_detach_is_optional_and_costs_nothing():
+def test_reattach_after_an_unscripted_detach_is_optional_and_spends_no_budget():
     run = Run(
         subscribers={**S1_AT_B3, "s2": {"at": "b1", "filters": ["f1"]}}, free={"client-moves": 1}
     )
@@ -385,7 +385,7 @@ def test_attach_after_a_free_detach_is_optional_and_costs_nothing():
     assert (run.offered(), run.spent) == ([], True)
 
 
-def test_free_attach_requires_a_free_detach():
+def test_unscripted_client_attach_requires_an_earlier_unscripted_detach():
     run = Run(
         subscribers={"s1": {"filters": ["f1"]}},
         moves=("x: crash b3 durable",),
@@ -394,7 +394,7 @@ def test_free_attach_requires_a_free_detach():
     assert run.refused("attach s1 b1") == "s1 is on a free client move"
 
 
-def test_listed_attach_ends_a_free_client_move():
+def test_scripted_attach_completes_an_unscripted_client_migration():
     run = Run(moves=("a: attach s1 b2", "b: detach s1 after a"), free={"client-moves": 1})
     free = next(
         step
@@ -406,7 +406,7 @@ def test_listed_attach_ends_a_free_client_move():
     assert run.offered("attach") == []
 
 
-def test_each_free_budget_limits_only_its_own_moves():
+def test_each_budget_for_unscripted_actions_limits_only_its_own_kind():
     free = {"publish": 2, "link-failures": 1, "merges": 1, "crashes": 1, "volatile-crashes": 1}
     run = Run(free=free)
     assert len(run.offered("publish")) == 4
@@ -427,7 +427,7 @@ def test_each_free_budget_limits_only_its_own_moves():
     assert (run.offered("crash"), run.spent) == ([], True)
 
 
-def test_free_publish_excludes_events_of_listed_moves():
+def test_unscripted_publish_skips_events_that_the_script_publishes():
     run = Run(moves=("a: publish e1",), free={"publish": 9})
     assert run.offered("publish") == [
         "publish p1 e1 a",
@@ -438,7 +438,7 @@ def test_free_publish_excludes_events_of_listed_moves():
     assert run["(environment)"].remaining("publish") == 3  # no more than there are events
 
 
-def test_listed_moves_fire_once_after_their_predecessors():
+def test_scripted_actions_fire_once_after_their_predecessors():
     run = Run(moves=("a: publish e1", "b: publish e2", "c: detach s1 after a, b"))
     assert run.refused("detach s1") == "c comes after a, b"
     run.do("publish p1 e2")
@@ -450,7 +450,7 @@ def test_listed_moves_fire_once_after_their_predecessors():
     assert run.spent
 
 
-def test_a_move_that_waits_for_quiescence_waits_for_channels_returns_and_turns():
+def test_action_awaiting_quiescence_waits_for_messages_returns_and_rerooting():
     run = Run(moves=("a: publish e1", "b: detach s1 when quiescent")).do("publish p1 e1")
     assert run.refused("detach s1") == "the network is quiescent"
     run.settle().do("detach s1")
@@ -534,7 +534,9 @@ KNOWN = [
 
 
 @pytest.mark.parametrize(("protocol", "scenario_moves", "unknown"), KNOWN)
-def test_scenario_with_unsupported_moves_is_not_applicable(protocol, scenario_moves, unknown):
+def test_scenario_with_actions_the_protocol_lacks_is_not_applicable(
+    protocol, scenario_moves, unknown
+):
     moves, free = scenario_moves
     data = Run(moves=moves, free=free).world.scenario
     assert unsupported_moves(data, PROTOCOLS[protocol]) == unknown
@@ -545,7 +547,7 @@ def test_scenario_with_unsupported_moves_is_not_applicable(protocol, scenario_mo
 # ---- delivery obligations ------------------------------------------------------------------------
 
 
-def test_delivery_obligations_follow_the_first_brokers_table():
+def test_routing_table_of_the_publishers_broker_decides_who_must_get_an_event():
     subscribers = {**S1_AT_B3, "s2": {"at": "b1", "filters": ["f2"]}, "s3": {"filters": ["f1"]}}
     run = Run(subscribers=subscribers, moves=("a: publish e1",)).do("publish p1 e1")
     assert [run[s].owed for s in ("s1", "s2", "s3")] == [(), (), ()]
@@ -593,7 +595,7 @@ def test_delivery_obligation_remains_while_another_filter_matches():
     assert run.do("unsubscribe s1")["s1"].owed == ("e4",)
 
 
-def test_simple_routing_creates_obligations_for_known_filters():
+def test_simple_routing_must_deliver_events_for_filters_the_broker_knows():
     subscribers = {**S1_AT_B3, "s2": {"at": "b1", "filters": ["f2"]}, "s3": {"filters": ["f1"]}}
     run = Run(
         subscribers=subscribers, moves=("a: publish e4", "b: publish e1"), protocol="simple-routing"
@@ -605,7 +607,7 @@ def test_simple_routing_creates_obligations_for_known_filters():
     assert run["s1"].owed == ()
 
 
-def test_simple_routing_creates_no_obligation_for_unknown_filters():
+def test_simple_routing_need_not_deliver_events_for_unknown_filters():
     """e4 matches f1 and f2, but the subscription of s2 to f2 has not reached b1 yet."""
     moves = ("a: publish e4", "b: subscribe s2 f2")
     run = Run(
@@ -684,7 +686,7 @@ def test_overlay_stays_a_forest_consistent_with_nodes_and_channels(scenario, lin
 
 @pytest.mark.parametrize("links", ["queued", "instant"])
 @pytest.mark.parametrize("scenario", WALKS)
-def test_idle_and_spent_agree_with_the_enabled_steps(scenario, links):
+def test_quiescence_and_budget_exhaustion_agree_with_the_enabled_steps(scenario, links):
     world, model, states = sample_states(scenario, links)
     assert any(map(model.quiescent, states))
     for state in states:

@@ -169,19 +169,19 @@ def model_of(case: str) -> Model:
 
 @pytest.mark.parametrize("case", CASES)
 @pytest.mark.integration
-def test_steps_are_pure_and_respect_their_footprints(case: str) -> None:
+def test_steps_are_pure_and_respect_their_declared_read_and_write_sets(case: str) -> None:
     model = model_of(case)
     states = list(dict.fromkeys((*walk(model, seed=1, states=30), *walk(model, seed=3, states=30))))
     exercised = check_walk(model, states)
     assert exercised >= CASES[case][2]
 
 
-def test_every_action_is_exercised_by_some_case() -> None:
+def test_every_model_action_is_exercised_by_some_test_scenario() -> None:
     assert set().union(*(actions for _, _, actions in CASES.values())) == ACTIONS
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_action_list_is_complete(case: str) -> None:
+def test_every_model_action_is_in_the_list_of_expected_actions(case: str) -> None:
     assert {step.action for step in model_of(case).steps} <= {
         name.partition(" ")[0] for name in ACTIONS
     }
@@ -266,7 +266,7 @@ def slot_category(model: Model, slot: Slot) -> str:
 
 @pytest.mark.parametrize("case", RARE)
 @pytest.mark.integration
-def test_rare_appends_are_declared(case: str) -> None:
+def test_steps_declare_the_channels_used_by_returned_and_resent_messages(case: str) -> None:
     scenario, extra_moves, options, expected = RARE[case]
     loaded = load_scenario(scenario)
     model = ideal_config(replace(loaded, moves=(*loaded.moves, *extra_moves)), **options).model()
@@ -314,7 +314,7 @@ def narrow(footprint: Footprint) -> ReductionHints:
     return ReductionHints({(STEP.action, STEP.arguments): (1, lambda value: footprint)})
 
 
-def test_valid_step_passes_the_contract_check() -> None:
+def test_step_with_correct_read_write_declarations_passes_the_contract_check() -> None:
     assert all(check_step(toy(STEP), STEP, state) for state in STATES)
     assert all(check_step(toy(STEP, narrow(VALID_FOOTPRINT)), STEP, state) for state in STATES)
 
@@ -343,7 +343,9 @@ CALLS = itertools.count()
         (STEP, narrow(replace(VALID_FOOTPRINT, reads=(0, 1))), "exceeds its dynamic footprint"),
     ],
 )
-def test_invalid_step_is_detected(step: Step, hints: ReductionHints, message: str) -> None:
+def test_step_that_breaks_its_declarations_raises_contract_violation(
+    step: Step, hints: ReductionHints, message: str
+) -> None:
     model = toy(step, hints)
     with pytest.raises(ContractViolation, match=message):
         check_walk(model, STATES)

@@ -97,7 +97,7 @@ def violated(result: Result) -> dict[str, int]:
     ],
     ids=["two", "star", "cut", "joined", "ring", "ring, cut"],
 )
-def test_counts_match_an_independent_exploration(
+def test_heartbeat_model_state_counts_match_an_independent_exploration(
     scenario: Scenario,
     first: tuple[int, int, int],
     restless: dict[str, int],
@@ -111,7 +111,9 @@ def test_counts_match_an_independent_exploration(
         assert violated(result) == violations
 
 
-def test_overlay_mutants_are_detected(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_bugs_injected_into_the_heartbeat_protocol_are_detected(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """One mutant never yields leadership; the other never changes its next hop."""
     takes, follows = Member.takes, Member.follows
     with monkeypatch.context() as patch:
@@ -127,13 +129,13 @@ def test_overlay_mutants_are_detected(monkeypatch: pytest.MonkeyPatch) -> None:
         assert "spanning-tree" in lengths
 
 
-def test_delayed_heartbeat_of_a_lost_leader_creates_a_hop_cycle() -> None:
+def test_delayed_heartbeat_of_a_lost_leader_creates_a_next_hop_cycle() -> None:
     scenario = network("b1-b2 b2-b3", "b2>b1 b3>b2", "down b1-b2", late=1)
     assert violated(check_ideal(scenario, broadcast="all")) == {"no-hop-cycle": 11}
     assert violated(check_ideal(scenario, broadcast="all", stale="refused")) == {}
 
 
-def test_relative_and_absolute_round_numbers_reach_the_same_states() -> None:
+def test_relative_and_absolute_heartbeat_rounds_reach_the_same_states() -> None:
     """Compare the model with a separate implementation, period by period."""
     for scenario in (
         network("b1-b2", "b2>b1", "down b1-b2"),
@@ -271,7 +273,7 @@ class AbsoluteRounds:
                 yield new_radio, members, frozenset(remaining.items()), half, fired + 1
 
 
-def test_no_hop_cycle_is_inductive(
+def test_absence_of_next_hop_cycles_is_an_inductive_invariant(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The proof must fail for a mutant that accepts the same round twice."""
@@ -292,7 +294,7 @@ def test_no_hop_cycle_is_inductive(
     assert (NO_HOP_CYCLE, RECEIVE_HEARTBEAT, RANK_ORDER) in proof().counterexamples
 
 
-def test_enumeration_covers_all_radio_graphs() -> None:
+def test_scenario_enumeration_covers_all_radio_connectivity_graphs() -> None:
     """Expect every labelled tree (Cayley's formula) with every set of additional links."""
     for brokers in (2, 3, 4):
         others = brokers * (brokers - 1) // 2 - (brokers - 1)
@@ -327,7 +329,7 @@ def test_invalid_heartbeat_scenario_is_rejected(change: tuple[str, str], message
 # ---- publish/subscribe on top --------------------------------------------------------------------
 
 
-def test_static_ring_can_lose_a_subscribers_route() -> None:
+def test_ring_of_brokers_can_lose_a_subscribers_route_without_topology_changes() -> None:
     still = network(RING, "b2>b1 b3>b2", at="b3")
     lost = {"routing-converged": 8, "no-routing-loop": 8, "hop-count-exact": 8}
     assert violated(check_ideal(still, "mft-pubsub")) == lost
@@ -342,7 +344,7 @@ def test_one_link_failure_in_a_ring_causes_a_routing_loop() -> None:
     assert violated(check_ideal(cut, "mft-pubsub-r", next_hop="patient")) == {}
 
 
-def test_each_addition_to_the_overlay_is_needed() -> None:
+def test_omitting_either_heartbeat_protocol_fix_causes_a_violation() -> None:
     """The additions are the readings old-link = numbered and short-break = migrates."""
     ring = network(RING, "b2>b1 b3>b1", at="b3")
     moves = (
@@ -379,7 +381,7 @@ after = ["publish-e1"]
 """
 
 
-def test_free_crash_finds_the_same_violation_as_a_listed_one() -> None:
+def test_unscripted_crash_finds_the_same_violation_as_a_scripted_one() -> None:
     scripted = load_scenario("forgetful-broker")
     moves = tuple(replace(move, after=()) for move in scripted.moves if move.do != "crash")
     free = replace(scripted, moves=moves, free=Free(volatile_crashes=1))
@@ -478,7 +480,7 @@ def isolated_station(b: str, readings: Any) -> Station:
     return Station(Member(b, b, None, -1), readings=readings)  # type: ignore[arg-type]
 
 
-def test_station_rejects_stale_heartbeats_but_accepts_a_better_leader() -> None:
+def test_node_rejects_stale_heartbeats_but_accepts_a_better_leader() -> None:
     """The long-time leader b2 yields to b1, loses it, and then gets a delayed heartbeat."""
     b2 = Station(Member("b2", "b2", None, 90), 1, PRINTED.with_values({"stale": "refused"}), 90)  # type: ignore[arg-type]
     b2, _ = b2.link_up("b1").receive("b1", Heartbeat("b1", 3))  # type: ignore[arg-type]

@@ -96,5 +96,5 @@ def check_locality(world: World, model: Model) -> None:
                 assert len(others) <= (not joined), f"{step} has {who} react"
 
 
-def test_every_protocol_has_a_family() -> None:
+def test_node_factory_can_be_built_for_every_protocol() -> None:
     assert [family(name, {}).protocol.name for name in PROTOCOLS] == list(PROTOCOLS)

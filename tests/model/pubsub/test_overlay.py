@@ -62,7 +62,7 @@ def roaming_model() -> Model:
 
 @FOREST
 @given(forests())
-def test_graph_queries_match_networkx(overlay):
+def test_broker_overlay_graph_queries_match_networkx(overlay):
     g = graph(overlay)
     for u in g:
         assert overlay.neighbours(u) == tuple(sorted(g[u]))
@@ -90,7 +90,7 @@ def test_distance_and_next_hop_raise_without_a_path(overlay):
 
 @FOREST
 @given(forests())
-def test_path_to_leader_and_branch_match_networkx(overlay):
+def test_path_to_the_root_and_subtree_of_a_broker_match_networkx(overlay):
     g = graph(overlay)
     for u in g:
         *_, leader = path = overlay.path_to_leader(u)
@@ -104,7 +104,7 @@ def test_path_to_leader_and_branch_match_networkx(overlay):
 
 @FOREST
 @given(forests(), st.data())
-def test_a_broker_whose_parent_link_is_down_leads_its_branch_and_keeps_its_parent(overlay, data):
+def test_broker_cut_off_from_its_parent_leads_its_subtree_and_remembers_the_parent(overlay, data):
     if not overlay.links:
         return
     u, v = data.draw(st.sampled_from(overlay.links))
@@ -128,7 +128,7 @@ def test_detached_broker_stays_leader_when_its_old_parent_joins_it(overlay, data
     assert back.path_to_leader(parent) == (parent, child)
 
 
-def test_migration_during_rerooting_extends_the_path():
+def test_broker_migration_during_tree_rerooting_extends_the_path_to_reverse():
     """b4 led b5, b6 and b7; b7, which has joined b2, moves to b6 before the
     heartbeat reaches it: b6, b5 and b4 turn too.
     """
@@ -179,7 +179,7 @@ def test_link_failure_cuts_only_rerooting_paths_that_cross_it(overlay, data):
 
 @examples(25)
 @given(st.lists(st.integers(0, 10_000), max_size=14))
-def test_free_moves_keep_the_overlay_a_forest(
+def test_arbitrary_topology_changes_keep_the_broker_overlay_a_forest(
     choices,
 ):
     model: Any = roaming_model()
@@ -232,6 +232,6 @@ def test_each_component_has_one_leader_after_rerooting(
         assert sum(overlay.follows(b) is None for b in component) == 1
 
 
-def test_towards_raises_key_error_from_a_broker_without_links_too():
+def test_next_hop_lookup_raises_key_error_for_a_broker_without_links():
     with pytest.raises(KeyError):
         Overlay((("b1", "b2"),), (("b1", None), ("b2", "b1"), ("b3", None))).towards("b3", "b1")

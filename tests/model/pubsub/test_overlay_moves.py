@@ -43,13 +43,13 @@ def test_detach_returns_events_in_flight_and_loses_other_messages():
     assert run["b3"].subscribers == ()
 
 
-def test_a_detach_loses_everything_under_in_flight_lost_and_for_protocols_without_queues():
+def test_detach_drops_all_messages_if_so_configured_or_the_protocol_has_no_queues():
     for options in ({"assume": {"in-flight": "lost"}}, {"protocol": "phoenix-2016"}):
         run = full_channel(**options).do("detach s1")
         assert (run["b3"].queues, run.in_flight()) == ((), {})
 
 
-def test_bounce_later_returns_one_message_per_step_in_order():
+def test_deferred_undelivered_messages_return_one_per_step_in_order():
     run = full_channel(assume={"bounce": "later"}).do("detach s1")
     assert run.in_flight() == {"returned b3→s1": (E1, E2)}
     assert (run["b3"].queue("s1"), run.quiescent) == ((), False)
@@ -59,7 +59,7 @@ def test_bounce_later_returns_one_message_per_step_in_order():
     assert (run["b3"].queue("s1"), run.quiescent) == (("e1", "e2"), True)
 
 
-def test_bounce_later_may_return_a_message_after_reattachment():
+def test_deferred_undelivered_message_may_return_after_the_client_reattaches():
     run = Run(
         moves=("a: detach s1", "b: publish e1", "c: attach s1 b3 after a"),
         assume={"bounce": "later"},
@@ -78,7 +78,7 @@ def test_bounce_later_may_return_a_message_after_reattachment():
     assert run.settle()["s1"].received == ()
 
 
-def test_protocols_without_queues_have_no_return_steps():
+def test_protocols_without_queues_have_no_steps_that_return_undelivered_messages():
     assert not [
         s
         for s in Run(protocol="modular-2016", assume={"bounce": "later"}).model.steps
@@ -99,7 +99,7 @@ def crossing(**options: Any) -> Run:
     return run
 
 
-def test_link_failure_returns_events_to_both_ends():
+def test_link_failure_returns_events_in_flight_to_their_senders_at_both_ends():
     run = crossing().do("link-down b1–b2")
     assert (run["b1"].neighbours, run["b2"].neighbours) == ((), ())
     assert (run["b1"].queues, run["b2"].queues) == ((("s1", ("e4",)),), (("s2", ("e3",)),))
@@ -109,12 +109,12 @@ def test_link_failure_returns_events_to_both_ends():
     assert run["(overlay)"].parent("b2") == "b1"  # the b_o of its next migration
 
 
-def test_link_failure_returns_nothing_under_in_flight_lost():
+def test_link_failure_returns_nothing_if_messages_in_flight_are_assumed_lost():
     run = crossing(assume={"in-flight": "lost"}).do("link-down b1–b2")
     assert (run["b1"].queues, run["b2"].queues, run["b2→b1"]) == ((), (), ())
 
 
-def test_bounce_later_returns_to_each_end_separately():
+def test_deferred_undelivered_messages_return_to_each_link_end_separately():
     run = crossing(assume={"bounce": "later"}).do("link-down b1–b2")
     assert (run["returned b1→b2"], run["returned b2→b1"]) == ((Pub("e4"),), (Rep("e3", "s2"),))
     assert sorted(run.offered("return")) == ["return b1 b2", "return b2 b1"]
@@ -133,7 +133,7 @@ def test_link_down_requires_the_link_to_be_up():
     assert run.refused("link-down b1–b2") == "the link b1–b2 is up"
 
 
-def test_returned_event_is_rerouted_in_the_same_step():
+def test_undelivered_event_is_rerouted_in_the_step_that_returns_it():
     """s1 has left b3 for b1 and b2 knows; then the link b2–b3 fails with the event on it."""
     moves = ("a: publish e1", "b: detach s1", "c: attach s1 b1 after b", "d: link-down b2 b3")
     run = Run(moves=moves, readings="amended").do(
@@ -184,7 +184,7 @@ def crossing_migrant(**options: Any) -> Run:
     return run
 
 
-def test_a_migration_handles_returns_then_links_up_then_runs_the_algorithm():
+def test_migrating_broker_takes_back_messages_then_connects_then_runs_its_handler():
     calls: list[Any] = []
     run = crossing_migrant(algorithms=spied(calls)).do("migrate b3 b2")
     assert calls == [
@@ -208,7 +208,7 @@ def test_a_migration_handles_returns_then_links_up_then_runs_the_algorithm():
     assert run["(overlay)"].parent("b3") == "b2"
 
 
-def test_bounce_later_returns_messages_after_the_migration():
+def test_deferred_undelivered_messages_return_after_the_broker_migration():
     calls: list[Any] = []
     run = crossing_migrant(assume={"bounce": "later"}, algorithms=spied(calls)).do("migrate b3 b2")
     assert [call for call, _ in calls] == ["b3 migrates from b1 to b2"]
@@ -230,7 +230,7 @@ def test_disconnected_broker_migrates_from_its_last_parent():
     assert run["b3"].next_hops("s1") == ("b2",)
 
 
-def test_modular_migrates_with_its_attached_subscribers():
+def test_broker_in_the_modular_protocol_migrates_with_its_attached_subscribers():
     run = Run(FORK, FORKED, ("b: migrate b3 b2",), protocol="modular").do("migrate b3 b2")
     assert run.in_flight() == {"b3→b2": (BmigModular(("s3",), "b3"),)}
 
@@ -254,7 +254,7 @@ def test_broker_may_rejoin_its_lost_parent():
     assert run["(overlay)"].links == (("b1", "b2"), ("b2", "b3"))
 
 
-def test_a_free_broker_move_goes_anywhere_that_keeps_a_forest_and_costs_one():
+def test_unscripted_broker_migration_picks_any_acyclic_parent_and_spends_budget():
     run = Run(
         [["b1", "b2"], ["b2", "b3"], ["b4", "b5"]], leaders=("b1", "b4"), free={"broker-moves": 1}
     )
@@ -286,7 +286,7 @@ def test_a_free_broker_move_goes_anywhere_that_keeps_a_forest_and_costs_one():
 
 
 @pytest.mark.parametrize("reroot", ["every-changed-hop", "joiner-only"])
-def test_merge_reverses_next_hops_up_to_the_old_leader(reroot):
+def test_merging_broker_trees_reverses_next_hops_up_to_the_old_root(reroot):
     calls: list[Any] = []
     run = merging(reading={"reroot": reroot}, algorithms=spied(calls)).do("merge b6 b2")
     assert run["(overlay)"].is_up("b6", "b2")
@@ -316,7 +316,7 @@ def test_merge_reverses_next_hops_up_to_the_old_leader(reroot):
     )
 
 
-def test_pending_rerooting_prevents_quiescence():
+def test_pending_tree_rerooting_prevents_quiescence():
     run = merging(reading={"reroot": "joiner-only"}, protocol="modular").do("merge b6 b2")
     for text in ("turn b5", "turn b4", "turn b3"):
         slots = run.in_flight()
@@ -329,7 +329,7 @@ def test_pending_rerooting_prevents_quiescence():
     assert run.quiescent
 
 
-def test_link_failure_stops_rerooting():
+def test_link_failure_stops_the_rerooting_of_a_broker_tree():
     run = merging("d: link-down b3 b4").do("merge b6 b2", "link-down b3–b4", "turn b5", "turn b4")
     assert (run.offered("turn"), run.refused("turn b3")) == (
         [],
@@ -341,7 +341,7 @@ def test_link_failure_stops_rerooting():
     assert run["(overlay)"].parent("b5") == "b4"
 
 
-def test_merge_by_a_leader_needs_no_rerooting():
+def test_tree_merge_by_the_root_broker_needs_no_rerooting():
     calls: list[Any] = []
     run = Run(TWO, FAR, ("m: merge b3 b2",), leaders=("b1", "b3"), algorithms=spied(calls)).do(
         "merge b3 b2"
@@ -365,12 +365,12 @@ def test_detached_broker_stays_leader_when_its_old_parent_migrates_to_it():
     assert below_its_own_child()["(overlay)"].path_to_leader("b3") == ("b3",)
 
 
-def test_merge_by_a_detached_leader_needs_no_rerooting():
+def test_tree_merge_by_a_broker_cut_off_from_its_parent_needs_no_rerooting():
     run = below_its_own_child().do("merge b3 b1")
     assert run["(overlay)"].next_turns() == {}
 
 
-def test_merge_needs_two_components_and_no_pending_rerooting():
+def test_merging_broker_trees_needs_two_components_and_no_pending_rerooting():
     run = Run(
         [*TWO, ["b7", "b8"]],
         FAR,
@@ -450,7 +450,7 @@ def test_crashing_broker_does_not_reroute_over_its_failing_links():
     assert (run["b2→b3"], run["b2"].queue("s1")) == ((), ("e1",))
 
 
-def test_bounce_later_defers_the_returns_of_a_crash():
+def test_undelivered_messages_of_a_crash_return_in_later_steps_if_deferred():
     run = crashing("durable", assume={"bounce": "later"}).do("crash b2")
     assert run.in_flight() == {
         "returned b1→b2": (E2,),
@@ -460,7 +460,7 @@ def test_bounce_later_defers_the_returns_of_a_crash():
     assert (run["b1"].queues, run["b2"].queues) == ((), ())
 
 
-def test_a_crash_over_instant_links_detaches_the_clients():
+def test_broker_crash_detaches_clients_on_synchronous_links():
     run = Run(
         CHAIN,
         TO_B2,
@@ -482,7 +482,7 @@ def test_crashed_broker_rejoins_by_migration():
         assert run["(overlay)"].is_up("b1", "b2")
 
 
-def test_crashed_broker_rejoins_by_merge_or_attach():
+def test_crashed_broker_rejoins_by_tree_merge_or_client_attach():
     run = crashing("volatile", "d: merge b2 b3 after c", "e: attach s2 b2 after c").do(
         "crash b2", "merge b2 b3", "attach s2 b2"
     )

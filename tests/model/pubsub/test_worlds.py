@@ -50,7 +50,7 @@ def config_with(assume: dict[str, Any], **options: Any) -> Any:
         ),
     ],
 )
-def test_assumption_overrides_world_and_option_overrides_file(
+def test_explicit_assumption_overrides_preset_and_option_overrides_scenario_file(
     assume: Any, options: Any, expected: str
 ) -> None:
     assert config_with(assume, **options).assume.world_text() == expected
@@ -71,7 +71,9 @@ def roaming(client_links: str, **options: Any) -> Run:
 
 
 @pytest.mark.parametrize("client_links", ["queued", "instant"])
-def test_broker_sends_to_a_departed_subscriber_until_detection(client_links: str) -> None:
+def test_broker_sends_to_a_departed_subscriber_until_it_detects_the_disconnect(
+    client_links: str,
+) -> None:
     run = roaming(client_links).do("detach s1")
     assert not run["s1"].attached
     assert run["b2"].is_up("s1")
@@ -99,7 +101,7 @@ def test_reattach_waits_for_the_broker_to_detect_the_detach() -> None:
     assert run.do("notice b2 s1", "attach s1 b2")["s1"].attached
 
 
-def test_crash_clears_the_brokers_pending_detections() -> None:
+def test_crash_clears_the_brokers_pending_disconnect_notifications() -> None:
     moves = ("b: detach s1", "c: crash b2 durable", "d: attach s1 b2 after c")
     run = Run([["b1", "b2"]], {"s1": {"at": "b2", "filters": ["f1"]}}, moves, assume=REAL).do(
         "detach s1", "crash b2"
@@ -112,7 +114,7 @@ CRASH = ("a: publish e1 after b", "b: crash b1 durable", "c: detach p1", "d: att
 
 
 @pytest.mark.parametrize("client_links", ["queued", "instant"])
-def test_client_sends_to_a_crashed_broker_until_detection(client_links: str) -> None:
+def test_client_sends_to_a_crashed_broker_until_it_detects_the_crash(client_links: str) -> None:
     assume = {**REAL, "client-links": client_links}
     run = Run([["b1", "b2"]], {"s1": {"at": "b2", "filters": ["f1"]}}, CRASH, assume=assume).do(
         "crash b1", "publish p1 e1", "notice b2 b1"
@@ -129,7 +131,7 @@ def test_client_sends_to_a_crashed_broker_until_detection(client_links: str) -> 
 
 
 @pytest.mark.parametrize("client_links", ["queued", "instant"])
-def test_detach_from_a_crashed_broker_clears_the_pending_detection(
+def test_detach_from_a_crashed_broker_clears_the_pending_disconnect_notification(
     client_links: str,
 ) -> None:
     assume = {**REAL, "client-links": client_links}
@@ -186,7 +188,7 @@ def lengths(exploration: Exploration) -> dict[str, int]:
         ("broker-migration-publish", "mft-pubsub", "printed", {"delivered": 6}),
     ],
 )
-def test_half_open_links_cause_losses_that_the_ideal_world_hides(
+def test_half_open_links_cause_losses_that_ideal_link_assumptions_hide(
     scenario: str, protocol: str, readings: str, expected: dict[str, int]
 ) -> None:
     options: dict[str, Any] = {
@@ -212,7 +214,7 @@ def test_half_open_links_cause_losses_that_the_ideal_world_hides(
     )
 
 
-def test_livelock_that_only_detection_would_end_is_a_violation() -> None:
+def test_livelock_that_only_disconnect_detection_would_end_is_a_violation() -> None:
     """Two brokers exchange stale TURNs until one detects that the subscriber has left."""
     storm = "eventual-quiescence"
     mutated = load("client-migration", protocol="mft-pubsub-r", mutant="mftr-1-l3-old-news")
@@ -229,7 +231,7 @@ def test_livelock_that_only_detection_would_end_is_a_violation() -> None:
 DOUBTFUL = {"in-flight": "doubtful"}
 
 
-def test_doubtful_message_is_either_returned_or_acknowledged() -> None:
+def test_delivered_message_returns_to_sender_on_link_failure_unless_acknowledged() -> None:
     run = Run(
         [["b1", "b2"]],
         {"s1": {"at": "b2", "filters": ["f1"]}},
@@ -252,7 +254,7 @@ def test_doubtful_message_is_either_returned_or_acknowledged() -> None:
     assert run.do("acknowledge b2 b1")["b1"].queue("s1") == ()
 
 
-def test_volatile_crash_clears_doubtful_messages() -> None:
+def test_crash_with_state_loss_clears_unacknowledged_messages() -> None:
     run = Run(
         [["b1", "b2"]],
         {"s1": {"at": "b2", "filters": ["f1"]}},
@@ -263,7 +265,7 @@ def test_volatile_crash_clears_doubtful_messages() -> None:
     assert run.offered("doubt", "acknowledge") == []
 
 
-def test_doubtful_delivery_causes_duplicates_in_both_engines() -> None:
+def test_returning_delivered_but_unacknowledged_messages_causes_duplicates() -> None:
     for protocol in ("phoenix", "mft-pubsub-r"):
         model = make_config(
             load_scenario("client-migration-publish"), protocol=protocol, assumptions=DOUBTFUL
@@ -277,7 +279,7 @@ def test_doubtful_delivery_causes_duplicates_in_both_engines() -> None:
 # ---- vacuity -------------------------------------------------------------------------------------
 
 
-def test_vacuous_verdict_has_a_note() -> None:
+def test_vacuously_true_property_is_reported_with_a_note() -> None:
     assert check(scenario_system(config_with({}))).verdicts["delivered"] == Holds(
         "no event was due to an attached subscriber"
     )

@@ -37,16 +37,16 @@ CODEC = MessageCodec([Colour, Pair, Ping])
     ["news", None, True, 0.5, inf, (), ("put", (1, None)), Colour.RED,
      Ping(3, frozenset({"a", "b"})), Pair(Colour.RED, (Ping(1),))],
 )  # fmt: skip
-def test_decode_inverts_encode(value: Any) -> None:
+def test_message_decoding_inverts_encoding(value: Any) -> None:
     assert CODEC.decode(CODEC.encode(value)) == value
 
 
-def test_definitions_include_the_types_of_the_nodes_module() -> None:
+def test_message_codec_knows_the_types_defined_in_a_nodes_module() -> None:
     assert {Colour, Pair, Ping} <= {*definitions([Ping(1)])}
 
 
 @pytest.mark.parametrize("value", [object(), lambda: 0, MessageCodec])
-def test_encode_rejects_values_that_cannot_be_rebuilt(value: Any) -> None:
+def test_message_encoding_rejects_values_that_cannot_be_decoded(value: Any) -> None:
     with pytest.raises(ModelError, match="cannot be sent"):
         CODEC.encode(value)
 

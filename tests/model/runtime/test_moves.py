@@ -21,7 +21,7 @@ def environment_of(name: str) -> tuple[Environment, dict[str, RuntimeMove]]:
     }
 
 
-def test_listed_moves_happen_once_and_in_order() -> None:
+def test_scripted_actions_happen_once_and_in_order_at_runtime() -> None:
     view, moves = environment_of("client-then-broker")
     detach, attach = moves["detach(s1"], moves["attach(s1"]
     assert view.effect_of(attach) is None
@@ -32,7 +32,7 @@ def test_listed_moves_happen_once_and_in_order() -> None:
     assert view.effect_of(detach) is not None
 
 
-def test_link_stays_half_open_until_detected() -> None:
+def test_failed_link_stays_half_open_until_the_failure_is_detected() -> None:
     view, moves = environment_of("client-there-and-back")
     for name in ("detach(s1", "attach(s1"):
         move = moves[name]
@@ -46,7 +46,7 @@ def test_link_stays_half_open_until_detected() -> None:
     assert not view.half_open_ends
 
 
-def test_local_change_keeps_only_the_nodes_part() -> None:
+def test_environment_change_projected_onto_a_node_keeps_only_that_nodes_part() -> None:
     change = Change(falls=[("b3", "b1")], opens=[("b3", "b2", "b1")], tells=[("p1", "e1")])
     falls = [("b3", "b1")]
     assert local_change(change, falls, "b1") == Change((), (), ())

@@ -27,7 +27,7 @@ def parse(text: str) -> Scenario:
     return parse_scenario(HEADER + text, where="x.toml", known_protocols=PROTOCOLS)
 
 
-def test_single_expect_table_applies_to_default_protocol() -> None:
+def test_scenarios_single_expected_verdict_table_applies_to_the_default_protocol() -> None:
     scenario = parse(
         '[expect]\nno-duplicate = "violated"\ndelivered = { violated-within = 12 }\nwell-formed ='
         ' "holds"\n'
@@ -40,7 +40,7 @@ def test_single_expect_table_applies_to_default_protocol() -> None:
     assert scenario.expect == (Expectation(None, None, expected),)
 
 
-def test_each_expect_table_selects_protocol_and_readings() -> None:
+def test_each_expected_verdict_table_selects_its_protocol_and_interpretations() -> None:
     scenario = parse(
         '[[expect]]\ndelivered = "violated"\n[[expect]]\nprotocol = "modular"\nreadings ='
         ' "amended"\n'
@@ -60,7 +60,7 @@ def test_each_expect_table_selects_protocol_and_readings() -> None:
         "[[expect]]",
     ],
 )
-def test_expectations_round_trip(text: str) -> None:
+def test_expected_verdicts_of_a_scenario_survive_serialization(text: str) -> None:
     scenario = parse(text)
     assert parse_scenario(to_toml(scenario), where="x.toml") == scenario
     assert (
@@ -127,7 +127,9 @@ def test_expectations_round_trip(text: str) -> None:
         ),
     ],
 )
-def test_invalid_expectation_is_rejected_in_one_line(text: str, message: str) -> None:
+def test_invalid_expected_verdict_in_a_scenario_gives_a_one_line_error(
+    text: str, message: str
+) -> None:
     with pytest.raises(ScenarioError) as caught:
         parse(text)
     assert str(caught.value).startswith(f"x.toml:{message}")

@@ -140,7 +140,7 @@ KNOWN: dict[str, Any] = {
 }
 
 
-def test_example_parses_to_expected_scenario() -> None:
+def test_example_toml_parses_to_the_expected_scenario() -> None:
     assert parse_scenario(EXAMPLE, where="x.toml", **KNOWN) == Scenario(
         name="two-brokers-move",
         title="two brokers move while an event is published",
@@ -199,7 +199,7 @@ def test_bundled_scenarios_load_and_survive_a_round_trip(name: str) -> None:
     assert_round_trips(scenario)
 
 
-def test_unusual_names_and_values_round_trip() -> None:
+def test_scenario_with_unusual_names_and_values_survives_serialization() -> None:
     data = {
         "format": FORMAT,
         "name": "odd.one",
@@ -719,12 +719,12 @@ def test_invalid_scenario_is_rejected_in_one_line(old: str, new: str, message: s
     assert str(caught.value).removeprefix("x.toml:").lstrip() == message
 
 
-def test_filters_events_and_moves_may_reuse_node_names() -> None:
+def test_scenario_filters_events_and_actions_may_reuse_node_names() -> None:
     text = EXAMPLE.replace("e1", "b1").replace('"tell"', '"b1"').replace("hot", "s6")
     assert len(parse_scenario(text, where="x.toml").events) == 2
 
 
-def test_a_byte_order_mark_and_windows_line_ends_are_allowed() -> None:
+def test_scenario_file_may_have_a_byte_order_mark_and_windows_line_ends() -> None:
     assert parse_scenario(
         "\ufeff" + EXAMPLE.replace("\n", "\r\n"), where="x.toml"
     ) == parse_scenario(EXAMPLE, where="x.toml")
@@ -749,7 +749,7 @@ def test_error_line_is_correct_after_multiline_strings_and_lists() -> None:
     assert caught.value.line == 20
 
 
-def test_error_location_falls_back_for_inline_tables_and_json() -> None:
+def test_scenario_error_location_is_coarser_for_inline_tables_and_json() -> None:
     with pytest.raises(ScenarioError) as caught:
         parse_scenario(
             f'"format" = "{FORMAT}"\nname = "x"\nmoves = [{{ id = "a" }}, {{}}]\nnetwork.leaders ='
@@ -764,7 +764,7 @@ def test_error_location_falls_back_for_inline_tables_and_json() -> None:
     assert str(caught.value) == "x.jsonl: moves, number 1 = 3: not a table"
 
 
-def test_an_error_names_its_file_in_plain_text_and_can_be_pickled() -> None:
+def test_scenario_error_names_its_file_in_plain_text_and_can_be_pickled() -> None:
     with pytest.raises(ScenarioError) as caught:
         parse_scenario("", where="a\n\x1b[31m.toml")
     assert (
@@ -883,7 +883,7 @@ def test_mutated_scenario_is_parsed_or_rejected_cleanly(text: str) -> None:
     parse_or_reject(text)
 
 
-def test_fuzzing_helper_distinguishes_valid_from_invalid() -> None:
+def test_fuzzing_helper_distinguishes_valid_from_invalid_scenarios() -> None:
     assert parse_or_reject(EXAMPLE.replace("losses = 1\n", ""))
     assert not parse_or_reject(EXAMPLE.replace("losses = 1\n", "losses\n"))
 
@@ -893,7 +893,7 @@ def test_fuzzing_helper_distinguishes_valid_from_invalid() -> None:
     | st.binary().map(lambda raw: raw.decode("latin-1"))
     | st.binary().map(lambda raw: f"{EXAMPLE}x = '{raw.decode('latin-1')}'")
 )
-def test_arbitrary_text_is_rejected_cleanly(text: str) -> None:
+def test_scenario_parser_rejects_arbitrary_text_without_crashing(text: str) -> None:
     assert parse_or_reject(text) is None or "x =" in text
 
 
@@ -942,7 +942,7 @@ def mutated_data(draw: st.DrawFn) -> object:
 
 @given(ANYTHING | mutated_data() | st.dictionaries(ATOMS, ATOMS))
 @examples(300)
-def test_arbitrary_json_is_parsed_or_rejected_cleanly(data: object) -> None:
+def test_scenario_parser_accepts_or_rejects_arbitrary_json_without_crashing(data: object) -> None:
     try:
         assert_round_trips(from_data(data, "x.jsonl", **KNOWN))
     except ScenarioError as error:

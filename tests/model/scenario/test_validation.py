@@ -88,20 +88,22 @@ SIZE_WARNING = (
         ("publish = 1, losses = 1", "publish = 9, losses = 900", SIZE_WARNING.format("10^35")),
     ],
 )
-def test_suspicious_setting_gets_a_warning(old: str, new: str, warning: str | None) -> None:
+def test_suspicious_scenario_setting_gets_a_warning(
+    old: str, new: str, warning: str | None
+) -> None:
     assert old in EXAMPLE
     scenario = parse_scenario(EXAMPLE.replace(old, new, 1), where="x.toml")
     assert warnings(scenario) == ((warning,) if warning else ())
 
 
-def test_no_warning_for_link_that_free_moves_can_create() -> None:
+def test_scenario_gets_no_warning_for_a_link_that_unscripted_actions_can_create() -> None:
     text = EXAMPLE.replace('["b3", "b1"]', '["b3", "c1"]').replace(
         "losses = 1", "losses = 1, merges = 1"
     )
     assert warnings(parse_scenario(text, where="x.toml")) == ()
 
 
-def test_interleavings_are_counted() -> None:
+def test_interleaving_count_of_scenario_actions_respects_their_ordering() -> None:
     def orders(*after: tuple[int, ...], **free: int) -> float:
         moves = tuple(
             Move(str(number), "crash", broker="b", state="durable", after=tuple(map(str, waits)))

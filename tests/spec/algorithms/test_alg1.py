@@ -80,9 +80,10 @@ def assert_reaction(
         ),
     ],
 )
-def test_sub_is_stored_and_flooded_lines_1_to_5(
+def test_broker_stores_and_floods_a_subscription(
     table: str, z: str, m: Sub, after: str, to: list[str]
 ) -> None:
+    """Pseudocode lines 1–5."""
     assert_reaction(
         alg1.on_sub,
         replace(B, routing=entries(table)),
@@ -126,9 +127,10 @@ def test_sub_is_stored_and_flooded_lines_1_to_5(
         ),
     ],
 )
-def test_uns_removes_entry_and_is_flooded_lines_6_to_10(
+def test_broker_removes_the_route_and_floods_an_unsubscription(
     table: str, z: str, m: Uns, after: str, to: list[str]
 ) -> None:
+    """Pseudocode lines 6–10."""
     assert_reaction(
         alg1.on_uns,
         replace(B, routing=entries(table)),
@@ -139,7 +141,7 @@ def test_uns_removes_entry_and_is_flooded_lines_6_to_10(
     )
 
 
-def test_leaf_does_not_forward_to_the_sender() -> None:
+def test_leaf_broker_does_not_forward_back_to_the_sender() -> None:
     leaf = replace(B, neighbours=("b2",), routing=entries("f1 b2 s2"))
     assert_reaction(alg1.on_sub, leaf, "b2", Sub("f1", "s2"), {}, [])
     assert_reaction(alg1.on_uns, leaf, "b2", Uns("f1", "s2"), {"routing": ()}, [])
@@ -222,9 +224,10 @@ def test_leaf_does_not_forward_to_the_sender() -> None:
         ),
     ],
 )
-def test_pub_is_forwarded_or_queued_lines_11_to_21(
+def test_broker_forwards_or_queues_a_published_event(
     table: str, queues: dict[str, str], z: str, e: str, after: dict[str, str], to: list[str]
 ) -> None:
+    """Pseudocode lines 11–21."""
     i = replace(B, routing=entries(table), queues=waiting(**queues))
     assert_reaction(
         alg1.on_pub, i, z, Pub(e), {"queues": waiting(**after)}, [(y, Pub(e)) for y in to]
@@ -347,9 +350,10 @@ FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")
         ),
     ],
 )
-def test_mig_reroutes_and_replays_lines_22_to_34(
+def test_client_migration_reroutes_and_replays_queued_events(
     table: str, queued: str, z: str, m: Mig, after: str, sends: list[tuple[str, Any]]
 ) -> None:
+    """Pseudocode lines 22–34."""
     i = replace(
         B,
         routing=entries(table),

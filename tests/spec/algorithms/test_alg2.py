@@ -57,9 +57,10 @@ def waiting(**queues: str) -> Any:
         ),
     ],
 )
-def test_queue_is_replayed_in_order_lines_35_to_42(
+def test_broker_replays_queued_events_in_order(
     queues: dict[str, str], y: str, after: dict[str, str], events: str, rules: Rules
 ) -> None:
+    """Pseudocode lines 35–42."""
     i = replace(B, queues=waiting(**queues))
     sends = tuple(Send(y, Rep(e, "s1")) for e in events.split())
     assert alg2.send_queued_messages(i, "s1", y, rules) == Reaction(
@@ -68,14 +69,15 @@ def test_queue_is_replayed_in_order_lines_35_to_42(
 
 
 @pytest.mark.parametrize("y", ["b4", "s2"])
-def test_flush_to_down_interface_keeps_the_queue_lines_38_to_40(
+def test_flushing_to_a_down_link_keeps_events_queued(
     y: Any,
 ) -> None:
+    """Pseudocode lines 38–40."""
     i = replace(B, queues=waiting(s1="e1", s2="e2"))
     assert alg2.send_queued_messages(i, "s1", y, RULES) == Reaction(i)
 
 
-def test_failed_flush_preserves_queue_order() -> None:
+def test_failed_flush_preserves_the_order_of_queued_events() -> None:
     """The paper's line 39 moves the head to the back, while the model keeps arrival order.
 
     No execution reaches this case, because y is always the sender.
@@ -84,7 +86,7 @@ def test_failed_flush_preserves_queue_order() -> None:
     assert alg2.send_queued_messages(i, "s1", "b4", RULES) == Reaction(i)
 
 
-def test_journal_flush_to_down_interface_does_not_terminate() -> None:
+def test_journal_papers_queue_flush_never_terminates_on_a_down_link() -> None:
     with pytest.raises(EndlessStep, match=r"sendQueuedMessages\(s1, b4\)"):
         alg2.send_queued_messages(replace(B, queues=waiting(s1="e1")), "s1", "b4", SPIN)
 
@@ -99,12 +101,15 @@ def test_journal_flush_to_down_interface_does_not_terminate() -> None:
         pytest.param("f1 b3 s2", "b2", "e9 e1", None, id="no entry"),
     ],
 )
-def test_rep_is_forwarded_or_queued_lines_43_to_48(table: str, z: Any, queue: str, to: Any) -> None:
+def test_broker_forwards_or_queues_a_replayed_event(
+    table: str, z: Any, queue: str, to: Any
+) -> None:
+    """Pseudocode lines 43–48."""
     i, m = replace(B, routing=entries(table), queues=waiting(s1="e9")), Rep("e1", "s1")
     sends = () if to is None else (Send(to, m),)
     assert alg2.on_rep(i, z, m, RULES) == Reaction(replace(i, queues=waiting(s1=queue)), sends)
 
 
-def test_rep_for_detached_client_is_queued() -> None:
+def test_replayed_event_for_a_detached_client_is_queued() -> None:
     i, m = replace(B, subscribers=(), routing=entries("f1 s1 s1")), Rep("e1", "s1")
     assert alg2.on_rep(i, "b2", m, RULES) == Reaction(replace(i, queues=waiting(s1="e1")))

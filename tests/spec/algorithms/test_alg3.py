@@ -105,16 +105,18 @@ BOTH = BmigModular(("s2", "s3"), "b9")
         ),
     ],
 )
-def test_bmig_reroutes_and_is_forwarded_lines_1_to_10(
+def test_broker_migration_message_updates_routes_and_is_forwarded(
     table: str, m: BmigModular, after: str, sends: list[Any]
 ) -> None:
+    """Pseudocode lines 1–10."""
     i = replace(B, routing=entries(table))
     assert alg3.on_bmig(i, "b2", m, RULES) == Reaction(
         replace(i, routing=entries(after)), tuple(Send(*send) for send in sends)
     )
 
 
-def test_bmig_replays_queues_of_migrated_subscribers_lines_11_and_12() -> None:
+def test_broker_migration_replays_queued_events_of_migrated_subscribers() -> None:
+    """Pseudocode lines 11 and 12."""
     i = replace(B, routing=entries("f1 b3 s2"), queues=waiting(s2="e2 e1", s3="e3", s4="e4"))
     m = BmigModular(("s2", "s3"), "b2")
     sends = [
@@ -175,9 +177,10 @@ FORCED = [("b3", Fmig()), ("b4", Fmig())]
         ),
     ],
 )
-def test_btab_reconciles_the_tables_lines_13_to_23(
+def test_broker_reconciles_its_routing_table_with_a_received_one(
     table: str, received: str, after: str, replies: list[Any]
 ) -> None:
+    """Pseudocode lines 13–23."""
     i = replace(B, routing=entries(table))
     sends = [*(("b2", m) for m in replies), *FORCED]
     assert alg3.on_btab(i, "b2", btab(received), RULES) == Reaction(
@@ -185,7 +188,8 @@ def test_btab_reconciles_the_tables_lines_13_to_23(
     )
 
 
-def test_btab_replays_queues_of_remote_subscribers_lines_24_and_25() -> None:
+def test_receiving_a_routing_table_replays_queued_events_of_remote_subscribers() -> None:
+    """Pseudocode lines 24 and 25."""
     i = replace(B, routing=entries("f1 s1 s1"), queues=waiting(s1="e1", s2="e2 e3", s4="e4"))
     received = btab("f1 b7 s1, f1 b7 s2, f2 b7 s2")
     sends = [*FORCED, ("b2", Rep("e2", "s2")), ("b2", Rep("e3", "s2"))]
@@ -198,7 +202,8 @@ def test_btab_replays_queues_of_remote_subscribers_lines_24_and_25() -> None:
 
 
 @pytest.mark.parametrize("attached", [(), ("s1",), ("s1", "s5")])
-def test_fmig_triggers_bmig_with_attached_subscribers_lines_26_and_27(attached: Any) -> None:
+def test_forced_migration_makes_a_broker_announce_its_attached_subscribers(attached: Any) -> None:
+    """Pseudocode lines 26 and 27."""
     i = replace(B, subscribers=attached, routing=entries("f1 s1 s1, f1 s7 s7, f1 b3 s2"))
     assert alg3.on_fmig(i, "b2", Fmig(), RULES) == Reaction(
         i, (Send("b2", BmigModular(attached, "b1")),)
@@ -206,7 +211,7 @@ def test_fmig_triggers_bmig_with_attached_subscribers_lines_26_and_27(attached: 
 
 
 @pytest.mark.parametrize("b_o", ["b3", "b7", None])
-def test_migrate_only_sends_bmig_with_attached_subscribers(
+def test_migrating_broker_only_announces_its_attached_subscribers(
     b_o: Any,
 ) -> None:
     i = replace(B, routing=entries("f1 s1 s1, f1 s7 s7, f1 b3 s2"), queues=waiting(s2="e1"))

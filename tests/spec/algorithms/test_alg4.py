@@ -62,9 +62,10 @@ STALE = [
         pytest.param(Uns, "f2 b3 s2", "f2 b3 s2", id="UNS: nothing to remove"),
     ],
 )
-def test_fresh_sub_or_uns_is_applied_and_forwarded_lines_1_to_12(
+def test_subscription_change_with_a_newer_timestamp_is_applied_and_forwarded(
     kind: Any, before: str, after: str, t: int, h: int
 ) -> None:
+    """Pseudocode lines 1–12."""
     i, handler = replace(B, routing=entries(before)), alg4.on_sub if kind is Sub else alg4.on_uns
     expected = replace(i, routing=entries(after), timestamps=stamps(s2=(t, h + 1)))
     assert handler(i, "b2", kind("f1", "s2", t, h), RULES) == Reaction(
@@ -75,7 +76,10 @@ def test_fresh_sub_or_uns_is_applied_and_forwarded_lines_1_to_12(
 @pytest.mark.parametrize(("t", "h"), [pytest.param(t, h, id=name) for t, h, name in STALE])
 @pytest.mark.parametrize("kind", [Sub, Uns])
 @pytest.mark.parametrize("table", ["", "f1 b3 s2"])
-def test_stale_sub_or_uns_is_dropped_lines_1_and_7(kind: Any, table: str, t: int, h: int) -> None:
+def test_subscription_change_with_a_stale_timestamp_is_dropped(
+    kind: Any, table: str, t: int, h: int
+) -> None:
+    """Pseudocode lines 1 and 7."""
     i, handler = replace(B, routing=entries(table)), alg4.on_sub if kind is Sub else alg4.on_uns
     assert handler(i, "b2", kind("f1", "s2", t, h), RULES) == Reaction(i)
 
@@ -96,7 +100,7 @@ def test_client_message_is_flooded_with_hop_count_1(kind: Any) -> None:
     )
 
 
-def test_first_message_of_a_subscriber_is_always_fresh() -> None:
+def test_first_message_of_a_subscriber_is_never_dropped_as_stale() -> None:
     i = replace(B, timestamps=())
     expected = replace(i, routing=entries("f1 b2 s2"), timestamps=stamps(s2=(1, 8)))
     assert alg4.on_sub(i, "b2", Sub("f1", "s2", 1, 7), RULES) == Reaction(
@@ -151,9 +155,10 @@ FORWARDED = Mig("s2", "b9", 4, 2)
         ),
     ],
 )
-def test_mig_from_neighbour_reroutes_lines_13_to_25(
+def test_client_migration_message_from_a_neighbour_updates_routes(
     table: str, m: Mig, after: str, sends: list[Any]
 ) -> None:
+    """Pseudocode lines 13–25."""
     i = replace(B, routing=entries(table))
     expected = replace(i, routing=entries(after), timestamps=stamps(s2=(4, 2)))
     assert alg4.on_mig(i, "b2", m, RULES) == Reaction(
@@ -187,9 +192,10 @@ def test_mig_from_neighbour_reroutes_lines_13_to_25(
         ),
     ],
 )
-def test_mig_from_subscriber_triggers_filters_lines_15_to_19(
+def test_broker_sends_a_migrating_subscriber_its_known_filters(
     table: str, previous: str, after: str, sends: list[Any]
 ) -> None:
+    """Pseudocode lines 15–19."""
     i = replace(B, routing=entries(table))
     expected = replace(i, routing=entries(after), timestamps=stamps(s1=(4, 1), s2=(3, 2)))
     assert alg4.on_mig(i, "s1", Mig("s1", previous, 4, 0), RULES) == Reaction(
@@ -197,7 +203,8 @@ def test_mig_from_subscriber_triggers_filters_lines_15_to_19(
     )
 
 
-def test_mig_replays_only_its_subscribers_queue_line_26() -> None:
+def test_client_migration_replays_only_that_clients_queued_events() -> None:
+    """Pseudocode line 26."""
     i = replace(B, routing=entries("f1 b3 s2"), queues=(("s2", ("e2", "e1")), ("s3", ("e3",))))
     sends = (Send("b3", FORWARDED), Send("b2", Rep("e2", "s2")), Send("b2", Rep("e1", "s2")))
     expected = replace(
@@ -207,7 +214,8 @@ def test_mig_replays_only_its_subscribers_queue_line_26() -> None:
 
 
 @pytest.mark.parametrize(("t", "h"), [pytest.param(t, h, id=name) for t, h, name in FRESH])
-def test_fresh_mig_updates_timestamp_and_route_line_13(t: int, h: int) -> None:
+def test_newer_client_migration_message_updates_timestamp_and_route(t: int, h: int) -> None:
+    """Pseudocode line 13."""
     i = replace(B, routing=entries("f1 b3 s2"))
     expected = replace(i, routing=entries("f1 b2 s2"), timestamps=stamps(s2=(t, h + 1)))
     assert alg4.on_mig(i, "b2", Mig("s2", "b9", t, h), RULES) == Reaction(
@@ -216,6 +224,7 @@ def test_fresh_mig_updates_timestamp_and_route_line_13(t: int, h: int) -> None:
 
 
 @pytest.mark.parametrize(("t", "h"), [pytest.param(t, h, id=name) for t, h, name in STALE])
-def test_stale_mig_is_dropped_line_13(t: int, h: int) -> None:
+def test_stale_client_migration_message_is_dropped(t: int, h: int) -> None:
+    """Pseudocode line 13."""
     i = replace(B, routing=entries("f1 b3 s2"), queues=(("s2", ("e1",)),))
     assert alg4.on_mig(i, "b2", Mig("s2", "b9", t, h), RULES) == Reaction(i)

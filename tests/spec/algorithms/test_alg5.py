@@ -88,9 +88,10 @@ def entries(text: str = "") -> tuple[Entry, ...]:
     ],
 )
 @pytest.mark.parametrize("old_link", ["down", "up"])
-def test_migrate_partitions_subscribers_into_c_and_o_lines_1_to_10(
+def test_migrating_broker_partitions_subscribers_into_its_subtree_and_others(
     table: str, children: Any, others: Any, after: str, old_link: str
 ) -> None:
+    """Pseudocode lines 1–10."""
     i = replace(
         B,
         neighbours=("b2", *B.neighbours) if old_link == "up" else B.neighbours,
@@ -102,14 +103,15 @@ def test_migrate_partitions_subscribers_into_c_and_o_lines_1_to_10(
     assert alg5.migrate(i, "b2", "b5", RULES) == expected
 
 
-def test_joining_leader_lists_all_subscribers_as_children() -> None:
+def test_root_broker_joining_another_tree_lists_all_subscribers_as_its_own() -> None:
     i = replace(B, routing=entries("f1 s1 s1, f1 b2 s2, f1 b3 s3"))
     assert alg5.migrate(i, None, "b5", RULES) == Reaction(
         i, (Send("b5", Bmig((S1, S2, S3), (), 0)),)
     )
 
 
-def test_migrate_replays_only_queues_of_o_lines_11_and_12() -> None:
+def test_migrating_broker_replays_queues_only_for_subscribers_outside_its_subtree() -> None:
+    """Pseudocode lines 11 and 12."""
     i = replace(
         B,
         routing=entries("f1 b2 s2, f1 b2 s4, f1 b3 s3"),

@@ -43,16 +43,17 @@ BSUB_S2 = Bsub("s2", ("f1",), Timestamp(3, 2), 0)
 
 
 @pytest.mark.parametrize("h", [0, 1, 5])
-def test_newer_child_triggers_bquery_lines_16_to_19(
+def test_broker_queries_a_migrated_subscriber_that_has_a_newer_timestamp(
     h: int,
 ) -> None:
+    """Pseudocode lines 16–19."""
     expected = replace(B, routing=entries("f1 b2 s2"))
     sends = (Send("b2", Bquery("s2", 3, 2)), Send("b3", bmig("s2 3 7", "", h + 1)))
     assert alg6.on_bmig(B, "b2", bmig("s2 4 7", "", h), RULES) == Reaction(expected, sends)
 
 
 @pytest.mark.parametrize("h", [0, 5])
-def test_unknown_child_only_triggers_bquery(h: int) -> None:
+def test_broker_queries_an_unknown_migrated_subscriber_without_adding_routes(h: int) -> None:
     i = replace(B, routing=(), timestamps=())
     assert alg6.on_bmig(i, "b2", bmig("s5 1 1", "", h), RULES) == Reaction(
         i, (Send("b2", Bquery("s5", 0, INFINITE)),)
@@ -61,14 +62,18 @@ def test_unknown_child_only_triggers_bquery(h: int) -> None:
 
 @pytest.mark.parametrize("h", [0, 1, 5])
 @pytest.mark.parametrize("t", [2, 1])
-def test_older_child_triggers_bsub_lines_20_to_22(t: int, h: int) -> None:
+def test_broker_answers_a_stale_migration_entry_with_current_subscriptions(t: int, h: int) -> None:
+    """Pseudocode lines 20–22."""
     assert alg6.on_bmig(B, "b2", bmig(f"s2 {t} 1", "", h), RULES) == Reaction(
         B, (Send("b2", BSUB_S2),)
     )
 
 
 @pytest.mark.parametrize(("h", "h_j"), [(0, 1), (1, 1), (2, 1), (2, 9)])
-def test_closer_child_is_rerouted_and_forwarded_lines_23_to_27(h: int, h_j: int) -> None:
+def test_broker_migration_within_the_known_hop_count_is_applied_and_forwarded(
+    h: int, h_j: int
+) -> None:
+    """Pseudocode lines 23–27."""
     expected = replace(B, routing=entries("f1 b2 s2"), timestamps=stamps(s2=(3, h + h_j + 1)))
     assert alg6.on_bmig(B, "b2", bmig(f"s2 3 {h_j}", "", h), RULES) == Reaction(
         expected, (Send("b3", bmig(f"s2 3 {h_j}", "", h + 1)),)
@@ -76,7 +81,8 @@ def test_closer_child_is_rerouted_and_forwarded_lines_23_to_27(h: int, h_j: int)
 
 
 @pytest.mark.parametrize(("h", "h_j"), [(3, 1), (3, 9), (7, 1)])
-def test_farther_child_triggers_bsub_lines_28_to_30(h: int, h_j: int) -> None:
+def test_broker_migration_beyond_the_known_hop_count_gets_a_correction(h: int, h_j: int) -> None:
+    """Pseudocode lines 28–30."""
     assert alg6.on_bmig(B, "b2", bmig(f"s2 3 {h_j}", "", h), RULES) == Reaction(
         B, (Send("b2", BSUB_S2),)
     )
@@ -93,9 +99,10 @@ def test_farther_child_triggers_bsub_lines_28_to_30(h: int, h_j: int) -> None:
         pytest.param("s2 3 9", [], id="equal, receiver closer"),
     ],
 )
-def test_others_are_compared_by_sequence_number_lines_31_to_35(
+def test_broker_migration_compares_unmoved_subscribers_by_sequence_number(
     others: str, sends: list[Any], h: int
 ) -> None:
+    """Pseudocode lines 31–35."""
     i = B if "s2" in others else replace(B, routing=(), timestamps=())
     assert alg6.on_bmig(i, "b2", bmig("", others, h), RULES) == Reaction(
         i, tuple(Send("b2", m) for m in sends)
@@ -118,10 +125,12 @@ def test_others_are_compared_by_sequence_number_lines_31_to_35(
         pytest.param("s2 3 1", "s3 5 1", 0, [], id="all listed"),
     ],
 )
-def test_first_broker_sends_bsub_for_unlisted_subscribers_lines_36_to_38(
+def test_new_parent_sends_subscriptions_that_the_migrating_broker_did_not_list(
     children: str, others: str, h: int, reported: list[str]
 ) -> None:
-    """s3 has two filters and is reported once. s4 has no entry and is not reported."""
+    """Pseudocode lines 36–38. s3 has two filters and is reported once. s4 has no entry and is not
+    reported.
+    """
     i = replace(
         B,
         routing=entries("f1 b4 s2, f1 b3 s3, f2 b3 s3"),
@@ -144,7 +153,8 @@ def test_first_broker_sends_bsub_for_unlisted_subscribers_lines_36_to_38(
         pytest.param("f1 b3 s4", [], id="not for an unlisted subscriber"),
     ],
 )
-def test_bmig_is_forwarded_to_old_next_hops_lines_39_to_45(table: str, to: list[str]) -> None:
+def test_broker_migration_message_is_forwarded_to_old_next_hops(table: str, to: list[str]) -> None:
+    """Pseudocode lines 39–45."""
     i = replace(B, routing=entries(table), timestamps=stamps(s2=(3, 2), s3=(1, 6), s4=(1, 1)))
     after, sends = alg6.on_bmig(i, "b2", bmig("s2 3 1, s3 1 4", "s4 1 1", 1), RULES)
     assert sends == tuple(Send(y, bmig("s2 3 1, s3 1 4", "", 2)) for y in to)
@@ -154,7 +164,7 @@ def test_bmig_is_forwarded_to_old_next_hops_lines_39_to_45(table: str, to: list[
     )
 
 
-def test_only_accepted_children_are_forwarded() -> None:
+def test_forwarded_broker_migration_lists_only_rerouted_subscribers() -> None:
     """s2 is refused, s3 accepted, s4 newer at j."""
     i = replace(
         B,
@@ -176,7 +186,8 @@ def test_only_accepted_children_are_forwarded() -> None:
     )
 
 
-def test_queues_of_accepted_children_are_replayed_last_lines_46_and_47() -> None:
+def test_broker_migration_replays_queues_of_rerouted_subscribers_last() -> None:
+    """Pseudocode lines 46 and 47."""
     i = replace(
         B,
         routing=entries("f1 b3 s2, f1 b3 s3, f1 b3 s4"),
@@ -192,7 +203,7 @@ def test_queues_of_accepted_children_are_replayed_last_lines_46_and_47() -> None
     assert after.queues == (("s2", ("e2", "e1")), ("s4", ("e4",)))
 
 
-def test_bmig_sends_follow_the_order_of_the_paper() -> None:
+def test_broker_migration_handler_sends_messages_in_pseudocode_order() -> None:
     i = replace(
         B,
         routing=entries("f1 b3 s2, f1 b3 s3, f1 b4 s4, f1 b4 s6"),
@@ -211,7 +222,7 @@ def test_bmig_sends_follow_the_order_of_the_paper() -> None:
     ]
 
 
-def test_bmig_with_small_hop_count_reroutes_an_attached_client() -> None:
+def test_broker_migration_with_a_small_hop_count_reroutes_an_attached_client() -> None:
     """This behaviour, as printed, causes the fault in the scenario child-above-parent."""
     i = replace(B, routing=entries("f1 s1 s1"), timestamps=stamps(s1=(1, 1)))
     after, sends = alg6.on_bmig(i, "b2", bmig("s1 1 2", "", 0), RULES)

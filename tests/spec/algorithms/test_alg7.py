@@ -53,9 +53,10 @@ NOT_NEWER = [
         pytest.param("f1 s2 s2", "f1", "f1 b2 s2", id="replaces a direct entry"),
     ],
 )
-def test_fresh_bsub_replaces_entries_and_is_flooded_lines_48_to_55(
+def test_newer_subscription_update_replaces_routes_and_is_flooded(
     before: str, filters: str, after: str, h: int, t: int, h_j: int
 ) -> None:
+    """Pseudocode lines 48–55."""
     i, S_j, T_j = replace(B, routing=entries(before)), tuple(filters.split()), Timestamp(t, h_j)
     expected = replace(i, routing=entries(after), timestamps=(("s2", Timestamp(t, h_j + h + 1)),))
     onward = Bsub("s2", S_j, T_j, h + 1)
@@ -65,17 +66,19 @@ def test_fresh_bsub_replaces_entries_and_is_flooded_lines_48_to_55(
 
 
 @pytest.mark.parametrize(("t", "h_j"), [pytest.param(t, h, id=name) for t, h, name in NOT_NEWER])
-def test_stale_bsub_is_dropped_line_48(t: int, h_j: int) -> None:
+def test_broker_drops_a_stale_subscription_update(t: int, h_j: int) -> None:
+    """Pseudocode line 48."""
     i = replace(B, routing=entries("f1 b3 s2"), queues=(("s2", ("e1",)),))
     assert alg7.on_bsub(i, "b2", Bsub("s2", ("f2",), Timestamp(t, h_j), 0), RULES) == Reaction(i)
 
 
-def test_bsub_for_unknown_subscriber_is_fresh() -> None:
+def test_broker_accepts_a_subscription_update_for_an_unknown_subscriber() -> None:
     after, sends = alg7.on_bsub(B, "b2", Bsub("s5", ("f1",), Timestamp(1, 4), 3), RULES)
     assert (after.stamp("s5"), after.routing, len(sends)) == ((1, 8), entries("f1 b2 s5"), 2)
 
 
-def test_bsub_replays_the_queue_last_line_56() -> None:
+def test_subscription_update_handler_replays_queued_events_last() -> None:
+    """Pseudocode line 56."""
     i = replace(B, neighbours=("b2", "b3"), queues=(("s2", ("e2", "e1")), ("s3", ("e3",))))
     after, sends = alg7.on_bsub(i, "b2", Bsub("s2", ("f1",), Timestamp(4, 1), 0), RULES)
     assert sends == (
@@ -90,21 +93,23 @@ def test_bsub_replays_the_queue_last_line_56() -> None:
     ("t", "h"), [(2, 1), (3, 3), (0, INFINITE)], ids=["older", "as new, and farther", "nothing"]
 )
 @pytest.mark.parametrize("table", ["f1 b3 s2, f2 b3 s2, f3 b3 s3", "f1 b2 s2", ""])
-def test_bquery_with_older_timestamp_triggers_bsub_lines_57_and_58(
+def test_broker_answers_a_query_with_an_older_timestamp_with_its_subscriptions(
     table: str, t: int, h: int
 ) -> None:
+    """Pseudocode lines 57 and 58."""
     i = replace(B, routing=entries(table))
     reply = Bsub("s2", tuple(f for f, _, s in entries(table) if s == "s2"), Timestamp(3, 2), 0)
     assert alg7.on_bquery(i, "b2", Bquery("s2", t, h), RULES) == Reaction(i, (Send("b2", reply),))
 
 
 @pytest.mark.parametrize(("t", "h"), [(3, 2), (3, 1), (4, 9)])
-def test_up_to_date_bquery_is_ignored_line_57(t: int, h: int) -> None:
+def test_broker_ignores_a_subscription_query_with_a_current_timestamp(t: int, h: int) -> None:
+    """Pseudocode line 57."""
     i = replace(B, routing=entries("f1 b3 s2"))
     assert alg7.on_bquery(i, "b2", Bquery("s2", t, h), RULES) == Reaction(i)
 
 
-def test_bquery_for_unknown_subscriber_is_ignored() -> None:
+def test_broker_ignores_a_subscription_query_for_an_unknown_subscriber() -> None:
     assert alg7.on_bquery(B, "b2", Bquery("s5", 0, INFINITE), RULES) == Reaction(B)
 
 

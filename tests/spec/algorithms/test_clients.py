@@ -143,7 +143,9 @@ def unnumbered(m: Any) -> Any:
         ),
     ],
 )
-def test_client_messages_are_numbered_only_with_timestamps(before, act, after, sends):
+def test_client_messages_have_sequence_numbers_only_in_timestamped_protocols(
+    before, act, after, sends
+):
     assert act(before, TIMED) == (replace(before, **after), tuple(sends))
     assert act(replace(before, sent=0), PLAIN) == (
         replace(before, **{**after, "sent": 0}),
@@ -151,7 +153,7 @@ def test_client_messages_are_numbered_only_with_timestamps(before, act, after, s
     )
 
 
-def test_messages_are_anonymous_if_tables_are():
+def test_client_messages_omit_the_subscriber_id_if_routing_tables_do():
     assert clients.subscriptions(NEW, ("f1",), ("f3",), NAMELESS) == (
         NEW,
         (Sub("f1", ""), Uns("f3", "")),
@@ -165,12 +167,12 @@ def test_detached_client_remembers_its_broker():
     assert clients.attach_publisher(replace(p, attached=False), "b2") == replace(p, broker="b2")
 
 
-def test_mig_names_the_most_recent_broker():
+def test_client_migration_message_names_the_most_recent_broker():
     moved = clients.attach(KNOWN, "b2", TIMED).subscriber
     assert clients.attach(clients.detach(moved), "b3", TIMED).sends == (Mig("s1", "b2", 4),)
 
 
-def test_resubscribing_does_not_restore_cancelled_obligations():
+def test_resubscribing_does_not_restore_cancelled_delivery_obligations():
     unsubscribed = clients.unsubscribe(replace(HOME, owed=("e1",)), "f1", TIMED).subscriber
     assert unsubscribed.owed == ()
     assert clients.subscribe(unsubscribed, "f1", TIMED).subscriber.owed == ()

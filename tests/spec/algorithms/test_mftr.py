@@ -72,7 +72,8 @@ def test_routing_table_is_derived_from_filters_and_next_hops() -> None:
 # ---- Algorithm 1 ---------------------------------------------------------------------------------
 
 
-def test_turn_reverses_the_old_path_and_flushes_lines_5_to_7() -> None:
+def test_route_reversal_follows_the_old_path_and_flushes_queued_events() -> None:
+    """Pseudocode lines 5–7."""
     i, sent = alg1.turn(B.enqueued("e1", "s1"), "s1", "b3", 1)
     assert (i.direction("s1"), i.queues) == ("b3", ())
     assert [tuple(send) for send in sent] == [
@@ -81,14 +82,16 @@ def test_turn_reverses_the_old_path_and_flushes_lines_5_to_7() -> None:
     ]
 
 
-def test_turn_is_not_forwarded_for_same_or_lost_next_hop_lines_2_and_6() -> None:
+def test_route_reversal_is_not_forwarded_if_the_next_hop_is_unchanged_or_lost() -> None:
+    """Pseudocode lines 2 and 6."""
     assert alg1.turn(B, "s1", "b2", 1) == (B, ())
     lost = B.with_direction("s1", LOST)
     assert alg1.turn(lost, "s1", "b3", 1) == (lost.with_direction("s1", "b3"), ())
     assert alg1.flush(lost.enqueued("e1", "s1"), "s1") == (lost.enqueued("e1", "s1"), ())
 
 
-def test_home_broker_bounces_turn_unless_newer_lines_3_and_4() -> None:
+def test_subscribers_own_broker_sends_a_route_reversal_back_unless_it_is_newer() -> None:
+    """Pseudocode lines 3 and 4."""
     assert sends(alg1.on_turn(B, "b2", turn_message("s2"), RULES)) == [("b2", turn_message("s2"))]
     assert alg1.on_turn(B, "b2", turn_message("s2"), RULES).broker == B
     # s2 has since attached elsewhere, unnoticed by this broker.
@@ -98,7 +101,8 @@ def test_home_broker_bounces_turn_unless_newer_lines_3_and_4() -> None:
     assert alg1.on_turn(detached, "b2", turn_message("s2"), RULES).broker.direction("s2") == "b2"  # type: ignore[attr-defined]
 
 
-def test_turns_to_one_neighbour_are_merged_lines_6_and_16() -> None:
+def test_route_reversals_to_one_neighbour_are_merged_into_one_message() -> None:
+    """Pseudocode lines 6 and 16."""
     i = B.with_entry("f1", "b2", "s3")
     assert sends(alg1.on_turn(i, "b3", turn_message("s1", "s3", "s9"), RULES)) == [
         ("b2", turn_message("s1", "s3"))
@@ -108,12 +112,16 @@ def test_turns_to_one_neighbour_are_merged_lines_6_and_16() -> None:
 @pytest.mark.parametrize(
     ("z", "number", "accepted"), [("b3", 2, False), ("b2", 2, True), ("b3", 0, True)]
 )
-def test_joiner_wins_crossing_claims_line_13(z: str, number: int, accepted: bool) -> None:
+def test_joining_broker_wins_when_both_ends_of_a_link_claim_a_subscriber(
+    z: str, number: int, accepted: bool
+) -> None:
+    """Pseudocode line 13."""
     i = B.with_direction("s1", LOST).with_stamp("s1", number)
     assert (alg1.claim(i, "s1", z)[0].direction("s1") == z) == accepted  # type: ignore[arg-type]
 
 
-def test_link_down_marks_next_hops_lost_lines_18_to_20() -> None:
+def test_link_failure_marks_next_hops_over_that_link_as_lost() -> None:
+    """Pseudocode lines 18–20."""
     i: Any = alg1.on_link_down(B.unlinked("b2"), "b2", RULES)  # type: ignore[arg-type]
     assert (i.direction("s1"), i.direction("s2")) == (LOST, "s2")
 
@@ -121,7 +129,8 @@ def test_link_down_marks_next_hops_lost_lines_18_to_20() -> None:
 # ---- Algorithm 2 ---------------------------------------------------------------------------------
 
 
-def test_an_event_is_matched_once_and_split_at_branches_lines_21_to_30() -> None:
+def test_event_is_matched_to_subscribers_once_and_split_where_routes_branch() -> None:
+    """Pseudocode lines 21–30."""
     i = B.with_entry("f1", "b2", "s3").with_entry("f2", "b3", "s4").with_entry("f1", LOST, "s5")
     reaction: Any = alg2.on_pub_of_publisher(i, "p1", Pub("e1"), RULES)  # type: ignore[arg-type]
     assert sends(reaction) == [("b2", PubFor("e1", ("s1", "s3"))), ("s2", Pub("e1"))]
@@ -131,7 +140,8 @@ def test_an_event_is_matched_once_and_split_at_branches_lines_21_to_30() -> None
     ]  # type: ignore[arg-type]
 
 
-def test_returned_event_is_rerouted_lines_31_and_32() -> None:
+def test_broker_reroutes_an_event_that_comes_back_undelivered() -> None:
+    """Pseudocode lines 31 and 32."""
     assert sends(alg2.on_return(B, "b9", PubFor("e1", ("s1", "s2")), RULES)) == [  # type: ignore[arg-type]
         ("b2", PubFor("e1", ("s1",))),
         ("s2", Pub("e1")),
@@ -144,14 +154,16 @@ def test_returned_event_is_rerouted_lines_31_and_32() -> None:
 # ---- Algorithm 3 ---------------------------------------------------------------------------------
 
 
-def test_mig_sends_filters_and_reverses_the_path_lines_33_to_35() -> None:
+def test_broker_sends_a_migrating_client_its_filters_and_reverses_its_route() -> None:
+    """Pseudocode lines 33–35."""
     i = B.joined_by("s1")
     reaction = alg3.on_mig(i, "s1", Mig("s1", "b9", 3, 0), RULES)  # type: ignore[arg-type]
     assert sends(reaction) == [("s1", Filters(("f1",))), ("b2", turn_message("s1", t=3))]
     assert subscription(reaction.broker) == ("s1", ("f1",), 2)
 
 
-def test_filter_change_is_flooded_with_base_version_lines_36_to_41() -> None:
+def test_subscription_change_is_flooded_with_the_version_it_builds_on() -> None:
+    """Pseudocode lines 36–41."""
     reaction = alg3.on_change_of_subscriber(B, "s2", Sub("f2", "s2", 4, 0), RULES)  # type: ignore[arg-type]
     assert sends(reaction) == [
         ("b2", SubSince("f2", "s2", 4, 1)),
@@ -163,7 +175,8 @@ def test_filter_change_is_flooded_with_base_version_lines_36_to_41() -> None:
     assert sends(reaction)[0] == ("b2", UnsSince("f1", "s2", 5, 4))
 
 
-def test_filter_change_applies_only_to_its_base_version_lines_45_to_53() -> None:
+def test_subscription_change_applies_only_to_the_version_it_builds_on() -> None:
+    """Pseudocode lines 45–53."""
     reaction = alg3.on_change(B, "b2", SubSince("f2", "s1", 3, 2), RULES)  # type: ignore[arg-type]
     assert (subscription(reaction.broker), sends(reaction)) == (
         ("b2", ("f1", "f2"), 3),
@@ -176,7 +189,8 @@ def test_filter_change_applies_only_to_its_base_version_lines_45_to_53() -> None
     assert sends(home) == [("b3", UnsSince("f1", "s2", 3, 1)), ("s2", Filters(()))]
 
 
-def test_bsub_for_new_subscriber_is_forwarded_as_claim_lines_54_to_65() -> None:
+def test_subscription_update_for_a_new_subscriber_is_forwarded_with_its_route() -> None:
+    """Pseudocode lines 54–65."""
     reaction = alg3.on_bsub(B, "b2", BsubClaim("s9", ("f1",), 3, True), RULES)  # type: ignore[arg-type]
     assert (subscription(reaction.broker, "s9"), sends(reaction)) == (
         ("b2", ("f1",), 3),
@@ -194,7 +208,8 @@ def test_bsub_for_new_subscriber_is_forwarded_as_claim_lines_54_to_65() -> None:
     assert sends(home)[-1] == ("s2", Filters(("f2",)))
 
 
-def test_bquery_with_older_version_triggers_bsub_lines_66_to_68() -> None:
+def test_broker_answers_a_query_with_an_older_version_with_its_subscriptions() -> None:
+    """Pseudocode lines 66–68."""
     assert sends(alg3.on_bquery(B, "b3", BqueryNumber("s1", 1), RULES)) == [
         ("b3", BsubClaim("s1", ("f1",), 2, False))
     ]  # type: ignore[arg-type]
@@ -204,7 +219,8 @@ def test_bquery_with_older_version_triggers_bsub_lines_66_to_68() -> None:
 # ---- Algorithm 4 ---------------------------------------------------------------------------------
 
 
-def test_joiner_routes_lost_subscribers_to_host_lines_72_to_82() -> None:
+def test_joining_broker_routes_unreachable_subscribers_via_its_new_parent() -> None:
+    """Pseudocode lines 72–82."""
     # s7 has a next hop but no filter version.
     i = B.linked("b4").with_direction("s1", LOST).enqueued("e1", "s1").with_direction("s7", LOST)
     reaction = alg4.migrate(i, "b9", "b4", RULES)  # type: ignore[arg-type]
@@ -213,7 +229,8 @@ def test_joiner_routes_lost_subscribers_to_host_lines_72_to_82() -> None:
     assert (reaction.broker.direction("s1"), reaction.broker.role("b4")) == ("b4", JOINER)  # type: ignore[attr-defined]
 
 
-def test_host_reroutes_and_synchronizes_on_bmig_lines_83_to_96() -> None:
+def test_new_parent_reroutes_and_synchronizes_subscriptions_when_a_broker_joins() -> None:
+    """Pseudocode lines 83–96."""
     i = (
         B.linked("b4")
         .with_entry("f1", "b3", "s3")
@@ -240,6 +257,6 @@ def test_host_reroutes_and_synchronizes_on_bmig_lines_83_to_96() -> None:
     )
 
 
-def test_host_does_not_flood_before_the_handshake() -> None:
+def test_broker_does_not_flood_over_a_new_link_before_the_handshake() -> None:
     reaction = alg3.on_change_of_subscriber(B.linked("b4"), "s2", Sub("f2", "s2", 4, 0), RULES)  # type: ignore[arg-type]
     assert [to for to, _ in sends(reaction)] == ["b2", "b3"]

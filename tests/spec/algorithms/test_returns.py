@@ -94,7 +94,7 @@ def returned(
         ),
     ],
 )
-def test_returned_event_is_queued_as_printed_and_rerouted_as_amended(m, printed, amended):
+def test_undelivered_event_is_queued_as_published_but_rerouted_with_amendments(m, printed, amended):
     assert returned(m, PRINTED) == (printed, ())
     parts = amended if isinstance(amended, list) else [amended]
     queues = {s: events for part in parts if isinstance(part, dict) for s, events in part.items()}
@@ -106,27 +106,27 @@ def test_returned_event_is_queued_as_printed_and_rerouted_as_amended(m, printed,
 
 @pytest.mark.parametrize("m", CONTROL, ids=lambda m: type(m).__name__)
 @pytest.mark.parametrize("readings", [PRINTED, AMENDED])
-def test_returned_control_message_is_ignored(m, readings):
+def test_broker_ignores_a_control_message_that_comes_back_undelivered(m, readings):
     assert returned(m, readings) == ({}, ())
 
 
-def test_returned_event_is_appended_to_the_queue():
+def test_undelivered_event_is_appended_to_the_brokers_queue():
     i = B.with_queue("s1", ("e2",))
     assert returned(Rep("e1", "s1"), PRINTED, i) == ({"s1": ("e2", "e1")}, ())
 
 
 @pytest.mark.parametrize("m", [Pub("e1", ("s2",)), Rep("e1", "s2")])
 @pytest.mark.parametrize("readings", [PRINTED, AMENDED])
-def test_returned_event_is_lost_without_queues(m, readings):
+def test_undelivered_event_is_lost_in_protocols_without_queues(m, readings):
     assert on_return(B, "b2", m, Rules(readings, MATCHING, queues=False)) == (B, ())
     assert on_return(B, "b2", m, Rules(readings, MATCHING)) != (B, ())
 
 
-def test_printed_reading_loses_returned_pub_after_route_change():
+def test_protocol_as_published_loses_an_undelivered_event_after_a_route_change():
     assert returned(Pub("e1"), PRINTED, B.rerouted("s1", "b3")) == ({}, ())
 
 
-def test_amended_reading_reroutes_each_subscriber_separately():
+def test_amended_protocol_reroutes_an_undelivered_event_per_subscriber():
     i = replace(
         B,
         neighbours=("b3", "b4"),
@@ -139,7 +139,7 @@ def test_amended_reading_reroutes_each_subscriber_separately():
     )
 
 
-def test_amended_reading_resends_over_a_restored_link():
+def test_amended_protocol_resends_an_undelivered_event_over_a_restored_link():
     assert returned(Rep("e1", "s1"), AMENDED, B.linked("b2")) == (
         {},
         (Send("b2", Rep("e1", "s1")),),

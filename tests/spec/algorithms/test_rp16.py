@@ -50,7 +50,8 @@ def assert_reaction(
         pytest.param("", "s1", "f1 s1", ["b2", "b3"], id="from a client"),
     ],
 )
-def test_static_sub_is_stored_and_flooded_lines_1_to_4(table, z, after, to):
+def test_static_routing_stores_and_floods_a_subscription(table, z, after, to):
+    """Pseudocode lines 1–4."""
     assert_reaction(
         static.on_sub, NAMELESS, table, z, Sub("f1", ""), after, [(b, Sub("f1", "")) for b in to]
     )
@@ -65,7 +66,8 @@ def test_static_sub_is_stored_and_flooded_lines_1_to_4(table, z, after, to):
         pytest.param("f1 s1", "s1", "", ["b2", "b3"], id="from a client"),
     ],
 )
-def test_static_uns_removes_the_senders_entry_lines_5_to_8(table, z, after, to):
+def test_static_routing_removes_the_senders_route_on_unsubscribe(table, z, after, to):
+    """Pseudocode lines 5–8."""
     assert_reaction(
         static.on_uns, NAMELESS, table, z, Uns("f1", ""), after, [(b, Uns("f1", "")) for b in to]
     )
@@ -96,7 +98,8 @@ PUBS = [  # table with subscribers, sender, event, to
 
 
 @pytest.mark.parametrize(("table", "z", "e", "to"), PUBS)
-def test_static_pub_is_forwarded_once_per_interface_lines_9_to_15(table, z, e, to):
+def test_static_routing_forwards_an_event_once_per_link(table, z, e, to):
+    """Pseudocode lines 9–15."""
     nameless = ", ".join(dict.fromkeys(" ".join(entry.split()[:2]) for entry in table.split(", ")))
     assert_reaction(
         static.on_pub, NAMELESS, nameless, z, Pub(e), nameless, [(y, Pub(e)) for y in to]
@@ -126,7 +129,8 @@ def test_static_pub_is_forwarded_once_per_interface_lines_9_to_15(table, z, e, t
         ),
     ],
 )
-def test_sub_is_stored_once_and_flooded_lines_1_to_5(table, z, after, to):
+def test_dynamic_routing_stores_a_subscription_once_and_floods_it(table, z, after, to):
+    """Pseudocode lines 1–5."""
     assert_reaction(
         clients.on_sub, RULES, table, z, Sub("f1", "s2"), after, [(b, Sub("f1", "s2")) for b in to]
     )
@@ -146,14 +150,16 @@ def test_sub_is_stored_once_and_flooded_lines_1_to_5(table, z, after, to):
         pytest.param("f2 b3 s2", "b2", "f2 b3 s2", ["b3"], id="unknown entry is still forwarded"),
     ],
 )
-def test_uns_removes_entry_with_any_next_hop_lines_6_to_10(table, z, after, to):
+def test_dynamic_routing_removes_a_route_with_any_next_hop_on_unsubscribe(table, z, after, to):
+    """Pseudocode lines 6–10."""
     assert_reaction(
         clients.on_uns, RULES, table, z, Uns("f1", "s2"), after, [(b, Uns("f1", "s2")) for b in to]
     )
 
 
 @pytest.mark.parametrize(("table", "z", "e", "to"), PUBS)
-def test_pub_is_forwarded_once_per_interface_lines_11_to_17(table, z, e, to):
+def test_dynamic_routing_forwards_an_event_once_per_link(table, z, e, to):
+    """Pseudocode lines 11–17."""
     assert_reaction(clients.on_pub, RULES, table, z, Pub(e), table, [(y, Pub(e)) for y in to])
 
 
@@ -211,7 +217,8 @@ def test_pub_is_forwarded_once_per_interface_lines_11_to_17(table, z, e, to):
         ),
     ],
 )
-def test_mig_reroutes_and_is_forwarded_lines_18_to_29(table, z, m, after, sends):
+def test_client_migration_message_updates_routes_and_is_forwarded(table, z, m, after, sends):
+    """Pseudocode lines 18–29."""
     assert_reaction(clients.on_mig, RULES, table, z, m, after, sends)
 
 
@@ -263,7 +270,10 @@ def test_mig_reroutes_and_is_forwarded_lines_18_to_29(table, z, m, after, sends)
         ),
     ],
 )
-def test_bmig_reroutes_and_triggers_btab_lines_30_to_39(table, z, m, after, sends):
+def test_broker_migration_updates_routes_and_is_answered_with_the_routing_table(
+    table, z, m, after, sends
+):
+    """Pseudocode lines 30–39."""
     assert_reaction(brokers.on_bmig, RULES, table, z, m, after, sends)
 
 
@@ -301,7 +311,8 @@ def test_bmig_reroutes_and_triggers_btab_lines_30_to_39(table, z, m, after, send
         pytest.param("f1 b3 s2", "", "", [], id="empty remote table"),
     ],
 )
-def test_btab_replaces_remote_entries_lines_40_to_50(table, remote, after, fixes):
+def test_received_routing_table_replaces_routes_to_remote_subscribers(table, remote, after, fixes):
+    """Pseudocode lines 40–50."""
     assert_reaction(
         brokers.on_btab,
         RULES,
@@ -313,7 +324,8 @@ def test_btab_replaces_remote_entries_lines_40_to_50(table, remote, after, fixes
     )
 
 
-def test_btab_treats_detached_subscriber_as_remote_lines_41_and_43():
+def test_routing_table_exchange_treats_a_detached_subscriber_as_remote():
+    """Pseudocode lines 41 and 43."""
     table, remote = "f1 s9 s9", "f1 b4 s9, f2 b4 s9"
     assert_reaction(
         brokers.on_btab,
@@ -326,7 +338,8 @@ def test_btab_treats_detached_subscriber_as_remote_lines_41_and_43():
     )
 
 
-def test_fmig_triggers_bmig_lines_51_and_52():
+def test_forced_migration_request_triggers_a_broker_migration_message():
+    """Pseudocode lines 51 and 52."""
     assert_reaction(
         brokers.on_fmig,
         RULES,
@@ -338,7 +351,7 @@ def test_fmig_triggers_bmig_lines_51_and_52():
     )
 
 
-def test_migrate_sends_bmig_to_the_new_parent():
+def test_migrating_broker_announces_itself_to_its_new_parent():
     i = replace(B, routing=entries("f1 b2 s2"))
     assert brokers.migrate(i, "b2", "b3", RULES) == Reaction(
         i, (Send("b3", BmigModular(("s1",), "b1")),)

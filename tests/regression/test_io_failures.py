@@ -101,7 +101,7 @@ def test_scratch_folder_of_a_killed_process_is_removed(tmp_path):
     ids=["file-size", "open-files"],
 )
 @pytest.mark.integration
-def test_small_search_works_under_a_low_open_file_limit(limit, tmp_path):
+def test_small_search_works_under_tight_os_file_limits(limit, tmp_path):
     """The partitions of the visited set must not open files until they spill."""
     args = ["check", "peers-b", "--debug", "--max-states", "200", "--json", "-"]
     kind, maximum = limit

@@ -277,7 +277,7 @@ def test_missing_z3_gives_install_hint(
         ("scenarios", "--enumerate", "list"),
     ],
 )
-def test_check_needs_a_target_or_enumerate_but_not_both(
+def test_commands_need_a_target_or_the_enumerate_flag_but_not_both(
     args: tuple[str, ...], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     code, _, err = run_main(args, monkeypatch, capsys)

@@ -329,7 +329,7 @@ def test_invalid_heartbeat_scenario_is_rejected(change: tuple[str, str], message
 # ---- publish/subscribe on top --------------------------------------------------------------------
 
 
-def test_ring_of_brokers_can_lose_a_subscribers_route_without_topology_changes() -> None:
+def test_ring_of_brokers_can_lose_a_subscribers_route_without_any_link_failure() -> None:
     still = network(RING, "b2>b1 b3>b2", at="b3")
     lost = {"routing-converged": 8, "no-routing-loop": 8, "hop-count-exact": 8}
     assert violated(check_ideal(still, "mft-pubsub")) == lost
@@ -345,7 +345,7 @@ def test_one_link_failure_in_a_ring_causes_a_routing_loop() -> None:
 
 
 def test_omitting_either_heartbeat_protocol_fix_causes_a_violation() -> None:
-    """The additions are the readings old-link = numbered and short-break = migrates."""
+    """The fixes are the options old-link = numbered and short-break = migrates."""
     ring = network(RING, "b2>b1 b3>b1", at="b3")
     moves = (
         Move("leaves", "detach", subscriber="s1"),

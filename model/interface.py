@@ -242,7 +242,7 @@ class Measure:
 
 
 def undeclared_idle(slot: Slot, value: Value) -> bool:
-    """Mark a model whose quiescent states are derived from its enabled steps."""
+    """The placeholder for `Model.idle`: quiescence is then derived from the enabled steps."""
     raise AssertionError("Model.idle was called, but the model does not define it")
 
 
@@ -296,7 +296,7 @@ class Model:
                 slot == ignored_slot or self.idle(slot, value) for slot, value in enumerate(state)
             )
         return all(
-            isinstance(fire(self, step, state), Disabled)
+            isinstance(after := fire(self, step, state), Disabled) or after == state
             for step in self.steps
             if step.kind.is_node_step
         )
@@ -358,7 +358,7 @@ def evaluate_step(
 
 
 def footprint_in_state(model: Model, step: Step, state: State) -> Footprint | Disabled:
-    """Return the step's footprint in `state`, narrowed as far as the model's hints allow."""
+    """Return the slots that the step may access in `state`, or Disabled if a hint rules it out."""
     key = step.action, step.arguments
     if key not in model.hints.dynamic_footprints:
         return step.footprint

@@ -72,6 +72,7 @@ def outcome_key(outcome: Outcome) -> str:
 
 
 def require_repeatable(where: HandlerCall, first: list[Outcome], second: list[Outcome]) -> None:
+    """Raise ModelError unless two calls of the same handler had the same outcomes."""
     if is_copy((*first,), (*second,)) or [*map(outcome_key, first)] == [*map(outcome_key, second)]:
         return
     if format_outcomes(first) == format_outcomes(second) or " at 0x" in format_outcomes(first):

@@ -34,7 +34,7 @@ class Heartbeat(NamedTuple):
 
     @property
     def since(self) -> int:
-        """Always 0, so that only names decide between leaders; see `Senior`."""
+        """The leader's first round. Always 0 here, so that only names decide between leaders."""
         return 0
 
 
@@ -75,7 +75,7 @@ class Member:
         return self.prefers(beat)
 
     def prefers(self, beat: Heartbeat | Senior) -> bool:
-        """Return whether the heartbeat's leader outranks the current one (reading priority)."""
+        """Return whether the heartbeat's leader outranks the current one, by age and then name."""
         return (beat.since, priority(beat.leader)) < (self.since, priority(self.leader))
 
     def follows(self, beat: Heartbeat | Senior, sender: BrokerId) -> Member:
@@ -185,7 +185,7 @@ def no_hop_cycle(members: Sequence[Member]) -> Violation | None:
 
 
 def next_hops(members: Sequence[Member]) -> Violation:
-    """Return the next hops, which `settles` requires to be eventually constant."""
+    """Return all next hops, packed as a Violation, to check that they eventually stop changing."""
     return Violation(
         "next hops stay as they are from some point on",
         tuple((i.me, i.hop or "leads") for i in members),

@@ -118,7 +118,7 @@ def is_same(first: Any, second: Any) -> bool:
 
 
 def is_copy(first: Any, second: Any) -> bool:
-    """Return True if tuples and dataclasses visibly share their parts; False proves nothing."""
+    """Quickly test whether two values are the same state. True is certain; False is not."""
     if first is second:
         return True
     kind = type(first)
@@ -199,6 +199,7 @@ def is_standard(definition: Any) -> bool:
 
 @cache
 def _layout(kind: type) -> tuple[list[str], list[str]]:
+    """Return a class's `__slots__` members, and the attributes that are not part of its state."""
     members = [item for base in kind.__mro__ for item in vars(base).items()]
     slots = [name for name, member in members if isinstance(member, MemberDescriptorType)]
     derived = [name for name, member in members if isinstance(member, cached_property)]
@@ -287,6 +288,7 @@ encoders: dict[type, Encoder] = {  # by exact type; filled on demand
 
 
 def _encoder(kind: Any) -> Encoder:
+    """Choose the function that encodes instances of a class as text for state comparison."""
     if issubclass(kind, type):
         return _reference
     tag = _reference(kind)
@@ -361,7 +363,7 @@ def _dataclass_encoder(kind: Any, fallback: Encoder) -> Encoder:
 
 
 def _acyclic(encode: Encoder, value: Any) -> str:
-    """Encode an object, or its distance if it is a part of itself."""
+    """Return `encode(value)`, or a back-reference if the value is already being encoded."""
     ancestors = _ancestors.setdefault(get_ident(), [])
     if id(value) in ancestors:
         return f"{MUTABLE}^{len(ancestors) - ancestors.index(id(value))}"

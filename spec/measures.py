@@ -50,7 +50,10 @@ def disagreement(view: View, s: Subscriber) -> int:
 
 
 def hop_count_error(view: View, s: Subscriber) -> int:
-    """Sum |T_i(s).h - (distance + 1)| over the component, capping each term at its size."""
+    """Sum how far each connected broker's hop count to subscriber s is from the true one.
+
+    Each term is capped at the number of those brokers.
+    """
     if not s.attached or not s.wants:
         return 0
     home = cast(BrokerId, s.broker)

@@ -35,7 +35,7 @@ UNKNOWN = Timestamp(0, INFINITE)
 def fresher(stamp: Timestamp, other: Timestamp) -> bool:
     """Return whether `stamp` is newer than `other`, or equally new with fewer hops.
 
-    TR19 does not define (t, h) > (t', h'); this order follows from its Figure 4.
+    The paper (TR19) does not define this order; it follows from its Figure 4.
     """
     return stamp.t > other.t or (stamp.t == other.t and stamp.h < other.h)
 
@@ -345,7 +345,7 @@ def format_hops(h: int) -> str:
 
 
 def describe(message: Message) -> str:
-    """Format a message in the notation of TR19's figures."""
+    """Format a message as the papers do, such as "SUB(f1, s1)"."""
     match message:
         case Sub(f, s, t, h) | Uns(f, s, t, h):
             body = f"{f}, {s}" + (f", {t}, {h}" if t else "") if s else f

@@ -42,7 +42,7 @@ class HandlerCall:
 
 
 def parse_outcomes(answer: Any, node: Any, where: HandlerCall | str) -> list[Outcome]:
-    """Normalize a handler's return value to a list of (node, sends), which is empty for LATER."""
+    """Normalize a handler's return value to a list of (node, sends); empty if it defers."""
     if answer is LATER:
         return []
     if answer is None:

@@ -297,6 +297,7 @@ def well_formed_channel(
 
 
 def _is_entry_well_formed(entry: Entry, universe: Universe, rules: Rules) -> bool:
+    """Return whether a routing entry's filter, next hop and subscriber are declared."""
     f, z, s = entry
     named = s in universe.subscribers if rules.names_subscribers else not s
     return f in universe.filters and named and (z in universe.brokers or z in universe.subscribers)
@@ -327,7 +328,10 @@ def one_next_hop(i: Broker) -> Violation | None:
 
 
 def timestamp_bound(i: Broker, s: Subscriber) -> Violation | None:
-    """Check that T_i(s).t is at most the subscriber's last sequence number, and T_i(s).h ≥ 1."""
+    """Check that broker i's timestamp for subscriber s, written T_i(s), is possible.
+
+    Its sequence number `t` is at most the last that s sent, and its hop count `h` is at least 1.
+    """
     stamp = i.stamp(s.me)
     if stamp.t > s.sent:
         conjunct, extra = "T_i(s).t is at most what s has sent", [("sent", str(s.sent))]
@@ -379,7 +383,10 @@ def no_replay(s: Subscriber) -> Violation | None:
 
 
 def same_matching(i: Broker, z: Interface, m: Message, rules: Rules) -> Violation | None:
-    """Check that routing PUB(e, S) by S selects the same subscribers as matching e at broker i."""
+    """Check that a publication's recipient list agrees with broker i's own filter matching.
+
+    The publisher's broker put that list in message m, which now arrives from z.
+    """
     if not isinstance(m, Pub) or not m.matched:
         return None
     onward = [(f, s) for f, y, s in i.routing if y != z]
@@ -463,7 +470,10 @@ def routing_converged(view: View, s: Subscriber) -> Violation | None:
 
 
 def routing_converged_static(view: View, subscribers: tuple[Subscriber, ...]) -> Violation | None:
-    """Check that each anonymous table holds exactly the filters subscribed to in its component."""
+    """Check that each broker holds exactly the filters subscribed to in its component.
+
+    This is for protocols whose routing entries do not name a subscriber.
+    """
     for b in view.brokers:
         component = view.component(b)
         wanted = {f for s in subscribers if s.attached and s.broker in component for f in s.wants}
@@ -551,7 +561,7 @@ def delivered(view: View, s: Subscriber) -> Violation | None:
 
 
 def hop_count_exact(view: View, s: Subscriber) -> Violation | None:
-    """Check that T_i(s).h = distance + 1 at every broker connected to s."""
+    """Check that each broker connected to subscriber s stores its true hop count to s."""
     if not s.attached or not s.wants:
         return None
     home = cast(BrokerId, s.broker)

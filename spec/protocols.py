@@ -121,7 +121,7 @@ class Protocol:
     reroot_migrates: bool = True
 
     def printed(self) -> dict[str, str]:
-        """Return the readings in which this protocol's paper differs from TR19."""
+        """Return the pseudocode options (readings) where this paper differs from the default."""
         return {"flush": "spin"} if self.spins else {}
 
 

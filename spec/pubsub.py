@@ -56,7 +56,7 @@ class Family:
 
     @property
     def framed(self) -> bool:
-        """Whether the acknowledged-links layer is enabled."""
+        """Whether links number, acknowledge and retransmit their messages (go-back-N)."""
         return self.rules.readings.acknowledged_links == "on"
 
     @property
@@ -78,7 +78,8 @@ def family(
     """Build the shared node configuration for the named protocol.
 
     `matching` maps each event to the filters that match it. `algorithms` replaces the algorithm
-    modules, for example with mutated copies.
+    modules, for example with mutated copies. `readings` resolves ambiguities in the pseudocode.
+    `returns` hands undelivered messages back, and `at_once` makes client links synchronous.
     """
     definition = KNOWN_PROTOCOLS[protocol]
     rules = Rules(
@@ -140,7 +141,7 @@ class Party(Generic[State]):
         return bool(self.own.is_up(other))  # type: ignore[union-attr,arg-type]
 
     def framed(self, other: str) -> bool:
-        """Return whether the link to `other` is up and can carry frames."""
+        """Return whether the link to `other` is up and can carry numbered, acknowledged frames."""
         config = self.family
         clients = (*config.subscribers, *config.publishers) if config.at_once else ()
         return self.linked(other) and other not in clients and self.own.me not in clients
@@ -202,7 +203,7 @@ class Party(Generic[State]):
         return self, [(other, frame) for frame in self.line(other).frames()]
 
     def noted(self, word: Any) -> Self:
-        """Apply a `Due` note to a retransmission timer."""
+        """Enable or disable a link's retransmission timer, as the `Due` record `word` says."""
         assert isinstance(word, Due)
         line = self.line(word.other)
         due = word.due and bool(line.unacknowledged)
@@ -229,6 +230,7 @@ class BrokerNode(Party[Broker]):
         return self.with_own(self.own.with_line(other, line))  # type: ignore[attr-defined]
 
     def answer(self, own: Broker, sends: Sends = ()) -> tuple[Self, Sends]:
+        """Return (node, sends) for the new state `own`, holding sends to departed subscribers."""
         for departed in [s for s, _ in own.unreached]:
             lost = [send for send in sends if not isinstance(send, Note) and send[0] == departed]
             own = own.left_by(departed, *(message for _, message in lost))
@@ -242,9 +244,9 @@ class BrokerNode(Party[Broker]):
         return self.answer(own, [*obligations, *sends] if obligations else sends)
 
     def debts(self, message: Message) -> list[Note]:
-        """Return the delivery obligations that a publisher's PUB(e) creates, as notes.
+        """Return ghost updates that record which subscribers must receive a published event.
 
-        The event is owed to each subscriber that has a matching entry at this broker right now.
+        They are those with a matching routing entry at this broker right now.
         """
         assert isinstance(message, Pub)
         i, rules, e = self.own, self.family.rules, message.event
@@ -297,6 +299,7 @@ class BrokerNode(Party[Broker]):
         return self.with_own(self.family.protocol.broker.fresh(self.own.me, (), (), (), None))
 
     def noted(self, word: Any) -> Self:
+        """Apply a ghost update: a subscriber has left unnoticed, or a timer has changed."""
         if isinstance(word, Gone):
             return self.with_own(self.own.left_by(word.subscriber))
         return super().noted(word)
@@ -331,6 +334,7 @@ class SubscriberNode(Client[Subscriber]):
         return self.answer(turn.subscriber, [(turn.subscriber.broker, m) for m in turn.sends])
 
     def receive(self, sender: str | None, message: Any) -> Any:
+        """Handle a message, or a request to (un)subscribe, which waits until it has an effect."""
         if not isinstance(message, Wish):
             return super().receive(sender, message)  # type: ignore[arg-type]
         if (message.filter in self.own.wants) == (message.do == "subscribe"):
@@ -349,6 +353,7 @@ class SubscriberNode(Client[Subscriber]):
         return node.answer(node.own, [(sender, Got(message.event))] * self.family.in_custody)
 
     def opened(self, other: BrokerId, instead_of: str | None) -> tuple[Self, Sends]:
+        """Attach to broker `other`. If `instead_of` is ANEW, decline the missed events."""
         attach, rules = self.family.acts.clients.attach, self.family.rules
         return self.says(attach(self.own, other, rules, anew=instead_of == ANEW))
 
@@ -356,7 +361,7 @@ class SubscriberNode(Client[Subscriber]):
         return self.hung_up(self.family.acts.clients.detach(self.own))
 
     def noted(self, word: Any) -> Self:
-        """Record an obligation or a delivery. With a reliability layer, discard duplicates."""
+        """Record that an event is due or has arrived. A reliability layer discards duplicates."""
         s = self.own
         match word:
             case Received(e) if isinstance(s, LayeredSubscriber):
@@ -379,6 +384,7 @@ class PublisherNode(Client[Publisher]):
     __slots__ = ()
 
     def receive(self, sender: str | None, message: Any) -> Any:
+        """Publish an application's event (sender None) once, or handle a broker's message."""
         if sender is not None:
             return super().receive(sender, message)
         p = self.own

@@ -35,9 +35,9 @@ class Reading:
         return self.values[0]
 
     def applies_to(self, protocol: str | None, by_messages: bool) -> bool:
-        """Return whether the reading applies to `protocol`, or to any protocol if that is None.
+        """Return whether this ambiguity concerns `protocol`, or any protocol if that is None.
 
-        The readings of the heartbeat overlay apply only if `by_messages`.
+        Those about heartbeats apply only if heartbeats maintain the broker tree (`by_messages`).
         """
         if self.only == HEARTBEATS:
             return by_messages
@@ -362,21 +362,24 @@ class Readings:
         return replace(self, **changes, removed=self.removed.difference(values) | removed)
 
     def as_dict(self, protocol: str | None = None, by_messages: bool = False) -> dict[str, str]:
-        """Return the value of each applicable reading, by name and in registry order."""
+        """Return the chosen interpretation of each ambiguity in `protocol`, in registry order.
+
+        `by_messages` includes those about heartbeats.
+        """
         applicable = (
             reading for reading in ALL_READINGS if reading.applies_to(protocol, by_messages)
         )
         return {reading.name: self.value(reading.name) for reading in applicable}
 
     def value(self, name: str) -> str:
-        """Return the value of a reading, such as "hop-test"."""
+        """Return the chosen interpretation of an ambiguity in the papers, such as "hop-test"."""
         if name in ABLATIONS:
             return "taken-out" if name in self.removed else "in"
         return str(getattr(self, _field(name)))
 
 
 def check_reading(name: str, value: str) -> None:
-    """Raise ReadingError unless `name` is a reading and `value` one of its values."""
+    """Raise ReadingError unless `value` is a known interpretation of the ambiguity `name`."""
     known = {reading.name: reading for reading in ALL_READINGS}
     if name not in known:
         current = ", ".join(reading.name for reading in READINGS)
@@ -388,7 +391,10 @@ def check_reading(name: str, value: str) -> None:
 
 
 def require_applicable(protocol: str, readings: Readings, by_messages: bool) -> None:
-    """Raise ReadingError if an inapplicable reading differs from its printed value."""
+    """Raise ReadingError if a non-default interpretation of the papers cannot apply.
+
+    `by_messages` says whether heartbeats maintain the broker tree.
+    """
     for reading in ALL_READINGS:
         applies = reading.applies_to(protocol, by_messages)
         if not applies and readings.value(reading.name) != reading.printed:
@@ -411,7 +417,10 @@ NAMED_SETS: dict[str, Readings] = {"printed": PRINTED, "amended": AMENDED}
 
 
 def named_set(name: str, by_messages: bool) -> Readings:
-    """Return the "printed" or "amended" set; `by_messages` includes the heartbeat readings."""
+    """Return the literal ("printed") or corrected ("amended") interpretation of the papers.
+
+    With `by_messages`, the corrections also cover the heartbeat protocol.
+    """
     amended = {r.name: r.amended for r in READINGS if r.amended and r.only == HEARTBEATS}
     return NAMED_SETS[name].with_values(amended if by_messages and name == "amended" else {})
 

@@ -26,7 +26,10 @@ class Rules:
         return f in self.matching[e]
 
     def pub(self, e: EventId, subscribers: Iterable[SubscriberId]) -> Pub:
-        """Build PUB(e). It records its subscribers only under the reading return-to = original."""
+        """Build the message that publishes event e.
+
+        With the option return-to = original, it records `subscribers` in case it is not delivered.
+        """
         return (
             Pub(e, tuple(sorted(set(subscribers))))
             if self.readings.return_to == "original"
@@ -49,7 +52,7 @@ def broadcast(i: Broker, z: Interface, message: Message) -> list[Send]:
 def neighbour_towards(
     i: Broker, s: SubscriberId, besides: Interface | None = None
 ) -> BrokerId | None:
-    """Return a neighbour other than `besides` that is a next hop for s (reading mig-next-hop)."""
+    """Return broker i's next hop for subscriber s, if that is a neighbour other than `besides`."""
     return next((b for y in i.next_hops(s) for b in i.neighbours if b == y != besides), None)
 
 

@@ -34,6 +34,7 @@ class Schedule:
     only_broadcasts: bool = True
 
     def run(self, call: Callable[[], T]) -> T:
+        """Return `call()`, with sets iterating in this schedule's order."""
         token = SCHEDULE.set(self)
         try:
             return call()
@@ -41,6 +42,9 @@ class Schedule:
             SCHEDULE.reset(token)
 
     def iterate(self, key: str, members: list[Any]) -> Iterator[Any]:
+        """Yield the members of the set `key` in the scheduled order, recording each choice
+        point.
+        """
         start = self.rotation % len(members)
         members = members[start:] + members[:start]
         chosen, rest = self.orders.setdefault(key, ([], members[:: -1 if self.is_reversed else 1]))
@@ -90,6 +94,7 @@ def is_totally_ordered(value: Any) -> bool:
 
 
 def deriving(name: str) -> Callable[..., Any]:
+    """Wrap the frozenset method `name` so that it returns a SetView."""
     method = getattr(frozenset, name)
 
     def derive(*operands: Any) -> Any:
@@ -145,10 +150,10 @@ class Orders(NamedTuple, Generic[T]):
 def try_orders(
     call: Callable[[], T], is_broadcast: Callable[[list[T]], bool] | None = None
 ) -> Orders[T]:
-    """Return the result of `call` under each order; beyond MAX_ORDERS, under a sample of them.
+    """Return the result of `call` under each set iteration order; a sample beyond MAX_ORDERS.
 
-    If the source shows only broadcasts, and `is_broadcast` confirms that from the results of three
-    orders, the other orders are skipped.
+    If its loops only send one message per member, and `is_broadcast` confirms that from the results
+    of three orders, the other orders are skipped.
     """
     first = Schedule()
     results = [first.run(call)]

@@ -24,7 +24,7 @@ class Usage(Enum):
 
 
 def usage_in(frame: FrameType) -> Usage:
-    """Return the usage at the instruction that `frame` is executing."""
+    """Classify how the instruction that `frame` is executing uses the set it iterates over."""
     code = frame.f_code
     usage, builtin = usage_at(code, code.co_filename, frame.f_lasti)
     is_shadowed = builtin in frame.f_globals or builtin in code.co_varnames + code.co_freevars
@@ -39,7 +39,10 @@ def parents_in(source: str) -> dict[ast.AST, ast.AST]:
 
 @lru_cache(4096)
 def usage_at(code: CodeType, file: str, offset: int) -> tuple[Usage, str]:
-    """Return the usage and the built-in it relies on. `file` only completes the cache key."""
+    """Classify the set iteration at a bytecode offset; also return the built-in it relies on.
+
+    `file` only completes the cache key.
+    """
     try:
         parents = parents_in("".join(findsource(code)[0]))
     except (OSError, SyntaxError):
@@ -57,6 +60,10 @@ def usage_at(code: CodeType, file: str, offset: int) -> tuple[Usage, str]:
 
 
 def classify(node: ast.AST, parent: ast.AST) -> tuple[Usage, str]:
+    """Classify a set iteration as an order-free aggregate, one send per member, or unknown.
+
+    Also return the name of the aggregating built-in, such as "sorted", or "".
+    """
     if any(isinstance(part, ast.NamedExpr) for part in ast.walk(node)):
         return Usage.UNKNOWN, ""
     match parent if isinstance(node, ast.GeneratorExp | ast.ListComp) else node:
@@ -79,6 +86,7 @@ def classify(node: ast.AST, parent: ast.AST) -> tuple[Usage, str]:
 
 
 def is_addressed_to(pair: ast.expr, member: ast.expr) -> bool:
+    """Return whether `pair` is the expression `(member, ...)`: a send to the loop variable."""
     match pair, member:
         case ast.Tuple([ast.Name(to), _]), ast.Name(name):
             return to == name

@@ -92,7 +92,7 @@ class Broker:
         return tuple(sorted({entry.subscriber for entry in self.routing}))
 
     def with_entry(self, f: FilterId, z: Interface, s: SubscriberId = NOBODY) -> Self:
-        """Add a routing entry: R_i ← R_i ∪ {(f, z, s)}."""
+        """Add a routing entry: events that match filter f go to next hop z, for subscriber s."""
         entry = Entry(f, z, s)
         if entry in self.routing:
             return self
@@ -100,7 +100,7 @@ class Broker:
         return replace(self, routing=(*self.routing[:index], entry, *self.routing[index:]))
 
     def without_entry(self, f: FilterId, s: SubscriberId) -> Self:
-        """Remove the entries (f, _, s) from the routing table."""
+        """Remove subscriber s's routing entries for filter f."""
         return replace(
             self,
             routing=tuple(
@@ -128,14 +128,14 @@ class Broker:
     # ---- T_i -------------------------------------------------------------------------------------
 
     def stamp(self, s: SubscriberId) -> Timestamp:
-        """Return the timestamp T_i(s), which is (0, ∞) for an unknown subscriber."""
+        """Return T_i(s), subscriber s's (sequence number, hop count), or (0, ∞) if unknown."""
         for subscriber, stamp in self.timestamps:
             if subscriber == s:
                 return stamp
         return UNKNOWN
 
     def with_stamp(self, s: SubscriberId, t: int, h: int) -> Self:
-        """Set the timestamp of s: T_i(s) ← (t, h)."""
+        """Store sequence number t and hop count h as the timestamp T_i(s) of subscriber s."""
         others = [item for item in self.timestamps if item[0] != s]
         return replace(self, timestamps=tuple(sorted([*others, (s, Timestamp(t, h))])))
 

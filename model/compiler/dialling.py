@@ -43,9 +43,10 @@ def enqueue(queue: Value, requests: Iterable[Request]) -> Queue:
 def serve(
     node: str, queue: Queue, links: Container[str], down: Container[str]
 ) -> tuple[Change, Queue]:
-    """Return the effect of the first request, and the remaining queue.
+    """Return the link changes of the node's first Open/Close request, and the remaining queue.
 
-    A link changes at most once per step; further changes to it stay at the head of the queue.
+    `links` holds its current peers and `down` the crashed nodes. A link changes at most once per
+    step; further changes to it stay at the head of the queue.
     """
     closes, opens, afterwards = (tuple(dict.fromkeys(peers)) for peers in (*queue[0], ())[:3])
     redials = [peer for peer in opens if peer in closes and peer in links]

@@ -59,6 +59,7 @@ class StepExecution:
         return StepExecution(self.layout, self.values, self.appended, self.sync_queue, self.events)
 
     def outcome(self, fairness_key: Hashable = None) -> Outcome:
+        """Return the step's result. Each `fairness_key` gets its own fairness obligation."""
         appended = {name: items for name, items in self.appended.items() if items}
         return Outcome(self.values, appended, fairness_key, self.events)
 
@@ -147,7 +148,7 @@ class StepExecution:
     def deliver_synchronous(self) -> Iterator[StepExecution]:
         """Deliver the messages on synchronous links in order, and yield each resulting branch.
 
-        A receiver that returns LATER cancels the whole branch.
+        A receiver that defers its message (LATER) cancels the whole branch.
         """
         if not self.sync_queue:
             yield self
@@ -164,7 +165,7 @@ class StepExecution:
     def pending_detection(
         self, change: Change, ends: Sequence[Channel] | None = None
     ) -> Disabled | None:
-        """Return why the change must wait for a half-open link, or None.
+        """Return Disabled if one of the (node, peer) `ends` has yet to detect a disconnect.
 
         `ends` defaults to both ends of each link that the change closes or opens.
         """
@@ -246,7 +247,7 @@ class StepExecution:
             yield from branch.open_and_inject(change, closed)
 
     def start(self, nodes: Sequence[str]) -> list[StepExecution]:
-        """Call `start` on each node. No `at_once` message reaches a node before it has started."""
+        """Call `start` on each node. No synchronous message reaches a node before it starts."""
         branches = [self]
         for done, name in enumerate(nodes, 1):
             reached = self.layout.synchronous_closure(*nodes[:done])
@@ -261,7 +262,10 @@ class StepExecution:
         return branches
 
     def open_and_inject(self, change: Change, closed: Sequence[Channel]) -> Iterator[StepExecution]:
-        """Apply the rest of a change, after the links `closed` have gone down."""
+        """Open a change's new links, inject its messages, and yield each resulting branch.
+
+        `closed` lists the links that the same change has just taken down.
+        """
         for node, other in [end for u, v in change.meets for end in ((u, v), (v, u))]:
             self.link(node, other)
             self.call(node, "link_up", other)

@@ -37,7 +37,7 @@ class Origin:
 
 
 def without_origin(state: tuple[Value, ...]) -> tuple[Value, ...]:
-    """Return the state as trace files digest it; their header already names the initial state."""
+    """Drop the state's `Origin` (the index of its initial state), which trace digests omit."""
     return state[:-1] if state and isinstance(state[-1], Origin) else state
 
 
@@ -84,7 +84,7 @@ class NodeLayout(ABC):
     def react(
         self, node_name: str, state: NodeState, event: str, *arguments: Any
     ) -> tuple[tuple[NodeState, Any], ...]:
-        """Call a handler and return each outcome as (state, sends); none if it returns LATER."""
+        """Call a handler and return each outcome as (state, sends); none if it defers."""
 
     @abstractmethod
     def timers(self, state: Any) -> Mapping[str, float]:
@@ -157,7 +157,10 @@ class NodeLayout(ABC):
     def split_by_detection(
         self, falls: Sequence[Channel], cuts: Sequence[Channel] = ()
     ) -> tuple[list[Channel], list[Channel]]:
-        """Return the ends of failing links that detect it in this step, and those that do later."""
+        """Return the ends of failing links that detect it in this step, and those that do later.
+
+        The first node of a pair in `falls` detects it at once; in `cuts`, both may be late.
+        """
         both = [end for u, v in falls for end in ((u, v), (v, u))]
         cut = [end for u, v in cuts for end in ((u, v), (v, u))]
         later = [end for end in both if end not in falls] + cut

@@ -86,7 +86,10 @@ class NetworkCompiler(NetworkLayout):
         return PERSISTENT in self.branch_limits or not any(observers)
 
     def observe_channels(self) -> None:
-        """Have the model rebuilt with explicit duplicates, if it does not have them."""
+        """Request a model rebuild if delivered messages stay on channels (`keeps_delivered`).
+
+        Called by code that needs to know exactly which messages are in flight.
+        """
         if self.keeps_delivered and PERSISTENT not in self.branch_limits:
             raise BranchLimitExceeded(1, EXPLICIT)
 
@@ -226,7 +229,7 @@ class NetworkCompiler(NetworkLayout):
         return BudgetCost(name) if getattr(self.net, name) < ALL else None
 
     def move_steps(self) -> Iterator[Step]:
-        """Yield the steps of `settles`, `moves` and `may`.
+        """Yield the environment's steps: `settles` (repeating), `moves` (once), `may` (optional).
 
         Traces, fairness and reductions identify a step by its action and arguments, so a move
         that looks like an earlier one gets its position as the extra argument `move`.
@@ -269,6 +272,7 @@ class NetworkCompiler(NetworkLayout):
     def move_outcomes(
         self, move: Move, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
+        """Yield the outcomes of a built-in environment action, or why it is disabled."""
         execution = StepExecution(self, slots)
         if disabled := unmet_precondition(move, execution):
             yield disabled
@@ -301,6 +305,10 @@ class NetworkCompiler(NetworkLayout):
                 yield from execution.apply_change(change_of(move))
 
     def evaluate_move(self, move: Callable[[Any], object], argument: object) -> Change | str:
+        """Call a user-defined move, and return its change or why it is disabled.
+
+        Requests a model rebuild if it resets a node whose initial state is not yet tracked.
+        """
         change = super().evaluate_move(move, argument)
         for name in change.forgets if isinstance(change, Change) else ():
             if name not in self.origin_nodes and self.depends_on_origin(name):

@@ -181,7 +181,7 @@ class NetworkLayout(NodeLayout):
     def react(
         self, node_name: str, state: NodeState, event: str, *arguments: Any
     ) -> tuple[tuple[NodeState, Any], ...]:
-        """Return `Place.react` for this network, memoized by the identity of its inputs."""
+        """Return `NodeState.react` for this network, memoized by the identity of its inputs."""
         self.events_seen.add((node_name, event))
         key = node_name, event, self.policy.has_dialling, identity(state), *map(identity, arguments)
         if (outcomes := self.reactions.get(key)) is not None:
@@ -222,6 +222,9 @@ class NetworkLayout(NodeLayout):
         return timers
 
     def restarted_state(self, name: str, state: Any, origin: Origin | None = None) -> Any:
+        """Return the result of the node's `restart`, or else its value in initial state
+        `origin`.
+        """
         if method_of(state.node, "restart") is None:
             return replace(state, node=self.initial_nodes[origin.index if origin else 0][name])
         restarted, sends = self.react_deterministically(name, state, "restart")
@@ -245,7 +248,10 @@ class NetworkLayout(NodeLayout):
                 )
 
     def move_input_slot(self, move: Any) -> SlotName:
-        """Return the slot that a function move's parameter names. Raises ModelError."""
+        """Return the state variable that a user-defined move reads. Raises ModelError.
+
+        The function's parameter names it: a node, or `ground` for the environment state.
+        """
         params = list(signature(move).parameters.values()) if callable(move) else []
         names = [p.name for p in params if p is params[0] or p.default is p.empty]
         if names == ["ground"] and (self.net.ground is not None or "ground" not in self.nodes):
@@ -279,7 +285,7 @@ class NetworkLayout(NodeLayout):
 
     @property
     def observers(self) -> list[str]:
-        """The monitors and the nodes that accept notes."""
+        """The nodes that monitor all messages or accept `Note`s (ghost state updates)."""
         return list(dict.fromkeys([*self.note_receivers, *self.monitors]))
 
     def all_accesses(self) -> Accesses:
@@ -295,9 +301,11 @@ class NetworkLayout(NodeLayout):
         ]
 
     def handler_accesses(self, node_name: str, sender: str | None = None) -> Accesses:
+        """Return the slots that the node's handlers may read, and those they may append to."""
         return self.change_accesses(Change(tells=[(node_name, None)]))
 
     def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
+        """Return the slots that applying `change` may read, and those it may append to."""
         now, later = self.split_by_detection(change.falls, change.cuts)
         now += [end for u, v in change.parts for end in ((u, v), (v, u))]
         pairs = [(actor, to) for actor, to, *_ in (*change.falls, *change.cuts, *change.opens)]
@@ -320,6 +328,7 @@ class NetworkLayout(NodeLayout):
         return [*involved, *now, *flags, *reset], [*channels, *requests, *returns, *self.observers]
 
     def volatile_slots(self, name: str) -> list[SlotName]:
+        """Return the queues that a reset clears: link requests and undelivered messages."""
         return [
             ("wish", name, ""),
             *(("back", *channel) for channel in self.return_channels if channel[0] == name),

@@ -129,7 +129,10 @@ def nodes_of_class(compiler: NetworkCompiler, kind: type) -> list[str]:
 
 
 def class_parameters(compiler: NetworkCompiler, *funcs: PropertyFunction) -> list[tuple[str, type]]:
-    """Return the parameters that name no node, with their classes. Raises ModelError."""
+    """Return the property parameters that range over all nodes of a class, as (name, class).
+
+    Raises ModelError if a parameter matches no node.
+    """
     params = []
     for func in funcs:
         for name, kind in required_parameters(func).items():
@@ -216,7 +219,10 @@ def make_predicate(
     chosen: dict[str, str],
     property_kind: PropertyKind | None,
 ) -> Predicate:
-    """Bind a function to the `chosen` nodes. The kind None marks a state constraint."""
+    """Turn a property function into a state predicate; `chosen` maps parameters to nodes.
+
+    A `property_kind` of None marks a state constraint.
+    """
     bindings = {name: chosen.get(name, name) for name in required_parameters(func)}
     if "net" in bindings:
         all_slots = tuple(range(len(compiler.names)))
@@ -247,7 +253,7 @@ def evaluate_on_network(
     property_kind: PropertyKind | None,
     values: tuple[Any, ...],
 ) -> Violation | None:
-    """Evaluate a function that has a `net` parameter."""
+    """Evaluate a property function that reads the global state through its `net` parameter."""
     net = LazyNet.from_state(compiler, values)
     arguments = {name: net if name == "net" else net.nodes[node] for name, node in bindings.items()}
     return evaluate(func, arguments, bindings, property_kind)

@@ -83,9 +83,13 @@ class StepFactory:
         serves: SlotName | None = None,
         cost: Cost | None = None,
     ) -> Iterator[Step]:
-        """Yield one step per possible outcome of `act`, up to the action's branch limit.
+        """Split a nondeterministic action into one deterministic step per outcome.
 
-        `act` yields its outcomes, or one Disabled, or nothing if a receiver returns LATER.
+        `act(values, message)` yields the outcomes, or one Disabled, or nothing if a receiver
+        defers. `accesses` lists the slots (state variables) that it reads and appends to. `takes`
+        is the channel from which `message` is dequeued, `serves` the slot whose pending work it
+        processes, and `cost` charges a budget. A step raises BranchLimitExceeded if there are more
+        outcomes than steps.
         """
 
         def outcomes(key: tuple[Any, ...]) -> Outcomes:
@@ -142,7 +146,10 @@ class StepFactory:
             )
 
     def footprint(self, accesses: Accesses, takes: SlotName | None = None) -> Footprint:
-        """Translate slot names to indices, skipping those that this layout does not have."""
+        """Return the indices of the slots that a step reads, appends to and dequeues (`takes`).
+
+        Names in `accesses` that this layout does not have are skipped.
+        """
         reads = dict.fromkeys(
             self.layout.slot[name] for name in accesses[0] if name in self.layout.slot
         )
@@ -156,7 +163,10 @@ class StepFactory:
     def with_dynamic_footprint(
         self, steps: Iterable[Step], selector: SlotName, select: DynamicFootprint
     ) -> Iterator[Step]:
-        """Yield `steps`, and record that the value of `selector` narrows their footprint."""
+        """Yield `steps`, and record which slots they access in a given state.
+
+        `select` computes that from the value of the slot `selector`.
+        """
         for step in steps:
             self.dynamic_footprints[step.action, step.arguments] = (
                 self.layout.slot[selector],
@@ -165,7 +175,7 @@ class StepFactory:
             yield step
 
     def deferral(self, node: str, handler: str) -> Disabled:
-        """Return the unmet condition of a step in which calling this handler has no outcome."""
+        """Return why a step is disabled when its handler defers the event by returning LATER."""
         if any(sender == node for sender, _ in self.policy.synchronous):
             return Disabled(f"neither {node}.{handler} nor an at_once receiver returns LATER")
         return Disabled(f"{node}.{handler} does not return LATER")
@@ -213,7 +223,7 @@ class StepFactory:
             yield from self.steps_per_message(channel, action, kind, act, accesses, channel, cost)
 
     def lose(self, channel: Channel, cost: Cost | None) -> Iterator[Step]:
-        """Yield the steps that lose a message in flight, and return it under `loss_told`."""
+        """Yield the steps that lose a message; with `loss_told`, its sender gets it back."""
         (u, v), is_reported = channel, self.policy.reports_losses
         link_is_down = Disabled(f"the link between {u} and {v} is up")
         is_empty = Disabled(nonempty_guard(channel))
@@ -266,7 +276,8 @@ class StepFactory:
     ) -> Iterator[Step]:
         """Yield steps for each distinct message that may leave the channel next.
 
-        The channel only selects the message, so the dynamic footprint does not read it.
+        The channel only selects the message, so the dynamic footprint does not read it. The other
+        parameters are those of `make_steps`.
         """
         limit = 1 if self.policy.is_fifo else self.branch_limits.get(DISTINCT_MESSAGES, 1)
         reads, appends = accesses

@@ -36,7 +36,7 @@ class ScenarioBudget:
     roaming: tuple[SubscriberId, ...] = ()
 
     def remaining(self, name: str) -> int:
-        """Return how many units of the free budget `name` remain."""
+        """Return how many unscripted steps of the kind `name`, such as "crashes", remain."""
         return next((n for key, n in self.left if key == name), 0)
 
     def spent(self, losses_left: str) -> bool:
@@ -106,7 +106,10 @@ class MoveCost:
 
 
 def free_budget(scenario: Scenario) -> tuple[tuple[str, int], ...]:
-    """Return the scenario's non-zero free budgets. Publications are capped by unused events."""
+    """Return the non-zero limits on unscripted environment steps, as (kind, count) pairs.
+
+    Publications are capped by the events that no scripted move uses.
+    """
     reserved = {move.event for move in scenario.moves}
     events = sum(event.name not in reserved for event in scenario.events)
     granted = {name: getattr(scenario.free, name.replace("-", "_")) for name in FREE_BUDGETS}

@@ -81,7 +81,7 @@ def action_steps(
     when_quiescent: bool = False,
     kind: StepKind = StepKind.ENVIRONMENT,
 ) -> Iterator[Step]:
-    """Return the steps of a move or of an overlay action."""
+    """Compile a scenario action, such as a crash or a heartbeat, into model steps."""
     if move.max_change is None:
         disabled = Disabled(str(move.effect(world.initial_overlay)), permanent=True)
         return iter([Step(move.action, move.arguments, kind, lambda slots: disabled)])
@@ -127,7 +127,10 @@ def overlay_only_step(
 
 
 def acknowledge(world: World, channel: Channel) -> Iterator[Step]:
-    """Yield the step in which u learns that z handled its last message (in-flight = doubtful)."""
+    """Yield the step in which a channel's sender learns that its last message was handled.
+
+    It exists only under the assumption in-flight = doubtful.
+    """
     u, z = channel
     slot, ends = ("in doubt", *channel), (("from", z), ("to", u))
     learn = lambda slots, _: iter([Outcome({}, {})])  # noqa: E731
@@ -137,9 +140,10 @@ def acknowledge(world: World, channel: Channel) -> Iterator[Step]:
 
 
 def doubt(world: World, channel: Channel) -> Iterator[Step]:
-    """Yield the step in which u treats a handled message as undelivered (in-flight = doubtful).
+    """Yield the step in which a sender treats an already handled message as undelivered.
 
-    This happens if u loses its link to z before the acknowledgement.
+    Under the assumption in-flight = doubtful, this happens if the link fails before the
+    acknowledgement.
     """
     u, z = channel
 
@@ -308,5 +312,5 @@ def has_armed_timer(value: Any) -> bool:
 
 
 def keep_latest_event(value: Value, messages: tuple[Any, ...]) -> Value:
-    """Append to an "in doubt" slot, which holds the last handled message if that is returnable."""
+    """Return the message that awaits acknowledgement: the last one, if it carries an event."""
     return messages[-1:] if isinstance(messages[-1], EVENT_MESSAGES) else ()

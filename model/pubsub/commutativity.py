@@ -40,7 +40,8 @@ def only_appends(slot: Slot, step: Step) -> bool:
 def appends_only_obligations(world: World, slot: Slot, step: Step) -> bool:
     """Return whether the step can append only delivery obligations to this subscriber's slot.
 
-    That holds if it hands a publisher's event to a broker that cannot deliver it in the same step.
+    An obligation is a ghost record that an event must arrive. Nothing else is appended if the step
+    hands a publisher's event to a broker that cannot deliver it in the same step.
     """
     arguments = dict(step.arguments)
     if step.action == "publish":
@@ -59,7 +60,10 @@ def appends_only_obligations(world: World, slot: Slot, step: Step) -> bool:
 def append_bounds(
     world: World, steps: tuple[Step, ...]
 ) -> dict[StepKey, tuple[Slot, Callable[[Any], Any]]]:
-    """Return the hint that a broker with an accurate view sends only to its current neighbours."""
+    """Return, by step, the slots to which it can send; a hint for partial-order reduction.
+
+    If disconnects are detected at once, a broker sends only to its current neighbours.
+    """
     bounds: dict[StepKey, tuple[Slot, Callable[[Any], Any]]] = {}
     for step in steps if not world.detects_separately else ():
         if (

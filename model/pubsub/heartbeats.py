@@ -105,7 +105,7 @@ class HeartbeatOverlay(Overlay):
 
 
 def initial_ground(scenario: Scenario) -> Overlay:
-    """Return the initial overlay of either type. A heartbeat overlay starts between rounds."""
+    """Return the initial broker topology, with heartbeat state (between rounds) if it has any."""
     tree, rules = initial_overlay(scenario), scenario.overlay
     if rules is None:
         return tree

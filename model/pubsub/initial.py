@@ -73,7 +73,10 @@ def initial_broker(world: World, overlay: Overlay, b: BrokerId) -> Broker:
 
 
 def with_flooded_subscriptions(world: World, overlay: Overlay, i: Broker, s: Subscriber) -> Broker:
-    """Return broker i after all SUBs of s: its routing entries, and T_i(s) = (k, distance + 1)."""
+    """Return broker i as it is once all subscriptions of subscriber s have reached it.
+
+    It has their routing entries, and the timestamp (number of filters, hops to s).
+    """
     home = s.broker
     if home is None or i.me not in overlay.component(home):
         return i

@@ -25,7 +25,7 @@ from .world import World
 
 
 def moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost, bool]]:
-    """Yield the listed moves, then the free ones: (action, cost, whether it needs quiescence)."""
+    """Yield scripted, then unscripted environment actions: (action, cost, needs quiescence)."""
     for move in world.scenario.moves:
         attaching = move.subscriber or "" if move.do == "attach" else ""
         action = listed_action(world, move)
@@ -65,7 +65,7 @@ def listed_action(world: World, move: Move) -> ScenarioAction:
 
 
 def free_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
-    """Yield every move that the scenario's free budgets allow, with its cost."""
+    """Yield each unscripted environment action that the `[free]` table allows, with its cost."""
     budgets, pairs = world.scenario.free, list(permutations(world.broker, 2))
     reserved = {move.event for move in world.scenario.moves}
     if budgets.publish:
@@ -108,7 +108,7 @@ def detached_reason(world: World, client: str) -> str:
 
 
 def publish(world: World, event: str) -> ScenarioAction:
-    """publish(e): its publisher hands it to the broker that it is attached to."""
+    """Return the action in which the event's publisher hands it to its current broker."""
     p = next(declared.publisher for declared in world.scenario.events if declared.name == event)
     change = Change(tells=((p, event),))
     return ScenarioAction(
@@ -122,7 +122,10 @@ def publish(world: World, event: str) -> ScenarioAction:
 
 
 def change_filter(world: World, do: str, s: str, f: str) -> ScenarioAction:
-    """subscribe(s, f), unsubscribe(s, f): while detached this changes only what s wants."""
+    """Return the action in which subscriber s adds or drops filter f.
+
+    `do` is "subscribe" or "unsubscribe". A detached subscriber changes only its own state.
+    """
     change = Change(tells=((s, Wish(do, FilterId(f))),))
     reason = f"{s} {'does not want' if do == 'subscribe' else 'wants'} {f}"
     arguments = (("subscriber", s), ("filter", f))
@@ -130,9 +133,9 @@ def change_filter(world: World, do: str, s: str, f: str) -> ScenarioAction:
 
 
 def attach(world: World, c: str, b: BrokerId, replay: bool | None = None) -> ScenarioAction:
-    """attach(c, b): the client's link comes up and the client acts, in one step.
+    """Return the action in which client c connects to broker b and reacts, in one step.
 
-    `replay`: whether a subscriber wants what it has missed; None: as reading replay says.
+    `replay` says whether a subscriber wants its missed events; None uses the configured default.
     """
     wanted = world.rules.readings.replay == "wanted" if replay is None else replay
     change = Change(opens=((c, b, None if wanted else ANEW),))
@@ -179,7 +182,7 @@ def link_down(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
 
 
 def migrate(world: World, b: BrokerId, to: BrokerId) -> ScenarioAction:
-    """migrate(b, b_o → to): the old link goes down if it is still up, and the new one comes up."""
+    """Return the action in which broker b leaves its parent, if linked, and joins `to`."""
 
     def effect(overlay: Overlay) -> Change | str:
         old, parent = overlay.follows(b), overlay.parent(b)
@@ -258,9 +261,9 @@ def crash(world: World, b: BrokerId, volatile: bool) -> ScenarioAction:
 
 
 def turn(world: World, b: BrokerId) -> ScenarioAction:
-    """turn(b): after a merge, the new leader's heartbeat reaches b and reverses its next hop.
+    """Return the action that points broker b's next hop at the new leader after two trees merge.
 
-    Depending on the reading reroot, b also runs the migration algorithm.
+    Depending on the `reroot` option, b also runs the migration algorithm.
     """
     migrates = world.protocol.reroot_migrates and world.rules.readings.reroot == "every-changed-hop"
     migrates |= "reroot-is-nothing" in world.rules.readings.removed

@@ -121,7 +121,10 @@ class Overlay:
         return replace(self.with_link(b, to).with_parent(b, to), turning=turning)
 
     def would_cross(self, b: BrokerId, to: BrokerId) -> bool:
-        """Return whether migrating b would extend its re-rooting path into another merge's area."""
+        """Return whether moving b under `to` would make two unfinished tree merges overlap.
+
+        Each merge reverses the next hops along a path, which grows if its last broker moves.
+        """
         component = self.component(to)
         return any(path[-1] == b for path in self.turning) and any(
             path[-1] != b and path[0] in component for path in self.turning

@@ -157,6 +157,7 @@ def _check_overlay(
 
 
 def _has_delivery_obligation(values: Values) -> Violation | None:
+    """Mark non-vacuous states: return a Violation if an attached subscriber is owed an event."""
     return Violation("something is owed") if values[0].attached and values[0].owed else None
 
 
@@ -173,6 +174,7 @@ def _no_replay(values: Values) -> Violation | None:
 
 
 def _same_matching(world: World, z: Any, values: Values) -> Violation | None:
+    """Check `same_matching` on a broker and the first message of its channel from z."""
     i, messages = values
     return p.same_matching(i, z, messages[0], world.rules) if messages else None
 
@@ -190,6 +192,7 @@ def _timestamp_bound(values: Values) -> Violation | None:
 
 
 def _arrow(framed: bool, values: Values) -> Violation | None:
+    """Check the path-reversal invariant `arrow` on two brokers and their two channels."""
     i, j, forward, backward = values
     if framed:  # a lost frame counts as in flight, because it will be retransmitted
         forward, backward = i.unreceived_by(j), j.unreceived_by(i)
@@ -215,5 +218,6 @@ def _check_subscriber(
 
 
 def _static_converged(world: World, values: Values) -> Violation | None:
+    """Check that routing tables without subscriber names hold exactly the subscribed filters."""
     brokers = 1 + len(world.broker)
     return p.routing_converged_static(_view(world, values[0], values[1:brokers]), values[brokers:])

@@ -85,7 +85,7 @@ class HeartbeatRounds:
     def is_deferred(self, overlay: HeartbeatOverlay, channel: RadioChannel) -> bool:
         """Return whether the channel's first heartbeat waits for the second half of the round.
 
-        Under the reading next-hop = patient, it does if it would lead the receiver away from a next
+        Under the option next-hop = patient, it does if it would lead the receiver away from a next
         hop that may still be heard.
         """
         if not self.patient or overlay.half:
@@ -118,7 +118,7 @@ class HeartbeatRounds:
         return ScenarioAction(action, arguments, GROUND, change, Change())
 
     def next_period(self, overlay: HeartbeatOverlay) -> HeartbeatOverlay | str:
-        """period: begin the next round, which ages all relative round numbers."""
+        """Begin the next round, ageing all round numbers, or return the unmet condition."""
         if not overlay.idle:
             return "the current round is complete"
         oldest = -self.rules.misses - 2
@@ -134,7 +134,10 @@ class HeartbeatRounds:
         return replace(overlay, members=members, late=late, half=False)
 
     def second_half(self, overlay: HeartbeatOverlay) -> HeartbeatOverlay | str:
-        """half: from now on, a broker that has not heard its next hop accepts other heartbeats."""
+        """Begin the round's second half, or return the unmet condition.
+
+        From then on, a broker that has not heard its next hop accepts other heartbeats.
+        """
         all_deferred = (
             overlay.air
             and not overlay.has_pending_leader
@@ -147,7 +150,7 @@ class HeartbeatRounds:
     def lose_or_delay(
         self, channel: RadioChannel, overlay: HeartbeatOverlay, late: bool
     ) -> HeartbeatOverlay | str:
-        """miss, delay: remove the channel's first heartbeat, and keep it for later if `late`."""
+        """Drop the channel's first heartbeat (delay it if `late`), or return the unmet condition."""
         if channel not in dict(overlay.air):
             return f"a heartbeat of {channel[0]} is in flight to {channel[1]}"
         after = overlay.without_head(channel)
@@ -234,7 +237,9 @@ class HeartbeatRounds:
         return Change(falls, opens, follows=follows, parts=parts, ground=after)
 
     def max_change(self, b: BrokerId, u: BrokerId | None = None) -> Change:
-        """Return a change that covers every possible effect of a step of b."""
+        """Over-approximate the link changes when broker b leaves its parent, and joins u if
+        given.
+        """
         if not self.world.broker:
             return Change()
         dropped = tuple([(b, v) for v in self.world.linkable[b]])

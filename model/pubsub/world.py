@@ -171,6 +171,7 @@ class World(NodeLayout):
     # ---- nodes -----------------------------------------------------------------------------------
 
     def wrap_node(self, name: SlotName, value: Any) -> Any:
+        """Wrap a broker's or client's local state as a node; other slots are unchanged."""
         return party(value, self.family) if name in self.nodes else value
 
     def unwrap_node(self, value: Any) -> Any:
@@ -196,11 +197,15 @@ class World(NodeLayout):
         return state.restart()
 
     def is_returnable(self, message: Any) -> bool:
-        """Brokers handle only returned PUB and REP messages."""
+        """Return whether an undelivered message goes back to its broker; only events can."""
         return self.protocol.queues and isinstance(message, EVENT_MESSAGES)
 
     def after_graceful_close(self, message: Any) -> Any:
-        """Under the reading old-link = numbered, mark all but events as from an earlier link."""
+        """Return a message in flight as it will arrive after its link was closed.
+
+        With the option old-link = numbered, control messages are marked for the receiver to
+        discard.
+        """
         numbered = self.rules.readings.old_link == "numbered"
         kept = not numbered or isinstance(message, (*EVENT_MESSAGES, Earlier))
         return message if kept else Earlier(message)
@@ -210,7 +215,7 @@ class World(NodeLayout):
         return [(tag, u, v) for tag, u, v in self.return_slots if u == name]
 
     def half_open_notes(self, node_name: str, other: str) -> list[Any]:
-        """Record that a subscriber on a synchronous link has left, before its broker detects it."""
+        """Return the ghost update of a broker whose synchronous subscriber has left unnoticed."""
         is_unreachable = self.instant and other in self.subscriber
         return [("noted", Gone(SubscriberId(other)))] if is_unreachable else []
 
@@ -228,6 +233,7 @@ class World(NodeLayout):
         return [b, *answering], [*self.outgoing_channels[b], *recipients]
 
     def handler_accesses(self, node_name: str, sender: str | None = None) -> Accesses:
+        """Return the slots that a node may read and append to for a message from `sender`."""
         if node_name not in self.broker:
             return [node_name], [(node_name, sender)] if sender is not None else []
         reads, appends = self.broker_accesses(

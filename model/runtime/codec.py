@@ -163,6 +163,7 @@ def build(kind: Any, parts: Mapping[str, Any]) -> Any:
 
 
 def rebuilds(value: Any, parts: Mapping[str, Any]) -> bool:
+    """Return whether `build` reconstructs exactly `value` from `parts`."""
     try:
         return is_same(build(type(value), parts), value)
     except Exception:  # a constructor may raise anything

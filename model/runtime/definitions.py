@@ -99,6 +99,7 @@ def referents(value: Any, packages: Container[str]) -> Iterator[Any]:
 
 
 def function_referents(function: FunctionType) -> Iterator[Any]:
+    """Yield the globals, defaults, closure values and imports that a function mentions."""
     codes = [function.__code__]
     for code in codes:  # the list grows during the loop
         codes += [constant for constant in code.co_consts if isinstance(constant, CodeType)]

@@ -87,7 +87,7 @@ def scenario_runtime_moves(world: World) -> Iterator[RuntimeMove]:
 def network_runtime_move(
     compiler: NetworkCompiler, move: Any, kind: StepKind, cost: Any
 ) -> RuntimeMove:
-    """Convert a move of a user-defined network."""
+    """Wrap an environment action of a `Network` so that a live run can perform it."""
     if not isinstance(move, Move):
         name = str(getattr(move, "__name__", "happens"))
         return RuntimeMove(
@@ -188,7 +188,7 @@ class Environment:
 
 
 def local_change(change: Change, falls: Sequence[Channel], node: str) -> Change:
-    """Return the part of a change that concerns one node."""
+    """Return the part of a change that concerns one node. `falls`: the links that did go down."""
     return Change(
         tuple(pair for pair in change.falls if pair[0] == node and pair in falls),
         tuple(entry for entry in change.opens if node in entry[:2]),

@@ -49,7 +49,7 @@ class NodeRunner:
         )
 
     def handle(self, choose: Choose, event: str, *arguments: Any) -> StepOutput | None:
-        """Call a handler and commit the chosen outcome. Return None if it returns LATER."""
+        """Call a handler and commit the chosen outcome. Return None if it defers the event."""
         if not self.state.up:  # a crashed node drops it
             return StepOutput({}, [], [], None)
         branches = [*self.begin_step({}).call_branching(self.name, event, *arguments)]

@@ -164,7 +164,10 @@ class Assumptions:
     world: str | None = None
 
     def with_world_defaults(self) -> Assumptions:
-        """Return a copy whose unset `world`, `notice` and `bounce` have their effective values."""
+        """Return a copy with defaults from the `world` preset, "real" or "ideal".
+
+        It sets when disconnects are detected (`notice`) and messages are returned (`bounce`).
+        """
         world = self.world or next(iter(WORLDS))
         defaults = WORLDS[world]
         return replace(
@@ -175,7 +178,7 @@ class Assumptions:
         )
 
     def world_text(self) -> str:
-        """Describe the world and its overrides, such as "real, but bounce = atomic"."""
+        """Describe the assumption preset and its overrides, such as "real, but bounce = atomic"."""
         effective = self.with_world_defaults()
         overrides = [
             f"{name} = {getattr(effective, name)}"

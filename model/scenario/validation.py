@@ -37,6 +37,7 @@ def _check_registry(
     protocols: Collection[str] | None,
     readings: Mapping[str, Collection[str]] | None,
 ) -> None:
+    """Reject an unknown protocol or reading (interpretation of the papers); None skips a check."""
     if protocols is not None and scenario.protocol not in protocols:
         raise FieldError(
             ("protocol",),

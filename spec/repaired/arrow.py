@@ -27,9 +27,11 @@ from .state import JOINER, ArrowBroker
 def arrow(
     i: ArrowBroker, j: ArrowBroker, forward: Sequence[Message], backward: Sequence[Message]
 ) -> Violation | None:
-    """Check the invariant on the link between i and j, if both ends consider it up.
+    """Check that, per subscriber, exactly one arrow crosses the link between brokers i and j.
 
-    `forward` holds the messages in flight from i to j, and `backward` those from j to i.
+    An arrow is one end's next hop pointing at the other, or a message in flight that will create
+    such a hop. `forward` holds the messages from i to j, and `backward` those from j to i. The
+    check covers subscribers known to both ends, while both consider the link up.
     """
     if j.me not in i.neighbours or i.me not in j.neighbours:
         return None
@@ -55,7 +57,10 @@ def arrow(
 
 
 def reversal(m: Message, s: SubscriberId, from_joiner: bool) -> str | None:
-    """Describe m if it makes a receiver that knows s point at the sender; otherwise return None."""
+    """Name message m if it turns the receiver's next hop for s to the sender; else return None.
+
+    The receiver is assumed to know subscriber s. `from_joiner`: the sender opened the link.
+    """
     match m:
         case Turn(turned) if any(listed == s for listed, _ in turned):
             return "a TURN"

@@ -18,18 +18,22 @@ from .state import ArrowBroker, Kept
 
 
 def is_enabled(rules: Rules) -> bool:
+    """Return whether brokers keep each event until its subscriber acknowledges it."""
     return rules.readings.custody == "on"
 
 
 def hold(i: ArrowBroker, e: EventId, s: SubscriberId, z: Interface, y: Interface) -> ArrowBroker:
-    """Record that event e for s came from z and goes to y, or is queued if y is LOST."""
+    """Make broker i keep event e until subscriber s acknowledges it.
+
+    The event came from z and goes to y, or is queued if y is LOST.
+    """
     return replace(i, custody=tuple(sorted({*i.custody, Kept(e, s, z, y)})))
 
 
 def redirect(
     i: ArrowBroker, e: EventId, s: SubscriberId, x: Interface, y: Interface
 ) -> ArrowBroker:
-    """Change the destination of the custody records of (e, s) from x to y."""
+    """Record that the unacknowledged event e for subscriber s now goes to y instead of x."""
     moved = {
         with_destination(record, y)
         if (record.event, record.subscriber, record.to) == (e, s, x)

@@ -68,14 +68,14 @@ class ArrowBroker(Broker):
     # ---- P_i -------------------------------------------------------------------------------------
 
     def direction(self, s: SubscriberId) -> Interface | None:
-        """Return the next hop P_i(s), or None for an unknown subscriber."""
+        """Return the next hop towards subscriber s, or None if s is unknown."""
         for subscriber, z in self.directions:
             if subscriber == s:
                 return z
         return None
 
     def with_direction(self, s: SubscriberId, z: Interface, t: int = 1) -> Self:
-        """Set the next hop P_i(s) ← z and, if z = s, the attachment number A_i(s) ← t."""
+        """Make z the next hop for subscriber s. If z is s, it attached with sequence number t."""
         directions = tuple(sorted((*(item for item in self.directions if item[0] != s), (s, z))))
         arrivals = tuple(item for item in self.came if item[0] != s)
         if z == s and t > 1:
@@ -92,7 +92,7 @@ class ArrowBroker(Broker):
         return next((t for subscriber, t in self.came if subscriber == s), 1)
 
     def rerouted(self, s: SubscriberId, z: Interface) -> Self:
-        """Make z the next hop for s, in both P_i and R_i."""
+        """Make z the next hop for subscriber s, also in its routing entries."""
         return self.with_direction(s, z)
 
     def without_direction(self, s: SubscriberId) -> Self:
@@ -131,11 +131,11 @@ class ArrowBroker(Broker):
     # ---- N_i -------------------------------------------------------------------------------------
 
     def role(self, z: Interface) -> str | None:
-        """Return JOINER or HOST for the link to z, or None before the BMIG handshake."""
+        """Return JOINER if this broker opened the link to z, else HOST; None before a handshake."""
         return next((role for b, role in self.greeted if b == z), None)
 
     def with_role(self, z: BrokerId, role: str) -> Self:
-        """Record that the BMIG handshake with z is complete, with this broker in `role`."""
+        """Record the completed handshake with z; `role` is JOINER (opened the link) or HOST."""
         others = (item for item in self.greeted if item[0] != z)
         return replace(self, greeted=tuple(sorted((*others, (z, role)))))
 

@@ -42,9 +42,7 @@ class Schedule:
             SCHEDULE.reset(token)
 
     def iterate(self, key: str, members: list[Any]) -> Iterator[Any]:
-        """Yield the members of the set `key` in the scheduled order, recording each choice
-        point.
-        """
+        """Yield the members of the set `key` in the scheduled order, recording each choice."""
         start = self.rotation % len(members)
         members = members[start:] + members[:start]
         chosen, rest = self.orders.setdefault(key, ([], members[:: -1 if self.is_reversed else 1]))

@@ -222,9 +222,7 @@ class NetworkLayout(NodeLayout):
         return timers
 
     def restarted_state(self, name: str, state: Any, origin: Origin | None = None) -> Any:
-        """Return the result of the node's `restart`, or else its value in initial state
-        `origin`.
-        """
+        """Return the result of the node's `restart`, or its value in initial state `origin`."""
         if method_of(state.node, "restart") is None:
             return replace(state, node=self.initial_nodes[origin.index if origin else 0][name])
         restarted, sends = self.react_deterministically(name, state, "restart")

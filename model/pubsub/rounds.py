@@ -150,7 +150,7 @@ class HeartbeatRounds:
     def lose_or_delay(
         self, channel: RadioChannel, overlay: HeartbeatOverlay, late: bool
     ) -> HeartbeatOverlay | str:
-        """Drop the channel's first heartbeat (delay it if `late`), or return the unmet condition."""
+        """Drop the channel's first heartbeat (delay it if `late`), or return the unmet guard."""
         if channel not in dict(overlay.air):
             return f"a heartbeat of {channel[0]} is in flight to {channel[1]}"
         after = overlay.without_head(channel)
@@ -237,9 +237,7 @@ class HeartbeatRounds:
         return Change(falls, opens, follows=follows, parts=parts, ground=after)
 
     def max_change(self, b: BrokerId, u: BrokerId | None = None) -> Change:
-        """Over-approximate the link changes when broker b leaves its parent, and joins u if
-        given.
-        """
+        """Over-approximate the link changes when broker b leaves its parent (for u, if given)."""
         if not self.world.broker:
             return Change()
         dropped = tuple([(b, v) for v in self.world.linkable[b]])

@@ -168,7 +168,7 @@ def search_all(scenarios: list[Scenario], contender: str, examples: int) -> dict
             model,
             properties=tuple(prop for prop in model.properties if PROPERTIES[prop.name].required),
         )
-        sampler = FirstViolationSampler(model, examples=examples, longest=MAX_STEPS)
+        sampler = FirstViolationSampler(model, examples=examples, max_steps=MAX_STEPS)
         run_strategy(sampler, SamplingOptions("swarm"))
         for name, hit in sampler.counterexamples.items():
             trace = build_trace(system, model, hit.counterexample, name, engine="swarm")

@@ -164,13 +164,14 @@ class ReferenceSearch:
 
     def expand(self, i: int) -> None:
         """Fire every enabled step in state i, and record the edges."""
-        steps, targets = [], []
+        steps, targets, is_active = [], [], False
         for step, state in self.successors(i):
             self.fired[step] += 1
             target = self.ids.get(state, PRUNED)
             if target == PRUNED and (not self.model.constraints or self.admits(state)):
                 target = len(self.states)
                 self.add(state, i, step)
+            is_active = is_active or (target != i and self.is_node_step[step])
             if target != i or not self.needs_effect[step]:
                 steps.append(step)
                 targets.append(target)
@@ -179,7 +180,7 @@ class ReferenceSearch:
             self.graph.targets.extend(targets)
             self.graph.out.append(len(self.graph.steps))
         if not self.declares_quiescence:
-            self.quiescent[i] = not any(map(self.is_node_step.__getitem__, steps))
+            self.quiescent[i] = not is_active
             if self.quiescent[i]:
                 self.check_kinds(i, {PropertyKind.QUIESCENT})
                 if not any(map(self.is_fair.__getitem__, steps)):

@@ -226,8 +226,9 @@ def check_properties(model: Model, layout: NodeLayout, explanation: LogMatch) ->
     is_network = not isinstance(layout, World)  # where a node's step disproves quiescence
     for index in explanation.steps:
         step = model.steps[index]
-        monitor.observe(monitor.graph.node_of(state), is_busy=is_network and step.kind.is_node_step)
         after = fire(model, step, state)
+        is_busy = is_network and step.kind.is_node_step and after != state
+        monitor.observe(monitor.graph.node_of(state), is_busy)
         assert not isinstance(after, Disabled)
         state = after
         if len(monitor.graph.nodes) > MAX_CACHED_STATES:

@@ -107,6 +107,12 @@ class LazyGraph(StateSpace[StateNode]):
     def evaluate(self, predicate: Predicate, node: StateNode) -> Violation | None:
         return self.first_violation((predicate,), node.row)
 
+    def is_self_loop(self, node: StateNode, step: int) -> bool:
+        try:
+            return any(s == step and target.row == node.row for s, target in self.successors(node))
+        except HandlerRaised:
+            return super().is_self_loop(node, step)
+
     def is_quiescent(self, node: StateNode) -> bool:
         return node.quiescent if self.model.declares_quiescence else super().is_quiescent(node)
 

@@ -423,8 +423,10 @@ def expand(
                 fingerprints_out[n, 0] = x
                 if wide:
                     fingerprints_out[n, 1] = y
-                if x != fingerprints[r, 0] or not tables.flags[step] & NEEDS_EFFECT:
+                if x != fingerprints[r, 0]:
                     enabled_flags[r] |= tables.flags[step]
+                elif not tables.flags[step] & NEEDS_EFFECT:  # a self-loop keeps a state quiescent
+                    enabled_flags[r] |= tables.flags[step] & IS_FAIR
                 step_out[n] = step
                 reaction_out[n] = reaction
                 n += 1

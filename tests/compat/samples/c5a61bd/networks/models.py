@@ -54,3 +54,23 @@ def repeated_request():
 def discarded_request():
     moves = [[Tell("b", "dial"), Crash("b"), Tell("a", "x")]]
     return Network({"a": Counter(1), "b": Counter()}, [], moves, always=[small])
+
+
+@dataclass(frozen=True)
+class Ticker:
+    period: int
+    phase: int = 0
+
+    def timers(self):
+        return {"tick": 1}
+
+    def timeout(self, name):
+        return Ticker(self.period, (self.phase + 1) % self.period)
+
+
+def idle_at_rest():
+    return Network({"a": Counter(1), "b": Ticker(1)}, moves=[Tell("a", "x")], at_rest=[small])
+
+
+def idle_in_cycle():
+    return Network({"a": Counter(2), "b": Ticker(1), "c": Ticker(2)}, at_last=[small])

@@ -123,7 +123,7 @@ def test_partial_order_reduction_changes_no_verdict(seed, monkeypatch):
     safety = {"at_last": (), "leads_to": (), "rests": False}
     expected = verdicts(seed, **safety)
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 0)
-    assert statuses(check(random_network(seed, **safety), debug=True)) == expected
+    assert statuses(check(random_network(seed, **safety))) == expected
 
 
 @seeds(fast=1)

@@ -193,6 +193,8 @@ def build_result(
     elif search.reduction is not None:
         shortest, unproved = shorten(search, counterexamples)
         not_shortest |= unproved
+        if quiescence is not None and search.reexpanded:  # then the order is not breadth first
+            not_shortest |= frozenset(quiescence.violations)
         counterexamples.update(shortest)
 
     unfired = tuple(np.flatnonzero(search.fired == 0).tolist())

@@ -1,8 +1,9 @@
 """The cycle proviso: every cycle of the reduced graph must contain a fully expanded state.
 
 Otherwise a step could be postponed forever (the ignoring problem). One state of each SCC of reduced
-states is expanded fully and the search continues, until no such SCC remains. This adds no quiescent
-states, since stubborn sets preserve them all, so their shortest paths stay valid.
+states is expanded fully and the search continues, until no such SCC remains. Stubborn sets preserve
+the states without enabled steps, and the shortest paths to them. A network's quiescent state that
+has a self-loop may be found only here, by a longer path.
 """
 
 from __future__ import annotations

@@ -106,7 +106,9 @@ def validate_options(step: int | None, interactive: bool, form: str, is_json: bo
             " write the JSON to a file"
         )
     if is_json and step == 0:
-        raise UsageError("--step 0 --json -: step 0 is the initial state; steps count from 1")
+        raise UsageError(
+            "--step 0 is the initial state, so --json - has no step to print; use 1 or more"
+        )
     if step == 0:
         warn_unused(["json_to"], "with --step 0, which is the initial state")
     if form != "text":

@@ -204,6 +204,7 @@ class ScenarioSystem(System):
         return {node: mutated if only in ("", node) else plain for node in plain.layout.nodes}
 
     def node_config(self) -> NodeConfig:
+        """Return the configuration for running the nodes as processes, without auxiliary state."""
         world = self.new_world()
         world.family = replace(world.family, notes=False)  # notes exist only in the checker
         state = zip(world.names, initial_state(world), strict=True)

@@ -62,10 +62,12 @@ class ExecutedStep(Protocol):
     def message(self) -> Any: ...
 
     @property
-    def before(self) -> State: ...
+    def before(self) -> State:
+        """The state before the step."""
 
     @property
-    def after(self) -> State: ...
+    def after(self) -> State:
+        """The state after the step."""
 
 
 def send_records(messages: Sequence[TrackedMessage], step: int) -> list[dict[str, Any]]:

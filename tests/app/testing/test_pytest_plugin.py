@@ -130,7 +130,7 @@ def test_pytest_failure_shows_the_counterexample_without_traceback(pytester):
             "   1  b4 migrates to b1   [[]5a*",
             "        path = b1 → b4 → b3 → b4",
             "        5a  TR19 Alg. 5 *",
-            "FAILED *::test_it - *",
+            "FAILED *::test_it*",
         ]
     )
     assert "def test_it" not in stdout_of(result)

@@ -25,6 +25,9 @@ class Later:
     def __repr__(self) -> str:
         return "LATER"
 
+    def __reduce__(self) -> str:
+        return "LATER"  # by name, so that a model shipped to Spark returns the same object
+
 
 LATER: Any = Later()
 

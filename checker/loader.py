@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -56,6 +57,12 @@ class ScenarioOptions(TypedDict, total=False):
     mutant: str | None
 
 
+class LocatedTarget(str):
+    """A Python target that is imported through `project` instead of being searched for."""
+
+    project: Project
+
+
 LOAD_OPTIONS = ("params", "world", "losses", *ScenarioOptions.__annotations__)
 
 
@@ -98,8 +105,6 @@ def load(
         if losses != ALL:
             require_integer("losses", losses, 0)
         return load_network(target, params or {}).assuming(**overrides)
-    if not isinstance(target, str | Scenario):
-        raise UsageError(f"expected a Network, a file or a scenario name, got {target!r}")
     return configure_scenario(target, params, {**overrides, **options})
 
 
@@ -110,6 +115,8 @@ def without_unset(options: Mapping[str, Any]) -> dict[str, Any]:
 def is_python(target: object) -> bool:
     if not isinstance(target, str):
         return isinstance(target, Network) or callable(target)
+    if isinstance(target, LocatedTarget):
+        return True
     is_data = target.endswith((".toml", ".jsonl", ".json")) or exists(target)
     return bool(FILE_TARGET.fullmatch(target) or (MODULE_TARGET.fullmatch(target) and not is_data))
 
@@ -133,10 +140,17 @@ def scenario_system(config: ScenarioConfig, **fields: Any) -> System:
     return ScenarioSystem(config, **fields)
 
 
+def read_scenario(target: object) -> Scenario:
+    """Return the scenario of a target that is not Python."""
+    if not isinstance(target, str | Scenario):
+        raise UsageError(f"expected a Network, a file or a scenario name, got {target!r}")
+    return load_scenario(target) if isinstance(target, str) else target
+
+
 def configure_scenario(
-    target: str | Scenario, params: Mapping[str, object] | None, options: dict[str, Any]
+    target: object, params: Mapping[str, object] | None, options: dict[str, Any]
 ) -> System:
-    scenario, file = (load_scenario(target), target) if isinstance(target, str) else (target, None)
+    scenario, file = read_scenario(target), target if isinstance(target, str) else None
     if params:
         raise UsageError(
             f"--set (params) applies only to Python models; {scenario.name} is a scenario"
@@ -156,12 +170,20 @@ def configure_scenario(
     return ScenarioSystem(make_config(scenario, **options), mutant, file=file)
 
 
+def split_target(target: str) -> tuple[str, str]:
+    """Return a Python target's file or module, and the name after the colon."""
+    if match := FILE_TARGET.fullmatch(target):
+        return match[1], match[2] or ""
+    module, _, name = target.partition(":")
+    return module, name
+
+
 def locate(target: str) -> tuple[Project, str, str]:
     """Return a Python target's project, its file or module, and the name after the colon."""
-    if match := FILE_TARGET.fullmatch(target):
-        return Project.from_file(match[1]), match[1], match[2] or ""
-    module, _, name = target.partition(":")
-    project = Project.from_module(module)
+    module, name = split_target(target)
+    if isinstance(target, LocatedTarget):
+        return target.project, module, name
+    project = Project.from_file(module) if module.endswith(".py") else Project.from_module(module)
     if project is None:
         raise FileError(f"{module}: no such file, bundled scenario or module")
     return project, module, name
@@ -176,7 +198,7 @@ def absolute_target(target: str) -> str:
 def load_network(target: Any, params: Mapping[str, object], recorded: str = "") -> NetworkSystem:
     """Load a Python target. `recorded` is the network's name in a stored file, if any."""
     texts = param_texts(params)
-    try:
+    with model_errors(target):
         if not isinstance(target, str):
             name = getattr(target, "__name__", UNNAMED)
             return NetworkSystem(build_network(name, target, params), name, texts)
@@ -193,6 +215,15 @@ def load_network(target: Any, params: Mapping[str, object], recorded: str = "") 
         name = find_factory(module, file, requested, params)
         with project.imports():
             network = build_network(name, vars(module)[name], params)
+    project.add_dynamic_sources()
+    return NetworkSystem(network, name, texts, project, file=str(target))
+
+
+@contextmanager
+def model_errors(target: object) -> Iterator[None]:
+    """Turn an exception from importing or building a model into a ModelError."""
+    try:
+        yield
     except (RoamcheckError, MemoryError):
         raise
     except SyntaxError as error:
@@ -204,8 +235,6 @@ def load_network(target: Any, params: Mapping[str, object], recorded: str = "") 
         ) from error
     except Exception as error:
         raise ModelError(format_error(error)) from error
-    project.add_dynamic_sources()
-    return NetworkSystem(network, name, texts, project, file=target)
 
 
 # ---- stored traces and logs ----------------------------------------------------------------------

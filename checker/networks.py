@@ -58,6 +58,7 @@ class NetworkSystem(System):
     params: Mapping[str, str] = field(default_factory=dict)  # as `--set` takes them
     project: Project | None = None  # None: the network was passed as an object
     overrides_losses: bool = False
+    import_context: Project | None = None  # for the lazy imports of an object on a Spark executor
     # What the searches so far have learned; every `replace` starts afresh.
     branch_limits: dict[str, int] = field(default_factory=dict, init=False, compare=False)
     compilers: list[NetworkCompiler] = field(default_factory=list, init=False, compare=False)
@@ -89,8 +90,8 @@ class NetworkSystem(System):
     def source_files(self) -> list[str]:
         if self.project is None:
             return []
-        imported = (vars(module).get("__file__") for module in self.project.modules.values())
-        return sorted({*map(str, self.project.find_sources().values()), *filter(None, imported)})
+        files = [*self.project.find_sources().values(), *self.project.imported_files().values()]
+        return sorted({*map(str, files)})
 
     def heading(self) -> list[str]:
         def listed(values: Mapping[str, Any]) -> str:
@@ -106,7 +107,8 @@ class NetworkSystem(System):
 
     @contextmanager
     def imports(self) -> Iterator[None]:
-        with nullcontext() if self.project is None else self.project.imports(), watch_user_code():
+        project = self.project or self.import_context
+        with nullcontext() if project is None else project.imports(), watch_user_code():
             yield
 
     def branching(self, at_least: Mapping[str, int] | None = None) -> dict[str, int]:
@@ -192,7 +194,7 @@ class NetworkSystem(System):
             "set": dict(self.params),
             "world": self.world,
             "losses": json_value(self.network.losses) if self.overrides_losses else None,
-            "origin": None if self.project is None else json_digest(str(self.project.path))[:16],
+            "origin": None if self.project is None else json_digest(self.project.origin)[:16],
             "explicit_duplicates": not any(step.needs_effect for step in trace.model.steps),
             "model_digest": self.digest(),
         }

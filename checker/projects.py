@@ -35,6 +35,7 @@ class Project:
 
     def __init__(self, path: Path, module_name: str, roots: Sequence[Path]) -> None:
         self.path, self.module_name = path, module_name
+        self.origin = str(path)  # identifies the model in traces, even if `path` is a copy
         self.roots = list(dict.fromkeys(map(str, roots)))
         self.fallback_roots = [os.getcwd()]  # searched after the installed packages
         self.modules: dict[str, ModuleType] = {}
@@ -129,7 +130,7 @@ class Project:
             and is_outdated(other, file)
         }
         if shadowed or any(is_outdated(sys.modules.get(n), file) for n, file in files.items()):
-            self.hidden = {*map(top_level, files), *shadowed} - NEVER_HIDDEN
+            self.hidden |= {*map(top_level, files), *shadowed} - NEVER_HIDDEN
         self.sources = {name: sha256(file.read_bytes()).hexdigest() for name, file in files.items()}
         name = self.module_name
         with self.imports():
@@ -147,10 +148,20 @@ class Project:
 
     def add_dynamic_sources(self) -> None:
         """Also hash the modules that no import statement names, such as plug-ins."""
-        for name, module in self.modules.items():
-            file = vars(module).get("__file__")
-            if name not in self.sources and file and os.path.isfile(file):
-                self.sources[name] = sha256(Path(file).read_bytes()).hexdigest()
+        for name, file in self.imported_files().items():
+            if name not in self.sources and is_user_path(str(file)):
+                self.sources[name] = sha256(file.read_bytes()).hexdigest()
+
+    def imported_files(self) -> dict[str, Path]:
+        """Return the files of the modules that the project has imported so far."""
+        files = {name: vars(module).get("__file__") for name, module in self.modules.items()}
+        return {name: Path(file) for name, file in files.items() if file and os.path.isfile(file)}
+
+    def matches_files(self) -> bool:
+        """Return whether no source file has been edited or deleted since the model was imported."""
+        files = self.imported_files() | self.find_sources() if self.path.is_file() else {}
+        hashes = {name: sha256(file.read_bytes()).hexdigest() for name, file in files.items()}
+        return self.sources.items() <= hashes.items()
 
     def find_sources(self) -> dict[str, Path]:
         """Return the user's files that the model imports, transitively, also inside functions."""

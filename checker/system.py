@@ -142,6 +142,10 @@ class System(ABC):
         """Return the system with the instrumentation that `guard_coverage` needs."""
         return self
 
+    def without_coverage(self) -> Self:
+        """Return a copy without instrumentation or compiled models, which cannot be pickled."""
+        return replace(self)
+
     def guard_coverage(self) -> dict[str, list[str]] | None:
         """Return the guards of a published algorithm that were never true, false or reached."""
         return None

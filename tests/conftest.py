@@ -1,8 +1,9 @@
-"""Signal handlers and Hypothesis profiles for the whole suite."""
+"""Signal handlers, Hypothesis profiles and Spark servers for the whole suite."""
 
 import gc
 import signal
 
+import pytest
 from hypothesis import settings
 
 # A shell starts background jobs with these signals ignored, and subprocesses inherit that.
@@ -14,6 +15,22 @@ settings.register_profile("fast", deadline=None, derandomize=True, max_examples=
 settings.register_profile("full", deadline=None, derandomize=True, max_examples=100)
 settings.register_profile("random", deadline=None, derandomize=False, max_examples=100)
 settings.load_profile("fast")
+
+
+@pytest.fixture(scope="session")
+def standalone(tmp_path_factory):
+    from support.spark_cluster import standalone_cluster
+
+    with standalone_cluster(tmp_path_factory.mktemp("standalone")) as cluster:
+        yield cluster
+
+
+@pytest.fixture(scope="session")
+def connect_url(tmp_path_factory):
+    from support.spark_cluster import connect_server
+
+    with connect_server(tmp_path_factory.mktemp("connect")) as url:
+        yield url
 
 
 def pytest_collection_finish():

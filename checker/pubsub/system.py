@@ -146,6 +146,10 @@ class ScenarioSystem(System):
         coverage = GuardCoverage()
         return replace(self, coverage=coverage, algorithms=coverage.algorithms)
 
+    def without_coverage(self) -> Self:
+        algorithms = self.algorithms if self.coverage is None else None
+        return replace(self, coverage=None, algorithms=algorithms)
+
     def guard_coverage(self) -> dict[str, list[str]] | None:
         if self.coverage is None:
             return None

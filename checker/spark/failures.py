@@ -9,9 +9,8 @@ from functools import cache
 from importlib import metadata
 
 from roamcheck import __version__
-from roamcheck.spec.errors import (
-    EngineSetupError,
-)
+from roamcheck.checker import sources
+from roamcheck.spec.errors import EngineSetupError, RoamcheckError
 
 # These must have the same version on driver and executors, as must Python and roamcheck.
 PACKAGES = ("numpy", "numba", "pyarrow")
@@ -22,7 +21,9 @@ PYTHON_MISMATCH = (
 )
 JVM_EXITED = "the JVM has exited"
 HINTS = (
+    (r"\b(ShippingError: [^\n]*)", "{0}"),
     (r"^\[Errno \d+\] Connection re|Java side is empty|the Java server", JVM_EXITED),
+    (r'RPC that terminated with:.*?details = "([^\n]*)"', "Spark Connect failed: {0}"),
     (r"^Error while sending or receiving", JVM_EXITED),
     # Py4J's messages when the JVM does not respond at all.
     (r"^An error occurred while calling [^\n]*\Z|does not exist in the JVM\Z", JVM_EXITED),
@@ -31,7 +32,11 @@ HINTS = (
         "Spark needs a user name for the current UID; add one to /etc/passwd, or run without Spark",
     ),
     (
-        r"No module named '(roamcheck[\w.]*)'",
+        r"No module named '(roamcheck\.[\w.]+)'",
+        "executors have no {0}: install the driver's version of roamcheck there",
+    ),
+    (
+        r"No module named '(roamcheck)'",
         (
             "executors have no {0}: install it there, or ship the wheel: --conf"
             " spark.submit.pyFiles=…whl"
@@ -52,13 +57,24 @@ class VersionMismatchError(RuntimeError):
     """An executor's package versions differ from the driver's."""
 
 
+class ShippingError(EngineSetupError):
+    """The model, or something that it needs, cannot be sent to the executors."""
+
+
 class SparkJobError(RuntimeError):
     """A Spark job failed despite retries. The message is one line."""
 
 
 def translate_spark_error(error: BaseException) -> Exception:
     """Return an EngineSetupError for misconfigured executors, otherwise a SparkJobError."""
+    if isinstance(error, RoamcheckError | SparkJobError):
+        return error
     summary = summarize_error(error)
+    kind, _, message = summary.partition(": ")
+    if kind == ShippingError.__name__:
+        return ShippingError(message)
+    if kind == VersionMismatchError.__name__:
+        return EngineSetupError(message)
     is_misconfigured = any(
         marker in summary for marker in (VersionMismatchError.__name__, "executors have")
     )
@@ -67,10 +83,11 @@ def translate_spark_error(error: BaseException) -> Exception:
 
 @cache
 def package_versions() -> Mapping[str, str]:
-    """Return the versions of Python, roamcheck and PACKAGES in this process."""
+    """Return the versions of Python, roamcheck and PACKAGES, and roamcheck's source digest."""
     return {
         "python": "{}.{}".format(*sys.version_info),
         "roamcheck": __version__,
+        "roamcheck sources": sources.digest(*sources.VERDICT_PACKAGES, "roamcheck.simulator"),
         **{name: metadata.version(name) for name in PACKAGES},
     }
 
@@ -79,9 +96,9 @@ def require_same_versions(expected: Mapping[str, str]) -> None:
     """Raise VersionMismatchError unless this executor has the driver's package versions."""
     local = package_versions()
     differing = [
-        f"{name} {local[name]}, the driver {expected[name]}"
+        f"{name} {local[name]}, the driver {expected.get(name)}"
         for name in local
-        if local[name] != expected[name]
+        if local[name] != expected.get(name)
     ]
     if differing:
         raise VersionMismatchError(

@@ -13,14 +13,14 @@ import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
+from uuid import uuid4
 
+from roamcheck.checker.extras import install_hint
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.scratch import scratch
-from roamcheck.spec.errors import (
-    EngineSetupError,
-)
+from roamcheck.spec.errors import EngineSetupError, UsageError
 
 from .failures import summarize_error
 from .gateway import Gateway, spark_home
@@ -40,7 +40,11 @@ BASE_PROPERTIES = {
     # If enabled, SQL queries and RDDs would use separate Python workers.
     "spark.sql.execution.pyspark.udf.simplifiedTraceback.enabled": "false",
 }
-DAEMON_MODULE = "roamcheck.checker.pubsub.sweep.daemon"
+DAEMON_MODULE = "roamcheck.checker.spark.daemon"
+# Python workers in local mode get this variable, and so know that they see the driver's files.
+DRIVER_VARIABLE, DRIVER_ID = "ROAMCHECK_DRIVER_ID", uuid4().hex
+CONNECT_SCHEME = "sc://"
+DEFAULT_PORTS = {"spark://": "7077", CONNECT_SCHEME: "15002"}
 GATEWAY_VARIABLES = ("PYSPARK_GATEWAY_PORT", "PYSPARK_GATEWAY_SECRET")
 
 
@@ -51,22 +55,116 @@ def spark_session(
     name: str = "roamcheck",
     *,
     fast_start: bool = False,
+    session: SparkSession | None = None,
+    defaults: Mapping[str, str] | None = None,
 ) -> Iterator[SparkSession]:
-    """Yield a session on `master` (default: spark-submit's master, or all local cores).
+    """Yield the caller's session, or a new one on `master` that is stopped afterwards.
 
-    In local mode, failed tasks are retried and Spark listens on loopback only. Local files go to a
-    temporary folder. `fast_start` trades the speed of long-running Java code for start-up time. The
-    caller's SIGINT handler is preserved.
+    The caller's session is `session`, or else the active one. It is never stopped or reconfigured,
+    so `master` and `properties` must agree with it. `defaults` apply only to a new classic session.
+    `fast_start` trades the speed of long-running Java code for start-up time.
 
-    Raises EngineSetupError. Pass exceptions from inside the block to `summarize_error`.
+    Raises EngineSetupError, UsageError. Pass exceptions from inside the block to `summarize_error`.
     """
     overrides = dict(properties or {})
+    master = master or overrides.pop("spark.master", None) or overrides.pop("spark.remote", None)
+    if session is None and not (master or "").startswith(CONNECT_SCHEME):
+        session = active_session()
+    master = master or (os.environ.get("SPARK_REMOTE") if session is None else None)
+    with ExitStack() as stack:
+        if session is not None:
+            require_matching_session(session, master, overrides)
+            yield session
+        elif master is not None and master.startswith(CONNECT_SCHEME):
+            yield stack.enter_context(connect_session(master, overrides))
+        else:
+            settings = {**(defaults or {}), **overrides}
+            yield stack.enter_context(classic_session(master, settings, name, fast_start))
+
+
+def is_connect(session: object) -> bool:
+    """Return whether a session uses Spark Connect, and so has no SparkContext."""
+    return any(cls.__module__.startswith("pyspark.sql.connect") for cls in type(session).__mro__)
+
+
+def is_stopped(session: Any) -> bool:
+    return bool(session.is_stopped if is_connect(session) else session.sparkContext._jsc is None)
+
+
+def active_session() -> SparkSession | None:
+    """Return the session that is running in this process, if any. Does not import pyspark."""
+    for name in ("pyspark.sql.session", "pyspark.sql.connect.session"):
+        with suppress(Exception):  # not imported, or no session
+            session: SparkSession = sys.modules[name].SparkSession.active()
+            if not is_stopped(session):
+                return session
+    with suppress(Exception):  # a SparkContext without a session
+        if context := sys.modules["pyspark"].SparkContext._active_spark_context:
+            session = sys.modules["pyspark.sql"].SparkSession(context)
+            return session
+    return None
+
+
+def require_matching_session(
+    session: SparkSession, master: str | None, properties: Mapping[str, str]
+) -> None:
+    """Raise UsageError unless the caller's session is running with this master and properties."""
+    if not hasattr(session, "createDataFrame"):
+        raise UsageError(f"expected a SparkSession, got {type(session).__name__}")
+    if is_stopped(session):
+        raise UsageError("the SparkSession has been stopped; pass a running one")
+    current = "Spark Connect" if is_connect(session) else session.sparkContext.master
+    if master is not None and with_retries(master) != with_retries(current):
+        raise UsageError(
+            f"--master {public_url(master)}: this process has a SparkSession on {current}; omit"
+            " the master to use it, or stop it first"
+        )
+    for key, value in properties.items():
+        if session.conf.get(key, None) != value:
+            raise UsageError(f"--conf {key}: set it on the SparkSession that is already running")
+
+
+@contextmanager
+def connect_session(url: str, properties: Mapping[str, str]) -> Iterator[SparkSession]:
+    """Yield a new session on a Spark Connect server. Raises EngineSetupError."""
+    validate_master(url)
+    with ExitStack() as stack:
+        # PySpark's functions dispatch on the first variable, and `stop` deletes both.
+        variables = {"SPARK_CONNECT_MODE_ENABLED": "1", "SPARK_REMOTE": url}
+        stack.enter_context(temporary_environment(variables))
+        try:
+            from pyspark.sql.connect.session import SparkSession as ConnectSession
+        except ImportError:
+            raise EngineSetupError(
+                f"Spark Connect needs pyspark[connect]; {install_hint('spark')}"
+            ) from None
+        try:
+            session: Any = ConnectSession(url)
+            stack.callback(stop_session, session, owns_gateway=False)
+            policies = session.client.get_retry_policies()
+            session.client.set_retry_policies([])  # PySpark would retry a wrong port for 10 minutes
+            session.conf.get("spark.sql.session.timeZone")
+            session.client.set_retry_policies(policies)
+            for key, value in properties.items():
+                session.conf.set(key, value)
+        except Exception as error:
+            raise EngineSetupError(
+                f"cannot start a Spark session on {public_url(url)}: {summarize_error(error)}"
+            ) from None
+        yield session
+
+
+@contextmanager
+def classic_session(
+    master: str | None, overrides: Mapping[str, str], name: str, fast_start: bool
+) -> Iterator[SparkSession]:
+    """Yield a new session on `master` (default: spark-submit's master, or all local cores).
+
+    In local mode, failed tasks are retried and Spark listens on loopback only. Local files go to a
+    temporary folder. The caller's SIGINT handler is preserved.
+    """
     submitted = GATEWAY_VARIABLES[0] in os.environ  # spark-submit has started the JVM
-    url = (
-        None
-        if submitted and master is None
-        else with_retries(master or overrides.pop("spark.master", DEFAULT_MASTER))
-    )
+    url = None if submitted and master is None else with_retries(master or DEFAULT_MASTER)
     spark_home()
     if url is not None:
         validate_master(url)
@@ -193,6 +291,8 @@ def default_properties(master: str | None, scratch: Path) -> dict[str, str]:
         "spark.sql.warehouse.dir": str(scratch / "warehouse"),
         "spark.sql.artifact.isolation.enabled": "false",
     }
+    if is_local(master):
+        properties[f"spark.executorEnv.{DRIVER_VARIABLE}"] = DRIVER_ID
     if is_loopback(master):
         properties |= {"spark.driver.host": "127.0.0.1", "spark.driver.bindAddress": "127.0.0.1"}
     if len(str(scratch)) <= MAX_SOCKET_DIR_LENGTH:
@@ -222,20 +322,26 @@ def with_retries(master: str) -> str:
     return master if match is None else f"local[{match[1] or 1},{MAX_TASK_ATTEMPTS}]"
 
 
+def public_url(master: str) -> str:
+    """Return the URL without Spark Connect's parameters, which may include a token."""
+    return master.partition(";")[0].rstrip("/") if ";" in master else master
+
+
 def validate_master(master: str) -> None:
     """Raise EngineSetupError if the master URL is malformed or unreachable.
 
     Spark itself would retry for a minute or more.
     """
-    if not re.match(r"(local($|\[|-cluster\[)|spark://|yarn$|k8s://)", master):
+    master = public_url(master)
+    if not re.match(r"(local($|\[|-cluster\[)|spark://|sc://|yarn$|k8s://)", master):
         raise EngineSetupError(
             f"--master {master}: invalid Spark master; expected local[*], local[N],"
-            " spark://HOST:PORT, yarn or k8s://HOST:PORT"
+            " spark://HOST:PORT, sc://HOST:PORT, yarn or k8s://HOST:PORT"
         )
-    scheme = re.match(r"spark://|k8s://(?:https?://)?", master)
+    scheme = re.match(r"spark://|sc://|k8s://(?:https?://)?", master)
     if scheme is None:
         return
-    default_port, detail = "7077" if scheme[0] == "spark://" else "443", ""
+    default_port, detail = DEFAULT_PORTS.get(scheme[0], "443"), ""
     for address in master[scheme.end() :].rstrip("/").split(","):
         host, _, port = address.rpartition(":") if ":" in address else (address, "", default_port)
         try:

@@ -1,22 +1,39 @@
-"""A standalone Spark cluster on loopback, started from the jars that pyspark ships."""
+"""A standalone Spark cluster and a Spark Connect server on loopback, from pyspark's jars."""
 
 from __future__ import annotations
 
 import os
 import socket
 import subprocess
+import sys
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from roamcheck.checker.spark.gateway import JVM_FLAGS, LOG4J_CONFIG, find_java, spark_home
+import pytest
 
-STARTUP_TIMEOUT = 60  # seconds for the workers to report to the master
+from roamcheck.checker.spark.gateway import (
+    FAST_START_FLAGS,
+    JVM_FLAGS,
+    LOG4J_CONFIG,
+    find_java,
+    spark_home,
+)
+
+STARTUP_TIMEOUT = 180  # seconds
+SLOTS = 6
 EXECUTOR = "CoarseGrainedExecutorBackend"
-# Command-line options for roamcheck.
-SMALL_EXECUTORS = ("--conf", "spark.executor.memory=512m", "--conf", "spark.executor.cores=1")
+EXECUTOR_PROPERTIES = {
+    "spark.executor.memory": "640m",
+    "spark.executor.extraJavaOptions": " ".join(FAST_START_FLAGS),
+}
+# The same, as command-line options for roamcheck.
+SMALL_EXECUTORS = tuple(
+    part for key, value in EXECUTOR_PROPERTIES.items() for part in ("--conf", f"{key}={value}")
+)
+CLUSTER_MARKS = [pytest.mark.integration, pytest.mark.xdist_group("spark-cluster")]
 
 
 @dataclass(frozen=True)
@@ -46,78 +63,75 @@ def processes() -> Iterator[tuple[int, int, str]]:
 
 
 @contextmanager
-def standalone_cluster(folder: Path, workers: int = 2) -> Iterator[StandaloneCluster]:
-    """Run a master and its workers, with their files in `folder`, and stop them on exit."""
+def standalone_cluster(folder: Path) -> Iterator[StandaloneCluster]:
+    """Run a master and a worker with SLOTS cores, with their files in `folder`."""
+    port, common = free_port(), ("--host", "127.0.0.1", "--webui-port", "0")
+    address, package = f"spark://127.0.0.1:{port}", "org.apache.spark.deploy"
+    with ExitStack() as stack:
+        args = (*common, "--port", str(port))
+        master = start_jvm(stack, folder, "master", f"{package}.master.Master", *args)
+        wait_for_log(master, folder / "master.log", "Successfully started service 'sparkMaster'")
+        args = (
+            *common,
+            "--cores",
+            str(SLOTS),
+            "--memory",
+            "2g",
+            "--work-dir",
+            str(folder / "work"),
+        )
+        worker = start_jvm(stack, folder, "worker", f"{package}.worker.Worker", *args, address)
+        wait_for_log(worker, folder / "worker.log", "Successfully registered with master")
+        yield StandaloneCluster(address, [worker])
+
+
+@contextmanager
+def connect_server(folder: Path) -> Iterator[str]:
+    """Run a Spark Connect server with two slots, and yield its URL."""
+    port = free_port()
+    properties = {
+        "spark.master": "local[2]",
+        "spark.connect.grpc.binding.address": "127.0.0.1",
+        "spark.connect.grpc.binding.port": port,
+        "spark.connect.progress.reportInterval": "200ms",
+        "spark.driver.host": "127.0.0.1",
+        "spark.ui.enabled": "false",
+    }
+    args = [part for key, value in properties.items() for part in ("--conf", f"{key}={value}")]
+    args += ["--class", "org.apache.spark.sql.connect.service.SparkConnectServer", "spark-internal"]
+    with ExitStack() as stack:
+        server = start_jvm(stack, folder, "connect", "org.apache.spark.deploy.SparkSubmit", *args)
+        wait_for_log(server, folder / "connect.log", "Spark Connect server started")
+        yield f"sc://127.0.0.1:{port}"
+
+
+def free_port() -> int:
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
-    folder.mkdir(parents=True, exist_ok=True)
-    (folder / "log4j2.properties").write_text(
-        LOG4J_CONFIG.replace("rootLogger.level = error", "rootLogger.level = info"),
-        encoding="utf-8",
-    )
-    with ExitStack() as stack:
-        address = f"spark://127.0.0.1:{port}"
-        start_jvm(
-            stack,
-            folder,
-            "master",
-            "org.apache.spark.deploy.master.Master",
-            "--host",
-            "127.0.0.1",
-            "--port",
-            str(port),
-            "--webui-port",
-            "0",
-        )
-        deadline = time.monotonic() + STARTUP_TIMEOUT
-        while not is_listening(port) and time.monotonic() < deadline:
-            time.sleep(0.1)
-        running = StandaloneCluster(address)
-        for number in range(workers):
-            args = (
-                "--host",
-                "127.0.0.1",
-                "--cores",
-                "1",
-                "--memory",
-                "1g",
-                "--webui-port",
-                "0",
-                "--work-dir",
-                str(folder / f"work-{number}"),
-            )
-            running.workers.append(
-                start_jvm(
-                    stack,
-                    folder,
-                    f"worker-{number}",
-                    "org.apache.spark.deploy.worker.Worker",
-                    *args,
-                    address,
-                )
-            )
-        while (folder / "master.log").read_text(errors="replace").count(
-            "Registering worker"
-        ) < workers:
-            assert time.monotonic() < deadline, (folder / "master.log").read_text(errors="replace")[
-                -2000:
-            ]
-            time.sleep(0.1)
-        yield running
+        return free.getsockname()[1]
+
+
+def wait_for_log(process: subprocess.Popen[bytes], log: Path, text: str) -> None:
+    deadline = time.monotonic() + STARTUP_TIMEOUT
+    while text not in (content := log.read_text(errors="replace")):
+        assert process.poll() is None, content[-2000:]
+        assert time.monotonic() < deadline, content[-2000:]
+        time.sleep(0.1)
 
 
 def start_jvm(
     stack: ExitStack, folder: Path, name: str, main_class: str, *args: str
 ) -> subprocess.Popen[bytes]:
     """Start a JVM that is stopped when `stack` closes."""
+    (folder / "log4j2.properties").write_text(LOG4J_CONFIG.replace("= error", "= info", 1))
     command = [
         find_java(),
         "-cp",
         str(spark_home() / "jars" / "*"),
-        "-Xmx256m",
+        "-Xmx1g",
         "-XX:+IgnoreUnrecognizedVMOptions",
-        "-XX:TieredStopAtLevel=1",
+        "-Dspark.master.rest.enabled=false",
+        *FAST_START_FLAGS,
         *JVM_FLAGS,
         f"-Dlog4j2.configurationFile=file:{folder / 'log4j2.properties'}",
         main_class,
@@ -126,6 +140,7 @@ def start_jvm(
     (scala,) = (spark_home() / "jars").glob("scala-library-*.jar")
     environment = {
         **os.environ,
+        "PYSPARK_PYTHON": sys.executable,
         "SPARK_HOME": str(spark_home()),
         "SPARK_LOCAL_IP": "127.0.0.1",
         "SPARK_LOCAL_DIRS": str(folder / "local"),
@@ -147,8 +162,3 @@ def start_jvm(
 
     stack.callback(stop)
     return process
-
-
-def is_listening(port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0

@@ -5,7 +5,9 @@
 
 from __future__ import annotations
 
+import gc
 from contextlib import suppress
+from functools import cache
 from importlib import import_module
 
 PRELOADED_MODULES = (
@@ -13,8 +15,26 @@ PRELOADED_MODULES = (
     "pyspark.worker",
     "pyspark.sql.conversion",
     "pyspark.sql.pandas.serializers",
+    "roamcheck.checker.spark.shipping",
+    "roamcheck.checker.sweeps.pipeline",
     "roamcheck.checker.engines.distributed.tasks",
 )
+
+
+@cache
+def warm_up_worker() -> None:
+    """Load the kernels once for this process and its forks.
+
+    Freezes them, because Spark runs the garbage collector after every task.
+    """
+    from roamcheck.checker.engines.compiled.warmup import load
+
+    from .failures import package_versions
+
+    package_versions()  # hash the sources as they were imported, not as they may be later
+    load()
+    gc.collect()
+    gc.freeze()
 
 
 def main() -> None:
@@ -27,9 +47,9 @@ def main() -> None:
         with suppress(Exception):
             import_module(name)
     with suppress(Exception):
-        from .spark_executor import warm_up_worker
-
-        warm_up_worker()
+        import_module("roamcheck.checker.pubsub.sweep.worker").worker_caches()
+    with suppress(Exception):
+        import_module("roamcheck.checker.spark.daemon").warm_up_worker()  # not __main__'s copy
     manager()
 
 

@@ -1,0 +1,197 @@
+"""Run Spark actions with progress and cancellation, on classic and Spark Connect sessions."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from time import monotonic, sleep
+from typing import Any, TypeVar
+from uuid import uuid4
+
+from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
+from roamcheck.spec.errors import EngineSetupError
+
+from .failures import translate_spark_error
+from .session import is_connect
+
+T = TypeVar("T")
+
+POLL_SECONDS = 0.2
+CANCEL_TIMEOUT = 15  # seconds
+EXECUTOR_TIMEOUT = 300  # seconds until the first executor must have registered
+SETTLE_SECONDS = 1.5  # without a new executor, after which the cluster counts as complete
+PROBE_ROWS = 100_000  # more than any cluster has cores
+
+
+@dataclass(frozen=True)
+class TaskProgress:
+    done: int = 0
+    total: int = 0
+    running: int = 0
+    failed: int = 0
+
+    def __str__(self) -> str:
+        retried = f", {self.failed:,} failed and retried" if self.failed else ""
+        return f"{self.done:,} of {self.total:,} tasks, {self.running:,} running{retried}"
+
+
+class ClassicJobs:
+    """The jobs that one thread starts on a classic session."""
+
+    def __init__(self, session: Any) -> None:
+        self.session, self.group = session, f"roamcheck-{uuid4().hex}"
+
+    def new_thread(self, target: Callable[[], None]) -> threading.Thread:
+        from pyspark import InheritableThread
+
+        return InheritableThread(target=target, session=self.session, daemon=True)
+
+    @contextmanager
+    def track(self) -> Iterator[None]:
+        self.session.sparkContext.setJobGroup(self.group, "roamcheck", interruptOnCancel=True)
+        yield
+
+    def progress(self) -> TaskProgress:
+        tracker = self.session.sparkContext.statusTracker()
+        jobs = filter(None, map(tracker.getJobInfo, tracker.getJobIdsForGroup(self.group)))
+        stages = filter(None, map(tracker.getStageInfo, {s for job in jobs for s in job.stageIds}))
+        rows = [
+            (s.numCompletedTasks, s.numTasks, s.numActiveTasks, s.numFailedTasks) for s in stages
+        ]
+        return TaskProgress(*map(sum, zip(*rows, strict=True)))
+
+    def cancel(self) -> None:
+        self.session.sparkContext.cancelJobGroup(self.group)
+
+
+class ConnectJobs:
+    """The operations that one thread starts on a Spark Connect session."""
+
+    def __init__(self, session: Any) -> None:
+        self.session, self.tag = session, f"roamcheck-{uuid4().hex}"
+        self.latest = TaskProgress()
+
+    def new_thread(self, target: Callable[[], None]) -> threading.Thread:
+        return threading.Thread(target=target, daemon=True)
+
+    @contextmanager
+    def track(self) -> Iterator[None]:
+        thread = threading.current_thread()
+
+        def record(stages: Any, inflight_tasks: int, **_: object) -> None:
+            if stages and threading.current_thread() is thread:
+                done = sum(stage.num_completed_tasks for stage in stages)
+                self.latest = TaskProgress(done, sum(s.num_tasks for s in stages), inflight_tasks)
+
+        self.session.addTag(self.tag)  # tags are thread-local
+        self.session.registerProgressHandler(record)
+        try:
+            yield
+        finally:
+            self.session.removeProgressHandler(record)
+
+    def progress(self) -> TaskProgress:
+        return self.latest
+
+    def cancel(self) -> None:
+        self.session.interruptTag(self.tag)
+
+
+def run_with_progress(
+    session: Any,
+    action: Callable[[], T],
+    on_progress: Callable[[TaskProgress], object] | None = None,
+) -> T:
+    """Return the result of a Spark action. Ctrl-C cancels its jobs, and no others.
+
+    Raises EngineSetupError, SparkJobError, KeyboardInterrupt.
+    """
+    jobs = ConnectJobs(session) if is_connect(session) else ClassicJobs(session)
+    results: list[T] = []
+    errors: list[BaseException] = []
+
+    def run_action() -> None:
+        try:
+            with jobs.track():
+                results.append(action())
+        except BaseException as error:  # re-raised in the calling thread
+            errors.append(error)
+
+    with defer_interrupts():  # Py4J prints a long traceback if interrupted
+        with spark_errors():
+            thread = jobs.new_thread(run_action)
+            thread.start()
+        try:
+            wait_for(thread, jobs, on_progress)
+        finally:
+            deadline = monotonic() + CANCEL_TIMEOUT
+            while thread.is_alive() and monotonic() < deadline:  # its job may not have started yet
+                with suppress(Exception):
+                    jobs.cancel()
+                thread.join(POLL_SECONDS)
+    if errors:
+        with spark_errors():
+            raise errors[0]
+    return results[0]
+
+
+def wait_for(
+    thread: threading.Thread,
+    jobs: ClassicJobs | ConnectJobs,
+    on_progress: Callable[[TaskProgress], object] | None,
+) -> None:
+    progress = TaskProgress()
+    while thread.is_alive():
+        thread.join(POLL_SECONDS)
+        if on_progress is not None:
+            with suppress(Exception):  # if the JVM has exited, the thread reports it
+                progress = jobs.progress()
+            on_progress(progress)
+        check_interrupt()
+
+
+@contextmanager
+def spark_errors() -> Iterator[None]:
+    """Reduce an exception from Spark to one line."""
+    try:
+        yield
+    except Exception as error:
+        raise translate_spark_error(error) from None
+
+
+def task_slots(session: Any) -> int:
+    """Return how many tasks can run at once, after waiting for executors to register.
+
+    Raises EngineSetupError if none does.
+    """
+    if not is_connect(session) and session.sparkContext.master.partition("[")[0] == "local":
+        return parallelism(session)
+    deadline = monotonic() + EXECUTOR_TIMEOUT
+
+    def require_executor(_: TaskProgress) -> None:
+        if monotonic() > deadline:
+            raise EngineSetupError(
+                f"no Spark executor ran a task within {EXECUTOR_TIMEOUT} seconds; check that a"
+                " worker has spark.executor.memory and spark.executor.cores free"
+            )
+
+    # Under dynamic allocation, only a pending task makes Spark request an executor.
+    run_with_progress(session, lambda: session.range(0, 1, 1, 1).collect(), require_executor)
+    previous, slots = 0, run_with_progress(session, lambda: parallelism(session))
+    while slots > previous and not is_connect(session):
+        sleep(SETTLE_SECONDS)
+        previous, slots = slots, parallelism(session)
+    return slots
+
+
+def parallelism(session: Any) -> int:
+    """Return Spark's default parallelism, divided by the cores that a task needs."""
+    if not is_connect(session):
+        context = session.sparkContext
+        cpus = float(context.getConf().get("spark.task.cpus", "1"))
+        return max(1, int(context.defaultParallelism / cpus))
+    # Connect does not expose the number, but a range has that many partitions.
+    last_row = session.range(PROBE_ROWS).selectExpr("spark_partition_id()").tail(1)[0]
+    return int(last_row[0]) + 1

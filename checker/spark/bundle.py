@@ -1,0 +1,251 @@
+"""Collect, on the driver, the modules and data files that a model needs on an executor.
+
+The analysis is static, so it covers code that runs only for some parameters or in a handler. It may
+miss a computed name; `workspace.py` then fails the job when the file is opened.
+"""
+
+from __future__ import annotations
+
+import ast
+import glob
+import os
+import re
+import sys
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from hashlib import sha256
+from itertools import islice
+from pathlib import Path
+
+from roamcheck.checker.projects import (
+    NEVER_HIDDEN,
+    find_module,
+    imported_names,
+    is_user_path,
+    top_level,
+)
+from roamcheck.checker.system import json_digest
+
+from .failures import PACKAGES
+from .session import DRIVER_ID
+
+MAX_DATA_BYTES = 16 << 20  # all data files together
+MAX_LIBRARY_BYTES = 512 << 10  # one installed package, other than the model's own
+MAX_LISTED_FILES = 1000  # per folder tree or pattern
+# Executors have these already, although they may lie outside site-packages.
+NEVER_SHIPPED = {*NEVER_HIDDEN, *PACKAGES, "pyspark", "py4j", *sys.stdlib_module_names}
+SWEEP_MANIFEST = "sweep.json"  # marks a folder of results, which are not inputs of the model
+NATIVE_SUFFIXES = (".so", ".pyd", ".dylib", ".dll")
+DYNAMIC_IMPORT = re.compile(r"import_module|__import__|resolve_name")
+PATH_FUNCTIONS = {"Path", "join", "joinpath", "listdir", "scandir", "walk", "with_name"}
+FORMAT_FIELD = re.compile(r"\{[^{}]*\}|%\d*[sd]")
+
+
+@dataclass(frozen=True, repr=False)
+class Bundle:
+    """A snapshot of the user's files. All paths are absolute paths on the driver."""
+
+    files: Mapping[str, bytes]
+    omitted: frozenset[str]  # neighbouring files that are not shipped
+    packages: Mapping[str, str]  # the folder that contains each shipped top-level module
+    libraries: frozenset[str]  # imported top-level modules that executors must have installed
+    cwd: str
+    digest: str  # of the contents; the same if the project is moved
+    driver_id: str
+
+
+class BundleBuilder:
+    """Computes the closure of a model's imports, and the files that its strings name."""
+
+    def __init__(self, search_path: Iterable[str], strings: Iterable[str] = ()) -> None:
+        self.search_path = [os.path.abspath(entry) for entry in search_path]
+        self.modules: dict[str, Path] = {}
+        self.scanned: set[Path] = set()  # sources whose strings may name files
+        self.data: set[Path] = set()
+        self.libraries: set[str] = set()
+        self.visited: set[str] = set()
+        self.patterns = set(strings)
+        self.folder_names = set(self.patterns)
+        self.imports_dynamically = False
+
+    def add_model(self, name: str, path: Path) -> None:
+        """Add a module of the model, wherever it is installed."""
+        self.scan_strings(path)
+        self.add_module(name, path)
+
+    def add_module(self, name: str, path: Path) -> None:
+        if name in self.modules:
+            return
+        self.modules[name] = path
+        if is_user_path(str(path)):
+            self.scan_strings(path)
+        for imported in imported_names(name, path):
+            self.add_import(imported, is_required=path in self.scanned)
+
+    def add_import(self, name: str, is_required: bool = True) -> None:
+        """Add the module `name` if it can be shipped, or else record it as a library."""
+        top = top_level(name)
+        if name in self.visited or top in NEVER_SHIPPED:
+            return
+        self.visited.add(name)
+        origin = getattr(find_module(name, self.search_path), "origin", None)
+        if origin is None:
+            return
+        path = Path(origin).absolute()
+        is_source = path.suffix == ".py" and path.is_file()
+        if is_source and (is_user_path(origin) or top in map(top_level, self.modules)):
+            self.add_module(name, path)
+        elif is_source and name == top and (files := small_library_files(path)):
+            self.data.update(files)
+            self.add_module(name, path)
+        elif is_required:
+            self.libraries.add(name)
+
+    def scan_strings(self, path: Path) -> None:
+        """Record the strings in a source file, any of which may name a file or a module."""
+        if path in self.scanned:
+            return
+        self.scanned.add(path)
+        source = path.read_bytes()
+        self.imports_dynamically |= bool(DYNAMIC_IMPORT.search(source.decode(errors="replace")))
+        with suppress(SyntaxError, ValueError):  # importing the file reports the error
+            for node in ast.walk(ast.parse(source)):
+                pattern = string_pattern(node)
+                self.patterns.add(pattern)
+                if pattern.startswith("."):  # Path(__file__).with_suffix(".json")
+                    self.patterns.add(path.stem + pattern)
+                self.folder_names.update(map(string_pattern, path_operands(node)))
+
+    def add_dynamic_imports(self) -> None:
+        """Add the modules that a string names, and all modules of the user's packages."""
+        count = -1
+        while self.imports_dynamically and count != len(self.modules):
+            count = len(self.modules)
+            for pattern in sorted(filter(is_specific, self.patterns)):
+                if re.fullmatch(r"[\w*]+(\.[\w*]+)*", pattern):
+                    for root in filter(is_user_path, self.search_path):
+                        for suffix in (".py", "/__init__.py"):
+                            self.add_matching_modules(root, pattern.replace(".", "/") + suffix)
+            for name, path in list(self.modules.items()):
+                if path in self.scanned:
+                    self.add_matching_modules(import_root(name, path), f"{top_level(name)}/**/*.py")
+
+    def add_matching_modules(self, root: str, pattern: str) -> None:
+        for file in sorted(glob.glob(pattern, root_dir=root, recursive=True)):
+            self.add_import(".".join(Path(file).with_suffix("").parts).removesuffix(".__init__"))
+
+    def named_files(self, folders: set[Path]) -> Iterator[Path]:
+        """Yield the files that the strings name, relative to any of `folders`."""
+        names = [name for name in self.folder_names if is_specific(name)]
+        patterns = [pattern for pattern in self.patterns if is_specific(pattern)]
+        for folder in folders:
+            for pattern in patterns:
+                matches = islice(glob.iglob(pattern, root_dir=folder), MAX_LISTED_FILES)
+                # A message such as f"{node}s" is not a pattern of file names.
+                is_file_pattern = "." in pattern or pattern in names
+                candidates = [pattern, *(matches if is_file_pattern else ())]
+                yield from filter(os.path.isfile, (folder / name for name in candidates))
+            for name in names:
+                yield from list_files(folder / name)
+                if os.path.isfile(folder.parent / name):  # Path(__file__).parent.parent / name
+                    yield folder.parent / name
+
+    def build(self) -> Bundle:
+        self.add_dynamic_imports()
+        packages = {top_level(n): import_root(n, path) for n, path in self.modules.items()}
+        folders = {Path.cwd(), *(path.parent for path in self.scanned)}
+        named = {Path(os.path.abspath(path)) for path in self.named_files(folders)}
+        data = sorted((named | self.data) - self.scanned - {*self.modules.values()})
+        contents = {path: path.read_bytes() for path in self.modules.values()} | read_data(data)
+        hashes = [
+            (path.name, sha256(contents[path]).hexdigest() if path in contents else stamp(path))
+            for path in [*sorted(self.modules.values()), *data]
+        ]
+        # Code that is pickled by value needs its source only for tracebacks.
+        contents |= {path: path.read_bytes() for path in self.scanned - contents.keys()}
+        nearby = {path for folder in folders for path in list_files(folder)}
+        omitted = {str(path) for path in (nearby | named) - contents.keys()}
+        return Bundle(
+            {str(path): content for path, content in contents.items()},
+            frozenset(path for path in omitted if not path.endswith(NATIVE_SUFFIXES)),
+            packages,
+            frozenset(self.libraries),
+            os.getcwd(),
+            json_digest(hashes),
+            DRIVER_ID,
+        )
+
+
+def import_root(name: str, path: Path) -> str:
+    """Return the `sys.path` entry under which the file has this module name."""
+    return str(path.parents[name.count(".") + (path.stem == "__init__")])
+
+
+def stamp(path: Path) -> str:
+    status = path.stat()
+    return f"{status.st_size} {status.st_mtime_ns}"
+
+
+def read_data(paths: Iterable[Path]) -> dict[Path, bytes]:
+    """Read the smallest files that fit in MAX_DATA_BYTES."""
+    contents, remaining = {}, MAX_DATA_BYTES
+    for size, path in sorted((path.stat().st_size, path) for path in paths):
+        if size <= remaining:
+            with suppress(OSError):
+                contents[path] = path.read_bytes()
+                remaining -= size
+    return contents
+
+
+def list_files(folder: Path) -> list[Path]:
+    """Return the visible files below `folder`, breadth first, from MAX_LISTED_FILES entries."""
+    entries = [folder]
+    for entry in entries:  # the list grows during the loop
+        if len(entries) > MAX_LISTED_FILES:
+            break
+        with suppress(OSError):
+            names = sorted(os.listdir(entry))
+            if SWEEP_MANIFEST in names:
+                continue
+            entries += [entry / name for name in names if not name.startswith((".", "__pycache__"))]
+    return list(filter(os.path.isfile, entries[1 : MAX_LISTED_FILES + 1]))
+
+
+def small_library_files(origin: Path) -> list[Path]:
+    """Return the files of an installed package if it is small and pure Python, or else none."""
+    files = list_files(origin.parent) if origin.stem == "__init__" else [origin]
+    is_pure = not any(path.suffix in NATIVE_SUFFIXES for path in files)
+    return files if is_pure and sum(p.stat().st_size for p in files) <= MAX_LIBRARY_BYTES else []
+
+
+def is_specific(pattern: str) -> bool:
+    """Return whether a string can be a relative path, and is more than wildcards and dots."""
+    is_path = len(pattern) < 200 and pattern.isprintable() and not os.path.isabs(pattern)
+    return is_path and any(map(str.isalnum, pattern))
+
+
+def string_pattern(node: ast.AST) -> str:
+    """Return a glob pattern for the value of an expression, with `*` for each computed part."""
+    match node:
+        case ast.Constant(value=str(text)):
+            pattern = FORMAT_FIELD.sub("*", text)
+        case ast.JoinedStr(values=parts):
+            pattern = "".join(map(string_pattern, parts))
+        case ast.BinOp(op=ast.Add()):
+            pattern = string_pattern(node.left) + string_pattern(node.right)
+        case ast.BinOp(op=ast.Div()):
+            pattern = f"{string_pattern(node.left)}/{string_pattern(node.right)}"
+        case _:
+            pattern = "*"
+    return re.sub(r"\*+", "*", pattern).removeprefix("*/")
+
+
+def path_operands(node: ast.AST) -> list[ast.expr]:
+    """Return the expressions that `node` uses as parts of a path."""
+    match node:
+        case ast.BinOp(op=ast.Div()):
+            return [node, node.right]
+        case ast.Call(func=ast.Name(id=name) | ast.Attribute(attr=name)) if name in PATH_FUNCTIONS:
+            return node.args
+    return []

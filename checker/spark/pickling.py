@@ -1,0 +1,183 @@
+"""Pickle a function or network together with the user's code that it refers to.
+
+The code is pickled by value because the driver's objects may differ from their files: a notebook
+can assign to a module's global, and a file can be edited after it was imported.
+"""
+
+from __future__ import annotations
+
+import dis
+import io
+import os
+import pickle
+import sys
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from functools import _lru_cache_wrapper, cached_property, lru_cache
+from hashlib import sha256
+from importlib.util import resolve_name
+from pathlib import Path
+from types import CodeType, FunctionType, ModuleType
+from typing import Any
+
+from pyspark import cloudpickle
+from pyspark.cloudpickle.cloudpickle import _DYNAMIC_CLASS_TRACKER_BY_CLASS as CLASS_IDS
+
+from roamcheck.checker.failures import summarize
+from roamcheck.checker.projects import is_user_path, top_level
+
+from .bundle import DYNAMIC_IMPORT, NEVER_SHIPPED, Bundle, BundleBuilder
+from .failures import ShippingError
+from .workspace import ProjectLayout, ShippedProject, open_workspace
+
+NOT_COPIED = {"__builtins__", "__loader__", "__spec__", "__cached__"}
+
+
+@dataclass(frozen=True, repr=False)
+class PickledObject:
+    content: bytes
+    bundle: Bundle  # the modules that the code imports when it runs, and its data files
+    digest: str
+
+    def restore(self) -> tuple[Any, ShippedProject]:
+        """Return the object, and the project in whose context its code must run."""
+        workspace, cwd = open_workspace(self.bundle), self.bundle.cwd
+        project = ShippedProject(ProjectLayout(cwd, "", (), (cwd,)), workspace)
+
+        class Unpickler(pickle.Unpickler):
+            def persistent_load(self, pid: tuple[bool, bytes]) -> str | Path:
+                is_text, path = pid[0], workspace.path(os.fsdecode(pid[1]))
+                return path if is_text else Path(path)
+
+        with project.imports():
+            try:
+                value, modules, class_names = Unpickler(io.BytesIO(self.content)).load()
+            except Exception as error:
+                raise ShippingError(
+                    f"cannot unpickle the model on an executor: {summarize(error)}"
+                ) from None
+        for cls, name in class_names.items():  # cloudpickle drops them, and traces contain them
+            cls.__qualname__ = name
+        project.modules |= modules
+        return value, project
+
+
+class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
+    """Reports the imports and strings of the code that it pickles to a `BundleBuilder`."""
+
+    def __init__(self, builder: BundleBuilder, by_value: set[str], files: Iterable[str]) -> None:
+        self.output = io.BytesIO()
+        super().__init__(self.output)  # type: ignore[no-untyped-call,unused-ignore]
+        self.builder, self.by_value = builder, by_value
+        self.paths = {path for file in files for path in (file, os.path.dirname(file))} - {os.sep}
+        self.class_names: dict[type, str] = {}
+
+    def persistent_id(self, obj: object) -> tuple[bool, bytes] | None:
+        """Mark the paths of shipped files, such as `__file__`, for relocation."""
+        if (type(obj) is str or isinstance(obj, Path)) and str(obj) in self.paths:
+            return isinstance(obj, str), os.fsencode(obj)
+        return None
+
+    def reducer_override(self, obj: Any) -> Any:
+        if isinstance(obj, ModuleType):
+            if obj.__name__ in self.by_value:  # unlike cloudpickle's reducer, this allows cycles
+                state = {key: item for key, item in vars(obj).items() if key not in NOT_COPIED}
+                return ModuleType, (obj.__name__,), state
+            self.builder.add_import(top_level(obj.__name__))
+        elif isinstance(obj, cached_property):  # holds a lock in Python 3.11
+            return cached_property, (obj.func,), {"attrname": obj.attrname}
+        elif isinstance(obj, _lru_cache_wrapper) and obj.__module__ in self.by_value:
+            return cached_function, (obj.__wrapped__, obj.cache_parameters())
+        reduced = super().reducer_override(obj)  # type: ignore[no-untyped-call,unused-ignore]
+        if isinstance(obj, type | FunctionType) and reduced is NotImplemented:
+            self.builder.add_import(top_level(obj.__module__ or "builtins"))
+        elif isinstance(obj, type) and obj in CLASS_IDS:
+            self.class_names[obj] = obj.__qualname__
+        elif isinstance(obj, FunctionType):
+            self.scan_function(obj)
+        return reduced
+
+    def scan_function(self, function: FunctionType) -> None:
+        namespace, builder = function.__globals__, self.builder
+        if top_level(namespace.get("__name__") or "") in {"roamcheck", *sys.stdlib_module_names}:
+            return
+        if os.path.isfile(file := namespace.get("__file__") or ""):
+            builder.scan_strings(Path(file).absolute())
+        codes = [function.__code__]
+        for code in codes:  # the list grows during the loop
+            codes += [const for const in code.co_consts if isinstance(const, CodeType)]
+            values = [*code.co_consts, *map(namespace.get, code.co_names)]
+            builder.patterns.update(str(item) for item in values if isinstance(item, str | Path))
+            builder.imports_dynamically |= any(map(DYNAMIC_IMPORT.match, code.co_names))
+            for name in imports_in(code, namespace.get("__package__")):
+                builder.add_import(name)
+
+
+def cached_function(function: Any, options: dict[str, Any]) -> Any:
+    return lru_cache(**options)(function)
+
+
+def imports_in(code: CodeType, package: str | None) -> Iterator[str]:
+    """Yield every name that may be a module imported by `code`, with its parent packages."""
+    steps = [step for step in dis.get_instructions(code) if step.opname != "EXTENDED_ARG"]
+    for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
+        if step.opname == "IMPORT_NAME":
+            with suppress(ImportError):
+                parts = resolve_name("." * level.argval + step.argval, package).split(".")
+                yield from (".".join(parts[: end + 1]) for end in range(len(parts)))
+                yield from (".".join([*parts, member]) for member in members.argval or ())
+
+
+@contextmanager
+def user_modules_by_value(model_module: str) -> Iterator[set[str]]:
+    """Make cloudpickle copy the user's modules and the model's package, and yield their names."""
+    modules = {}
+    for name, module in list(sys.modules.items()):
+        if (
+            top_level(name) in NEVER_SHIPPED
+            or type(module) is not ModuleType
+            or module.__name__ != name
+        ):
+            continue
+        file = vars(module).get("__file__") or ""
+        is_own = is_user_path(file) or top_level(name) == top_level(model_module)
+        if file.endswith(".py") and is_own:
+            modules[name] = module
+    registry: Any = cloudpickle
+    added = modules.keys() - registry.list_registry_pickle_by_value()
+    for name in added:
+        registry.register_pickle_by_value(modules[name])
+    try:
+        yield {"__main__", *modules}
+    finally:
+        for name in added:
+            registry.unregister_pickle_by_value(modules[name])
+
+
+def pickle_object(value: object, strings: Iterable[str] = ()) -> PickledObject:
+    """Pickle `value` for executors that have none of the user's files. Raises ShippingError."""
+    builder = BundleBuilder(sys.path, strings)
+    class_names: dict[type, str] = {}
+    files: set[str] = set()
+    with user_modules_by_value(getattr(value, "__module__", None) or "") as by_value:
+        while True:  # each pass may find more lazy imports
+            # A lazy import must yield the pickled classes, and not second copies from the file.
+            modules = {name: sys.modules[name] for name in sorted(by_value & {*builder.modules})}
+            pickler = ModelPickler(builder, by_value, files)
+            try:
+                pickler.dump((value, modules, class_names))  # type: ignore[no-untyped-call,unused-ignore]
+            except Exception as error:
+                raise ShippingError(
+                    f"cannot ship the model: {summarize(error)}; create that object inside the"
+                    " function, or pass the model as 'FILE.py:NAME'"
+                ) from None
+            bundle = builder.build()
+            has_modules = by_value & {*builder.modules} == {*modules}
+            if has_modules and (files, class_names) == ({*bundle.files}, pickler.class_names):
+                break
+            files, class_names = {*bundle.files}, pickler.class_names
+    content = stable = pickler.output.getvalue()
+    for cls in class_names:  # these identifiers are random
+        stable = stable.replace(CLASS_IDS[cls].encode(), b"")
+    return PickledObject(content, bundle, sha256(stable + bundle.digest.encode()).hexdigest())

@@ -1,0 +1,195 @@
+"""Picklable models that load on executors which have none of the user's files.
+
+A model travels inside the task that needs it. Unlike `addPyFile`, this leaves the session as it
+was, and a model that is edited between two jobs of one session is shipped again.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from importlib.util import find_spec
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+from uuid import uuid4
+
+from roamcheck.checker import loader
+from roamcheck.checker.factories import as_params
+from roamcheck.checker.networks import ASSUMPTIONS, NetworkSystem
+from roamcheck.checker.projects import Project, is_user_path
+from roamcheck.checker.system import System, json_digest
+from roamcheck.model.scenario import Scenario, as_data
+from roamcheck.spec.errors import ModelError
+
+from .bundle import Bundle, BundleBuilder
+from .failures import ShippingError as ShippingError
+from .workspace import ProjectLayout, ShippedProject, open_workspace
+
+if TYPE_CHECKING:
+    from .pickling import PickledObject
+
+
+@dataclass(frozen=True, repr=False)
+class ShippedTarget(ABC):
+    digest: str  # of the model's code and data files
+
+    @abstractmethod
+    def load(self, **options: Any) -> System:
+        """As `roamcheck.load`, in any process. Also raises ShippingError."""
+
+
+@dataclass(frozen=True, repr=False)
+class ShippedScenario(ShippedTarget):
+    scenario: Scenario | System
+    file: str | None
+
+    def load(self, **options: Any) -> System:
+        return replace(loader.load(self.scenario, **options), file=self.file)
+
+
+@dataclass(frozen=True, repr=False)
+class ShippedFile(ShippedTarget):
+    target: str
+    layout: ProjectLayout
+    bundle: Bundle
+
+    def load(self, **options: Any) -> System:
+        workspace = open_workspace(self.bundle)
+        located = loader.LocatedTarget(self.target)
+        located.project = ShippedProject(self.layout, workspace)
+        try:
+            return loader.load(located, **options)
+        except ModelError as error:  # show the driver's paths
+            raise ModelError(str(error).replace(workspace.root, "")) from error
+
+
+@dataclass(frozen=True, repr=False)
+class ShippedObject(ShippedTarget):
+    """A function, network or system. One that cannot be pickled still loads in this process."""
+
+    pickled: PickledObject | None
+    original: Any = None
+    error: str = ""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        if self.pickled is None:
+            raise ShippingError(self.error)
+        return ShippedObject, (self.digest, self.pickled)
+
+    def load(self, **options: Any) -> System:
+        if self.original is not None or self.pickled is None:
+            return loader.load(self.original, **options)
+        value, project = self.pickled.restore()
+        with project.imports():
+            system = loader.load(value, **options)
+        assert isinstance(system, NetworkSystem)
+        return replace(system, import_context=project)
+
+
+@dataclass(frozen=True, repr=False)
+class ShippedSystem(ShippedTarget):
+    """A loaded model with its parameters, assumptions, selected properties and branch limits."""
+
+    target: ShippedTarget
+    branch_limits: Mapping[str, int]
+    params: Mapping[str, str] = field(default_factory=dict)
+    assumptions: Mapping[str, Any] = field(default_factory=dict)
+    attributes: Mapping[str, Any] = field(default_factory=dict)
+
+    def load(self, **options: Any) -> System:
+        system = self.target.load(params=as_params(self.params))
+        if isinstance(system, NetworkSystem):
+            network = system.network
+            changed = {k: v for k, v in self.assumptions.items() if getattr(network, k) != v}
+            system = replace(system.assuming(**changed), **self.attributes)
+        if json_digest([system.settings(), self.target.digest]) != self.digest:
+            raise ShippingError(
+                f"{system.name} has other settings on an executor than on the driver"
+            )
+        system.branching(self.branch_limits)
+        return loader.load(system, **options)
+
+
+def ship(target: loader.Target, params: Iterable[Mapping[str, object]] = ()) -> ShippedTarget:
+    """Return a picklable snapshot of a target. The values in `params` may name files to include."""
+    target = os.fspath(target) if isinstance(target, os.PathLike) else target
+    if isinstance(target, System):
+        return ship_system(target)
+    if not loader.is_python(target):
+        scenario = loader.read_scenario(target)
+        file = target if isinstance(target, str) else None
+        return ShippedScenario(json_digest(as_data(scenario)), scenario, file)
+    if not isinstance(target, str):
+        return ship_object(target, strings_in(params))
+    project = loader.locate(target)[0]
+    with loader.model_errors(target):
+        project.import_model()  # it may extend sys.path
+    return ship_file(target, project, strings_in(params))
+
+
+def ship_system(system: System) -> ShippedSystem:
+    """Return a picklable snapshot of a loaded model. Raises ShippingError."""
+    target: ShippedTarget
+    settings: tuple[Mapping[str, Any], ...] = ()
+    if not isinstance(system, NetworkSystem):
+        target = ShippedScenario(str(system.digest()), system.without_coverage(), system.file)
+    elif system.project is not None and system.file and is_reloadable(system, system.project):
+        file = f"{loader.split_target(system.file)[0]}:{system.name}"
+        target = ship_file(file, system.project, strings_in([system.params]))
+        settings = (
+            system.params,
+            {name: getattr(system.network, name) for name in ("world", *ASSUMPTIONS)},
+            {name: getattr(system, name) for name in ("file", "selected", "overrides_losses")},
+        )
+    else:
+        with system.imports():
+            shipped = ship_object(replace(system, project=None, import_context=None), ())
+        target = replace(shipped, original=system)
+    digest = json_digest([system.settings(), target.digest])
+    return ShippedSystem(digest, target, system.branching(), *settings)
+
+
+def is_reloadable(system: NetworkSystem, project: Project) -> bool:
+    """Return whether loading the system's file again gives the same network."""
+    has_objects = any(text.startswith("<object ") for text in system.params.values())
+    return not has_objects and project.matches_files()
+
+
+def ship_file(target: str, project: Project, strings: Iterable[str]) -> ShippedFile:
+    roots = [os.path.abspath(root) for root in project.roots]
+    builder = BundleBuilder([*roots, *sys.path, *project.fallback_roots], strings)
+    files = {name: path.absolute() for name, path in project.find_sources().items()}
+    for name, path in (project.imported_files() | files).items():
+        builder.add_model(name, path.absolute())
+    bundle = builder.build()
+    layout = ProjectLayout(
+        str(project.path),
+        project.module_name,
+        roots,
+        [*filter(is_user_path, builder.search_path)],
+        {name: str(path) for name, path in files.items() if name in project.sources},
+    )
+    digest = json_digest([bundle.digest, project.module_name, loader.split_target(target)[1]])
+    return ShippedFile(digest, target, layout, bundle)
+
+
+def ship_object(value: object, strings: Iterable[str]) -> ShippedObject:
+    # Without a pickle the code is unknown, so the digest must match no earlier one.
+    if find_spec("pyspark") is None:
+        return ShippedObject(uuid4().hex, None, value, "shipping a function needs pyspark")
+    from .pickling import pickle_object
+
+    try:
+        pickled = pickle_object(value, strings)
+    except ShippingError as error:
+        return ShippedObject(uuid4().hex, None, value, str(error))
+    return ShippedObject(pickled.digest, pickled, value)
+
+
+def strings_in(params: Iterable[Mapping[str, object]]) -> set[str]:
+    values = (value for point in params for value in point.values())
+    texts = {str(value).strip("'\"") for value in values if isinstance(value, str | Path)}
+    return {text for text in texts if not text.isdigit()}

@@ -1,0 +1,173 @@
+"""Unpack a `Bundle` on an executor, and run the model's code against these files only.
+
+The driver's absolute paths are mirrored below a private folder. Each omitted file gets an empty
+placeholder, so directory listings match the driver's, and an audit hook refuses to read it.
+"""
+
+from __future__ import annotations
+
+import atexit
+import os
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, chdir, contextmanager
+from dataclasses import dataclass, field
+from functools import cache
+from importlib.machinery import ModuleSpec, PathFinder
+from pathlib import Path
+from types import ModuleType
+from typing import Any, NoReturn
+
+from roamcheck.checker.projects import Project, top_level
+from roamcheck.checker.scratch import scratch
+
+from .bundle import MAX_DATA_BYTES, Bundle
+from .failures import ShippingError
+from .session import DRIVER_ID, DRIVER_VARIABLE
+
+_unpacked: dict[object, Workspace] = {}
+_active: list[Workspace] = []
+
+
+class Workspace:
+    """The files of a bundle below `root`, or at their original paths if `root` is empty."""
+
+    def __init__(self, bundle: Bundle, root: str = "") -> None:
+        self.bundle, self.root = bundle, root
+        self.placeholders = {self.path(file) for file in bundle.omitted} if root else set()
+        self.failure: str | None = None
+
+    def path(self, driver_path: str) -> str:
+        """Return the local path of one of the driver's files."""
+        if not self.root:
+            return driver_path
+        return os.path.normpath(f"{self.root}/{driver_path.replace(os.sep, '/')}")
+
+    def is_intact(self) -> bool:
+        """Return whether every file has the contents that the driver read."""
+        try:
+            files = self.bundle.files.items()
+            return all(Path(self.path(file)).read_bytes() == content for file, content in files)
+        except OSError:
+            return False
+
+    def unpack(self) -> None:
+        os.makedirs(self.path(self.bundle.cwd), exist_ok=True)
+        for file in (*self.bundle.omitted, *self.bundle.files):
+            path = Path(self.path(file))
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(self.bundle.files.get(file, b""))
+
+    @contextmanager
+    def activate(self) -> Iterator[None]:
+        """Resolve imports and relative paths here. Raises ShippingError if one was not shipped."""
+        if self not in _active:
+            self.failure = None
+        sys.meta_path.insert(0, self)
+        _active.append(self)
+        try:
+            with chdir(self.path(self.bundle.cwd)):
+                yield
+        finally:
+            _active.pop()
+            sys.meta_path.remove(self)
+            # The model may have caught the error, or the checker taken it for a violation.
+            if self.failure is not None:
+                raise ShippingError(self.failure) from None
+
+    def fail(self, message: str) -> NoReturn:
+        self.failure = message
+        raise ShippingError(message)
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        """Import hook: prefer a shipped module to any installed one of the same name."""
+        if name in self.bundle.packages:
+            return PathFinder.find_spec(name, [self.path(self.bundle.packages[name])])
+        others = (finder for finder in sys.meta_path if not isinstance(finder, Workspace))
+        if name in self.bundle.libraries and not any(f.find_spec(name, path) for f in others):
+            is_part = top_level(name) in self.bundle.packages
+            action = "move it to a separate package, installed" if is_part else "install it"
+            self.fail(
+                f"the model imports {name}, which is compiled, zipped or too large to ship;"
+                f" {action} on the executors"
+            )
+        return None
+
+    def on_open(self, path: str, flags: int) -> None:
+        if path not in self.placeholders:
+            return
+        if flags & os.O_TRUNC:
+            self.placeholders.remove(path)
+        elif not flags & os.O_WRONLY:
+            name = os.path.relpath(path, self.path(self.bundle.cwd))
+            self.fail(
+                f"the model reads {name!r}, which was not shipped; name it in a string literal"
+                f" (at most {MAX_DATA_BYTES >> 20} MiB in total), or use an absolute path that"
+                " the executors can read"
+            )
+
+
+def open_workspace(bundle: Bundle) -> Workspace:
+    """Return the original files if they are unchanged and Spark is local, or else a copy."""
+    is_local = bundle.driver_id in (DRIVER_ID, os.environ.get(DRIVER_VARIABLE))
+    if is_local and (original := Workspace(bundle)).is_intact():
+        return original
+    key = (os.getpid(), bundle.digest, bundle.cwd, bundle.omitted, *bundle.files)
+    if key not in _unpacked or not _unpacked[key].is_intact():
+        cleanup = ExitStack()
+        atexit.register(cleanup.close)
+        try:
+            workspace = Workspace(bundle, str(cleanup.enter_context(scratch()).resolve()))
+            workspace.unpack()
+        except OSError as error:
+            raise ShippingError(f"cannot unpack the model on an executor: {error}") from None
+        install_audit_hook()
+        _unpacked[key] = workspace
+    return _unpacked[key]
+
+
+@cache
+def install_audit_hook() -> None:
+    def audit(event: str, args: tuple[Any, ...]) -> None:
+        if event == "open" and _active and not isinstance(args[0], int):
+            _active[-1].on_open(os.path.abspath(os.fsdecode(args[0])), args[2])
+
+    sys.addaudithook(audit)
+
+
+@dataclass(frozen=True)
+class ProjectLayout:
+    """Where the driver found a project's modules."""
+
+    path: str
+    module_name: str
+    roots: Sequence[str]
+    fallback_roots: Sequence[str]
+    files: Mapping[str, str] = field(default_factory=dict)  # by module name
+
+
+class ShippedProject(Project):
+    """A project that imports from a workspace, whatever the process has imported before."""
+
+    def __init__(self, layout: ProjectLayout, workspace: Workspace) -> None:
+        roots = [Path(workspace.path(root)) for root in layout.roots]
+        super().__init__(Path(workspace.path(layout.path)), layout.module_name, roots)
+        self.layout, self.workspace, self.origin = layout, workspace, layout.path
+        self.fallback_roots = [workspace.path(root) for root in layout.fallback_roots]
+        self.hidden = set(workspace.bundle.packages)
+
+    @contextmanager
+    def imports(self) -> Iterator[None]:
+        if self.is_active:
+            yield
+            return
+        with self.workspace.activate(), super().imports():
+            yield
+
+    def owns(self, name: str, module: ModuleType) -> bool:
+        return top_level(name) in self.workspace.bundle.packages or super().owns(name, module)
+
+    def find_sources(self) -> dict[str, Path]:
+        return {name: Path(self.workspace.path(file)) for name, file in self.layout.files.items()}

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Never, Unpack
 
 from roamcheck.checker import loader
 from roamcheck.checker.check import check_system
+from roamcheck.checker.extras import install_hint
 from roamcheck.checker.loader import Target
 from roamcheck.checker.loader import load as load
 from roamcheck.checker.options import EngineKeywords, EngineOptions, SamplingOptions
@@ -22,11 +24,12 @@ from roamcheck.checker.system import System
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Progress
 from roamcheck.simulator.timing import Timing
-from roamcheck.spec.errors import UsageError
+from roamcheck.spec.errors import EngineSetupError, UsageError
 
 if TYPE_CHECKING:
     from roamcheck.checker.logs.validation import ValidationResult
     from roamcheck.checker.sampling.sampler import SamplingProgress
+    from roamcheck.checker.sweeps.frames import DataFrame, SparkSession
 
     from .simulation import SimulationResult
 
@@ -107,6 +110,45 @@ def simulate(
     return result
 
 
+def sweep(
+    target: Target | Sequence[Target],
+    *,
+    params: Mapping[str, object] | None = None,
+    world: str | Sequence[str] | None = None,
+    properties: PropertyName | Sequence[PropertyName] = (),
+    max_states: int = 100_000,
+    seeds: int | Iterable[int] = 3,
+    strategy: str = "swarm",
+    examples: int = 200,
+    steps: int = 200,
+    spark: SparkSession | None = None,
+    out: str | os.PathLike[str] | None = None,
+    resume: bool = False,
+    progress: Callable[[str], None] | None = None,
+    **unknown: Never,
+) -> DataFrame:
+    """Check every combination of `params` on Spark, and return a DataFrame with a row per job.
+
+    `params` maps names to lists of values. A combination with more than `max_states` states also
+    gets one random search for each of `seeds`, a number or a list. `spark` (default: the active
+    session) is neither stopped nor reconfigured. The rows are stored in `out`, a path or URI, or
+    else cached on the executors.
+    """
+    reject_keywords("sweep", [*unknown])
+    for package in ("pyspark", "pyarrow"):
+        if find_spec(package) is None:
+            raise EngineSetupError(f"{package} is not installed: {install_hint('spark')}")
+    from roamcheck.checker.sweeps.rows import JobLimits
+
+    from .sweeping import as_seeds, make_plan, sweep_to_frame
+
+    limits = JobLimits(max_states, strategy, as_seeds(seeds), examples, steps)
+    plan = make_plan(
+        target, {} if params is None else params, world, property_names(properties), limits
+    )
+    return sweep_to_frame(plan, spark, out, resume, progress or (lambda _: None))
+
+
 def validate(
     logs: str | os.PathLike[str], target: Target | None = None, **unknown: Never
 ) -> ValidationResult:
@@ -134,8 +176,12 @@ def replay(trace: str | os.PathLike[str], target: Target | None = None, **unknow
 
 def load_selected(target: Target, properties: PropertyName | Sequence[PropertyName]) -> System:
     """Load the target, restricted to `properties` if any are named."""
+    return load(target).select(property_names(properties))
+
+
+def property_names(properties: PropertyName | Sequence[PropertyName]) -> list[str]:
     names = [properties] if isinstance(properties, str) or callable(properties) else properties
-    return load(target).select([property_name(name) for name in names or ()])
+    return [property_name(name) for name in names or ()]
 
 
 def reject_keywords(function: str, names: Sequence[str]) -> None:

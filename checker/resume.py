@@ -50,6 +50,19 @@ def reuse_or_archive(
             _archive(folder, files),
         )
         return False
+    require_resumable(folder, stored, current, kind=kind, resume=resume)
+    return True
+
+
+def require_resumable(
+    folder: Path | str,
+    stored: Mapping[str, object],
+    current: Mapping[str, object],
+    *,
+    kind: str,
+    resume: bool,
+) -> None:
+    """Raise FileError without `resume`, or if the model or the options differ."""
     if difference := _first_difference(stored, current):
         if difference.startswith(SOURCES) and (edits := _describe_edits(stored, current)):
             raise FileError(
@@ -62,12 +75,6 @@ def reuse_or_archive(
             f"{folder}: holds this {kind} already; pass --resume to continue it, or name another"
             " folder"
         )
-    return True
-
-
-def has_archive(folder: Path) -> bool:
-    """Return whether `folder` contains the archived results of another release."""
-    return any(folder.glob(f"{ARCHIVE_PREFIX}[0-9]*/"))
 
 
 def _archive(folder: Path, files: Sequence[str]) -> Path:

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from roamcheck.app.api import replay as replay
     from roamcheck.app.api import search as search
     from roamcheck.app.api import simulate as simulate
+    from roamcheck.app.api import sweep as sweep
     from roamcheck.app.api import validate as validate
     from roamcheck.app.simulation import SimulationResult as SimulationResult
     from roamcheck.checker.logs.validation import ValidationResult as ValidationResult
@@ -71,7 +72,7 @@ _EXPORTS = {
         "Tell",
         "Walk",
     ),
-    "roamcheck.app.api": ("check", "load", "replay", "search", "simulate", "validate"),
+    "roamcheck.app.api": ("check", "load", "replay", "search", "simulate", "sweep", "validate"),
     "roamcheck.spec.errors": (
         "EngineSetupError",
         "ModelError",

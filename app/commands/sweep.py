@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack, nullcontext, suppress
 from importlib.util import find_spec
-from pathlib import Path
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Unpack
 
 import click
 
+from roamcheck.app import report
 from roamcheck.app.options import (
     BOTH_WORLDS,
+    EnumerationOptions,
     SweepOptions,
     common_options,
     parse_assignments,
@@ -24,13 +26,13 @@ from roamcheck.app.options import (
 from roamcheck.checker import loader
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.files import FileError
-from roamcheck.checker.options import MAX_RUN_LENGTH, STRATEGIES, require_choice
-from roamcheck.checker.sources import version
+from roamcheck.checker.options import require_choice
+from roamcheck.checker.spark.failures import SparkJobError
 from roamcheck.checker.verdict import ExitCode
-from roamcheck.model.scenario import ASSUMPTIONS, WORLDS
-from roamcheck.spec.errors import EngineSetupError, RoamcheckError, UsageError
+from roamcheck.model.scenario import WORLDS
+from roamcheck.spec.errors import EngineSetupError, RoamcheckError
 from roamcheck.spec.properties import PROPERTIES
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS, PROTOCOLS
+from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 
 from .enumerate import (
@@ -40,135 +42,34 @@ from .enumerate import (
     reject_enumeration_bounds,
     run_enumeration,
 )
+from .sweep_options import ALL, AXIS_OPTIONS, LIMIT_OPTIONS
 
 if TYPE_CHECKING:
-    from roamcheck.checker.pubsub.sweep.driver import ChunkTask, Outcomes
-    from roamcheck.checker.pubsub.sweep.folder import SweepFolder
-    from roamcheck.checker.pubsub.sweep.jobs import Axes, Job, Source
+    from roamcheck.checker.pubsub.sweep.jobs import Axes, Source
+    from roamcheck.checker.sweeps.rows import JobLimits
+    from roamcheck.checker.sweeps.store import Store
+    from roamcheck.checker.sweeps.sweep import Outcomes, Plan
 
-ALL, NONE = "all", "none"
-DEFAULT_SEEDS = 3
+NONE = "none"
 ENUMERATION_BOUNDS = (*SIZES, "kinds", "leaders", "unordered", "where", "at_most")
+SCENARIO_AXES = (
+    "protocols",
+    "readings",
+    "reading",
+    "in_flight",
+    "bounce",
+    "client_links",
+    "radios",
+)
+RESUME_HINT = "finished jobs are kept; pass --resume to continue"
 
-AXIS_OPTIONS = (
-    click.option(
-        "--protocol",
-        "protocols",
-        multiple=True,
-        type=click.Choice([*KNOWN_PROTOCOLS, ALL]),
-        help="Protocol to check, or all (repeatable; default: the scenario's).",
-    ),
-    click.option(
-        "--readings",
-        multiple=True,
-        type=click.Choice([*NAMED_SETS, ALL]),
-        help="Named set of readings (repeatable; default: the scenario's).",
-    ),
-    click.option(
-        "--reading",
-        multiple=True,
-        metavar="NAME=VALUE",
-        help="Override one reading in all jobs (repeatable).",
-    ),
-    click.option(
-        "--world",
-        "worlds",
-        multiple=True,
-        type=click.Choice([*WORLDS, BOTH_WORLDS]),
-        help="Network assumptions, as in `check` (repeatable).",
-    ),
-    click.option(
-        "--in-flight",
-        multiple=True,
-        type=click.Choice(ASSUMPTIONS["in-flight"]),
-        help="What happens to messages in flight when their link goes down (repeatable).",
-    ),
-    click.option(
-        "--bounce",
-        multiple=True,
-        type=click.Choice(ASSUMPTIONS["bounce"]),
-        help="When an undelivered message returns to its sender (repeatable).",
-    ),
-    click.option(
-        "--client-links",
-        multiple=True,
-        type=click.Choice(ASSUMPTIONS["client-links"]),
-        help="Whether client messages are queued or delivered instantly (repeatable).",
-    ),
-    click.option(
-        "--radio",
-        "radios",
-        multiple=True,
-        metavar="LOSS",
-        help=(
-            "Message loss: reliable, detected:N or silent:N (repeatable). A scenario that sets its"
-            " own losses keeps them."
-        ),
-    ),
-    click.option(
-        "--property",
-        "properties",
-        multiple=True,
-        metavar="NAME",
-        help="Check only this property (repeatable).",
-    ),
-)
-LIMIT_OPTIONS = (
-    click.option(
-        "--max-states",
-        type=click.IntRange(min=1),
-        default=100_000,
-        show_default=True,
-        metavar="N",
-        help="State limit for each configuration.",
-    ),
-    click.option(
-        "--seeds",
-        type=click.IntRange(min=0),
-        default=DEFAULT_SEEDS,
-        show_default=True,
-        metavar="N",
-        help="Number of random searches for each configuration that exceeds --max-states.",
-    ),
-    click.option(
-        "--seed",
-        type=click.IntRange(0, 2**62),
-        default=0,
-        show_default=True,
-        metavar="N",
-        help="Seed of the first random search, and of --generate.",
-    ),
-    click.option(
-        "--strategy",
-        type=click.Choice(STRATEGIES),
-        default="swarm",
-        show_default=True,
-        help="How a random search chooses steps.",
-    ),
-    click.option(
-        "--examples",
-        type=click.IntRange(1, 10_000_000),
-        default=200,
-        show_default=True,
-        metavar="N",
-        help="Runs per random search.",
-    ),
-    click.option(
-        "--steps",
-        type=click.IntRange(1, MAX_RUN_LENGTH),
-        default=200,
-        show_default=True,
-        metavar="N",
-        help="Maximum steps per run.",
-    ),
-)
 SPARK_OPTIONS = (
     click.option(
         "--master",
         metavar="URL",
         help=(
-            f"Spark master URL (default: spark-submit's, or local[*]); {NONE} runs in one process"
-            " without Spark."
+            "Spark master URL, or sc://HOST for Spark Connect (default: spark-submit's, or"
+            f" local[*]); {NONE} runs in one process without Spark."
         ),
     ),
     click.option(
@@ -199,7 +100,7 @@ def add_options(*groups: tuple[Callable[..., Any], ...]) -> Callable[..., Any]:
     "--out",
     required=True,
     metavar="DIR",
-    help="Output folder; all executors must be able to access it.",
+    help="Output folder: a path on this machine, or a URI of the cluster's file system.",
 )
 @click.option(
     "--resume",
@@ -232,21 +133,21 @@ def sweep(
 ) -> None:
     """Check many scenarios, or one Python model, under every combination of options.
 
-    SCENARIO is a TOML file, a folder of them, a bundled name, or `bundled` for all. Each
-    configuration is explored up to --max-states; if it has more states, seeded random searches
-    follow. The results are Parquet files in DIR, which `roamcheck report DIR` summarizes.
+    SCENARIO is a TOML file, a folder of them, a bundled name, or `bundled` for all. A Python model,
+    FILE.py, is checked for every combination of the --set values.
 
-    A Python model, FILE.py, is checked for every combination of the --set values. It gets no random
-    searches, and the results go to DIR/grid.jsonl.
+    Each configuration is explored up to --max-states; if it has more states, seeded random searches
+    follow. The results are Parquet files in DIR, which `roamcheck report DIR` summarizes.
 
     Exit code: 0 all hold, 1 violation, 2 bad input, 3 undecided, 130 interrupted (finished jobs are
     kept).
     """
-    from roamcheck.app import report
 
     require_pyarrow()
-    from roamcheck.checker.pubsub.sweep.driver import count_outcomes
-    from roamcheck.checker.pubsub.sweep.folder import SweepFolder
+    from roamcheck.checker.sweeps.pipeline import sweep_session
+    from roamcheck.checker.sweeps.storage import open_store, parse_location
+
+    from .grid import print_grid
 
     if not scenarios and options["generate"] is None and not options["enumerating"]:
         raise click.UsageError(
@@ -255,62 +156,34 @@ def sweep(
     lines, start_time = report.JsonLines(json_to), monotonic()
     if options["master"] == NONE:
         warn_unused(["conf"], "with --master none")
-    if any(map(loader.takes_params, scenarios)):
-        from .grid import sweep_grid
-
-        if len(scenarios) > 1:
-            raise click.UsageError(
-                f"a Python model must be the only target of a sweep, got {len(scenarios)} targets"
-            )
-        try:
-            sys.exit(
-                sweep_grid(
-                    scenarios[0],
-                    parse_assignments(parameters, "--set"),
-                    Path(out),
-                    lines,
-                    resume,
-                    options,
-                )
-            )
-        except RoamcheckError as error:
-            sys.exit(refuse_target(scenarios[0], error, lines))
-    reject_options(["parameters"], "applies only to Python models")
     if not options["seeds"]:
         seed = () if options["generate"] else ("seed",)
         warn_unused((*seed, "strategy", "examples", "steps"), "with --seeds 0")
-    for name in options["properties"]:
-        require_choice("--property", name, tuple(PROPERTIES))
-    if not options["enumerating"]:
-        reject_enumeration_bounds(*(("brokers", "subscribers") if options["generate"] else ()))
-    code: ExitCode | None = None
-    folder = SweepFolder(Path(out).absolute())
-    jobs, code = collect_jobs(scenarios, options)
-    if code is None:
-        code = execute_sweep(folder, jobs, manifest_options(scenarios, options), resume, options)
-    try:
-        counts = (
-            count_outcomes(folder)
-            if code in (None, ExitCode.INTERRUPTED, ExitCode.UNDECIDED) and folder.path.is_dir()
-            else None
-        )
-        if counts is not None:
-            total = {
-                "out": out,
-                "questions": len(jobs),
-                "complete": code is None,
-                **counts.to_json(),
-                "seconds": round(monotonic() - start_time, 3),
-            }
-            lines.add(total)
-            lines.close()
-    except FileError as error:
-        sys.exit(refuse(error))
-    if counts is not None and not lines.quiet:
-        print_outcomes(out, counts, len(jobs), monotonic() - start_time)
-    if code is ExitCode.INTERRUPTED:
-        report.warn("interrupted; finished jobs are kept; pass --resume to continue")
-    sys.exit(counts.exit_code if counts is not None and code is None else code)
+    parse_location(out)  # a malformed URI is refused before Spark starts
+    conf, is_grid = (
+        parse_assignments(options["conf"], "--conf"),
+        any(map(loader.takes_params, scenarios)),
+    )
+    with ExitStack() as stack:
+        try:
+            plan = (
+                grid_plan(scenarios, parameters, options)
+                if is_grid
+                else scenario_plan(scenarios, options)
+            )
+            store = open_store(out, stack.enter_context(sweep_session(options["master"], conf)))
+            plan.prepare(store, resume)
+            early_code = execute_sweep(plan, store)
+        except RoamcheckError as error:
+            sys.exit(refuse_target(scenarios[0], error, lines) if is_grid else refuse(error))
+        # After an early end, Spark may be unable to read the results.
+        with suppress(RoamcheckError) if early_code else nullcontext():
+            if is_grid:
+                code = print_grid(scenarios[0], plan, store, lines)
+            else:
+                total = {"out": out, "questions": len(plan.jobs), "complete": early_code is None}
+                code = print_totals(store, total, monotonic() - start_time, lines)
+    sys.exit(early_code or code)
 
 
 def require_pyarrow() -> None:
@@ -322,27 +195,55 @@ def require_pyarrow() -> None:
 # ---- planning ------------------------------------------------------------------------------------
 
 
-def collect_jobs(
-    scenarios: tuple[str, ...], options: SweepOptions
-) -> tuple[list[Job], ExitCode | None]:
-    """Return the jobs, and an exit code if collecting them failed or was interrupted."""
-    from roamcheck.checker.pubsub.sweep.jobs import Source, make_jobs
+def to_limits(options: SweepOptions) -> JobLimits:
+    from roamcheck.checker.sweeps.rows import JobLimits
 
-    sources: list[Source] = []
+    seeds = range(options["seed"], options["seed"] + options["seeds"])
+    return JobLimits(
+        options["max_states"], options["strategy"], seeds, options["examples"], options["steps"]
+    )
+
+
+def grid_plan(targets: tuple[str, ...], parameters: tuple[str, ...], options: SweepOptions) -> Plan:
+    """Return the plan for a Python model."""
+    from roamcheck.checker.sweeps.grid import expand_grid
+    from roamcheck.checker.sweeps.networks import plan_network
+
+    if len(targets) > 1:
+        raise click.UsageError(
+            f"a Python model must be the only target of a sweep, got {len(targets)} targets"
+        )
+    enumeration = EnumerationOptions.__annotations__.keys() - {"yes"}
+    reject_options([*SCENARIO_AXES, "generate", *enumeration], "applies only to TOML scenarios")
+    warn_unused(["yes"], "on a sweep of a Python model")
+    points = expand_grid(parse_assignments(parameters, "--set"))
+    worlds = [*WORLDS] if BOTH_WORLDS in options["worlds"] else [*dict.fromkeys(options["worlds"])]
+    with report.redirect_model_output():
+        return plan_network(targets[0], points, to_limits(options), worlds, options["properties"])
+
+
+def scenario_plan(scenarios: tuple[str, ...], options: SweepOptions) -> Plan:
+    """Return the plan for scenarios. Exits if their enumeration is declined or interrupted."""
+    from roamcheck.checker.pubsub.sweep.jobs import Source, plan_scenarios
+
+    reject_options(["parameters"], "applies only to Python models")
+    for name in options["properties"]:
+        require_choice("--property", name, tuple(PROPERTIES))
+    if not options["enumerating"]:
+        reject_enumeration_bounds(*(("brokers", "subscribers") if options["generate"] else ()))
+    axes, enumerated = to_axes(options), list[Source]()
 
     def enumerate_all() -> int:
-        new_sources = [Source("enumerated", scenario) for scenario in generate_scenarios(options)]
-        sources.extend(new_sources)
-        return len(new_sources)
+        enumerated.extend(Source("enumerated", item) for item in generate_scenarios(options))
+        return len(enumerated)
 
-    try:
-        sources += list(collect_sources(scenarios, options))
-        code = run_enumeration(enumerate_all, options) if options["enumerating"] else None
-        return list(make_jobs(sources, to_axes(options))) if code is None else [], code
-    except RoamcheckError as error:
-        return [], refuse(error)
-    except KeyboardInterrupt:
-        return [], ExitCode.INTERRUPTED
+    def sources() -> Iterator[Source]:
+        yield from collect_sources(scenarios, options)
+        if options["enumerating"] and (code := run_enumeration(enumerate_all, options)) is not None:
+            sys.exit(code)
+        yield from enumerated
+
+    return plan_scenarios(sources(), axes, to_limits(options), manifest_options(scenarios, options))
 
 
 def collect_sources(scenarios: tuple[str, ...], options: SweepOptions) -> Iterator[Source]:
@@ -384,17 +285,7 @@ def to_axes(options: SweepOptions) -> Axes:
 def manifest_options(scenarios: tuple[str, ...], options: SweepOptions) -> dict[str, Any]:
     """Return the options that identify this sweep in its manifest."""
     values: dict[str, Any] = {**options}
-    axes = (
-        "protocols",
-        "readings",
-        "reading",
-        "worlds",
-        "in_flight",
-        "bounce",
-        "client_links",
-        "radios",
-        "properties",
-    )
+    axes = (*SCENARIO_AXES, "worlds", "properties")
     limits = ("max_states", "seeds", "seed", "strategy", "examples", "steps", "generate")
     bounds = (
         {name: str(values[name]) for name in ENUMERATION_BOUNDS}
@@ -402,94 +293,45 @@ def manifest_options(scenarios: tuple[str, ...], options: SweepOptions) -> dict[
         else None
     )
     chosen = {name: list(values[name]) for name in axes} | {name: values[name] for name in limits}
-    return {"version": version(), "scenarios": list(scenarios), **chosen, "bounds": bounds}
+    return {"scenarios": list(scenarios), **chosen, "bounds": bounds}
 
 
 # ---- execution -----------------------------------------------------------------------------------
 
 
-def execute_sweep(
-    folder: SweepFolder,
-    jobs: list[Job],
-    identity: dict[str, Any],
-    resume: bool,
-    options: SweepOptions,
-) -> ExitCode | None:
-    """Prepare the folder and run the jobs. Return an exit code only if the sweep ends early."""
-    from roamcheck.app import report
-    from roamcheck.checker.pubsub.sweep.driver import ChunkTask
-    from roamcheck.checker.pubsub.sweep.jobs import JobLimits
+def execute_sweep(plan: Plan, store: Store) -> ExitCode | None:
+    """Run the unfinished jobs. Return an exit code only if the sweep ends early."""
+    from roamcheck.checker.sweeps.sweep import run_phases
 
-    seeds = tuple(range(options["seed"], options["seed"] + options["seeds"]))
-    limits = JobLimits(
-        options["max_states"], options["strategy"], seeds, options["examples"], options["steps"]
-    )
     try:
-        if options["strategy"] == "hypothesis":
-            from roamcheck.checker.sampling.search import import_hypothesis_guide
-
-            import_hypothesis_guide()
-        if resume and folder.manifest() is None:
-            report.warn(f"note: {folder.path} has no sweep to resume; starting a new one")
-        if folder.prepare(identity, jobs, resume):
-            folder.remove_partial_files()
-            folder.verify_files()
-    except RoamcheckError as error:
-        return refuse(error)
+        with report.status() as set_status, report.redirect_model_output():
+            run_phases(plan, store, set_status)
     except KeyboardInterrupt:
+        report.warn(f"interrupted; {RESUME_HINT}")
         return ExitCode.INTERRUPTED
-    try:
-        with report.status() as set_status:
-            dispatch_jobs(
-                ChunkTask(folder, limits),
-                jobs,
-                lambda phase, text: set_status(f"{phase}: {text}"),
-                options,
-            )
-    except KeyboardInterrupt:
-        return ExitCode.INTERRUPTED
-    except (FileError, OSError, MemoryError, RuntimeError) as error:  # machine or Spark failure
-        report.warn(
-            f"error: the sweep ended early: {error or type(error).__name__}; finished jobs are"
-            " kept; pass --resume to continue"
-        )
+    except (FileError, OSError, MemoryError, SparkJobError) as error:
+        reason = str(error) or type(error).__name__
+        report.warn(f"error: the sweep ended early: {reason}; {RESUME_HINT}")
         return ExitCode.UNDECIDED
-    except (UsageError, EngineSetupError) as error:  # after FileError, which is a UsageError
-        folder.discard_if_empty()
-        return refuse(error)
-    finally:
-        folder.remove_partial_files()
     return None
 
 
-def dispatch_jobs(
-    task: ChunkTask, jobs: list[Job], observe: Callable[[str, str], None], options: SweepOptions
-) -> None:
-    """Run the jobs on Spark, or in this process with `--master none`.
+def print_totals(
+    store: Store, total: dict[str, Any], seconds: float, lines: report.JsonLines
+) -> ExitCode:
+    """Print the outcomes of a sweep of scenarios, and return their exit code."""
+    from roamcheck.checker.sweeps.sweep import count_outcomes
 
-    Raises the jobs' exceptions, UsageError, EngineSetupError, SparkJobError, KeyboardInterrupt.
-    """
-    from roamcheck.checker.pubsub.sweep.driver import run_in_process, run_sweep
-
-    if options["master"] == NONE:
-        run_sweep(task, jobs, run_in_process, observe)
-        return
-    from roamcheck.checker.pubsub.sweep.spark_executor import SETTINGS, spark_runner
-    from roamcheck.checker.spark.session import spark_session
-
-    observe("start", "Spark")
-    with spark_session(
-        options["master"],
-        {**SETTINGS, **parse_assignments(options["conf"], "--conf")},
-        "roamcheck sweep",
-        fast_start=True,
-    ) as session:
-        run_sweep(task, jobs, spark_runner(session), observe)
+    counts = count_outcomes(store)
+    lines.add({**total, **counts.to_json(), "seconds": round(seconds, 3)})
+    lines.close()
+    if not lines.quiet:
+        print_outcomes(total["out"], counts, total["questions"], seconds)
+    return counts.exit_code
 
 
 def print_outcomes(out: str, counts: Outcomes, configurations: int, seconds: float) -> None:
     """Print the number of jobs per outcome, and any errors."""
-    from roamcheck.app import report
 
     names = [*dict.fromkeys([*counts.explored, *counts.searched])]
     names.sort(key=["violated", "undecided", "holds", "not-applicable", "error"].index)

@@ -1,4 +1,7 @@
-"""Parameter sweeps of Python models, in this process or on Spark.
+"""Runs many independent jobs, on Spark or in this process, and stores one Parquet row for each.
 
-Sweeps of TOML scenarios are in `roamcheck.checker.pubsub.sweep`.
+`pipeline` runs any `jobs` and skips those that a store (`storage`) has a result for. `sweep` builds
+on it: it checks each configuration up to a state limit, then runs seeded random searches on those
+that exceed it. `networks` plans the sweep of a Python model, and `roamcheck.checker.pubsub.sweep`
+that of TOML scenarios.
 """

@@ -1,40 +1,39 @@
-"""Evaluates a function on every combination of parameter values, with resumable results."""
+"""Expands the values of parameters into every combination of them."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping
-from itertools import product
+from collections.abc import Iterable, Mapping, Sequence, Set
+from itertools import islice, product
 from math import prod
-from pathlib import Path
 from typing import Any
 
-from roamcheck.checker.files import FileError, read_text
-from roamcheck.checker.jsonlines import content_lines, encode_line, parse_object
-from roamcheck.checker.manifests import read_manifest, write_manifest
-from roamcheck.checker.resume import reuse_or_archive
-from roamcheck.checker.sources import version
-from roamcheck.checker.spark.failures import summarize_error
-from roamcheck.checker.spark.session import spark_session
-from roamcheck.spec.errors import (
-    EngineSetupError,
-    UsageError,
-)
+from roamcheck.checker.factories import BOOLEANS, param_texts, parse_literal
+from roamcheck.spec.errors import UsageError
 
-RESULTS = "grid.jsonl"
-MANIFEST = "grid.json"
-RUNS = "runs.parquet"  # an evaluation's results as one table
 RANGE = re.compile(r"\s*([-+]?\d+(?:_\d+)*)\s*\.\.\s*([-+]?\d+(?:_\d+)*)\s*")
 MAX_COMBINATIONS = 100_000
 MAX_RANGE_LENGTH = 100  # characters
-MAX_RESULT_BYTES = 1 << 30
 Point = dict[str, str]  # parameter name -> unparsed value
-PointEvaluator = Callable[[Point], dict[str, Any]]
 
 
 def expand_grid(params: Mapping[str, str]) -> list[Point]:
     """Return every combination of values such as 1..4 and a,b. Raises UsageError."""
-    axes = [parse_axis(name, text) for name, text in params.items()]
+    return combine({name: parse_axis(name, text) for name, text in params.items()})
+
+
+def expand_values(params: Mapping[str, object]) -> list[Point]:
+    """Return every combination of lists of Python values. Raises UsageError."""
+    return combine(
+        {
+            name: [value_text(name, value) for value in as_axis(name, values)]
+            for name, values in params.items()
+        }
+    )
+
+
+def combine(params: Mapping[str, Sequence[str]]) -> list[Point]:
+    axes = params.values()
     if (size := prod(map(len, axes))) > MAX_COMBINATIONS:
         raise UsageError(
             f"the values of {', '.join(params)} give {size:,} combinations; at most"
@@ -63,68 +62,30 @@ def parse_axis(name: str, text: str) -> list[str]:
     return values
 
 
-def evaluate_points(
-    evaluate: PointEvaluator,
-    points: list[Point],
-    out: Path,
-    master: str | None,
-    spark: bool,
-    conf: Mapping[str, str] | None = None,
-) -> Iterator[dict[str, Any]]:
-    """Yield the result for each point, after appending it to the results file in `out`.
-
-    Raises EngineSetupError and FileError.
-    """
-    file = out / RESULTS
-    try:
-        out.mkdir(parents=True, exist_ok=True)
-        is_truncated = file.is_file() and not read_text(str(file), MAX_RESULT_BYTES).endswith(
-            "\n"
-        )  # a killed process can leave a partial line
-        with file.open("a", encoding="utf-8") as lines:
-            lines.write("\n" * is_truncated)
-            for record in (
-                evaluate_on_spark(evaluate, points, master, conf or {})
-                if spark
-                else map(evaluate, points)
-            ):
-                lines.write(encode_line(record) + "\n")
-                lines.flush()
-                yield record
-    except OSError as error:
-        raise FileError(f"{file}: {error.strerror}") from None
+def as_axis(name: str, values: Any) -> list[Any]:
+    """Return the items of a collection. A string, a mapping or a scalar is a single item."""
+    values = from_numpy(values)
+    if isinstance(values, str | bytes | Mapping) or not isinstance(values, Iterable):
+        return [values]
+    axis = [*map(from_numpy, islice(values, MAX_COMBINATIONS + 1))]
+    if not 0 < len(axis) <= MAX_COMBINATIONS:
+        raise UsageError(f"{name} must have from 1 to {MAX_COMBINATIONS:,} values")
+    return sorted(axis, key=repr) if isinstance(values, Set) else axis
 
 
-def evaluate_on_spark(
-    evaluate: PointEvaluator, points: list[Point], master: str | None, conf: Mapping[str, str]
-) -> Iterator[dict[str, Any]]:
-    """Evaluate each point in a Spark task of its own. Raises EngineSetupError."""
-    with spark_session(master, conf, fast_start=True) as session:
-        tasks = session.sparkContext.parallelize(points, len(points))
-        try:
-            yield from tasks.map(evaluate).toLocalIterator(True)
-        except Exception as error:
-            raise EngineSetupError(summarize_error(error)) from None
+def from_numpy(value: Any) -> Any:
+    """Return a NumPy or pandas value as a Python value, and any other unchanged."""
+    return value.tolist() if hasattr(type(value), "tolist") else value
 
 
-def open_folder(
-    out: Path, marker: str, inputs: Mapping[str, object], *, kind: str, resume: bool
-) -> list[dict[str, Any]]:
-    """Prepare `out` for a grid or an evaluation, and return the rows that can be reused.
-
-    Rows without a manifest come from an earlier release. Raises FileError.
-    """
-    current = {"format": marker, "version": version(), **inputs}
-    stored = read_manifest(out / MANIFEST, marker) or {}
-    rows, files = read_results(out), (RUNS, RESULTS, MANIFEST)
-    if rows and reuse_or_archive(out, stored, current, kind=kind, files=files, resume=resume):
-        return rows
-    write_manifest(out / MANIFEST, current)
-    return []
-
-
-def read_results(out: Path) -> list[dict[str, Any]]:
-    """Return the stored rows, skipping lines truncated by a killed process."""
-    file = out / RESULTS
-    lines = content_lines(read_text(str(file), MAX_RESULT_BYTES) if file.is_file() else "")
-    return [row for _, line in lines if (row := parse_object(line))]
+def value_text(name: str, value: object) -> str:
+    """Return the value as `--set` takes it, so that a job's trace can be replayed."""
+    if type(value) is str and value.lower() not in BOOLEANS and parse_literal(value) == value:
+        return value
+    text = param_texts({name: value})[name]
+    if text.startswith("<object "):
+        raise UsageError(
+            f"parameter {name} must be a Python literal, got {value!r}; sweep over names, and"
+            " look the object up in the model's function"
+        )
+    return text

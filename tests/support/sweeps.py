@@ -5,17 +5,12 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from roamcheck.checker.pubsub.sweep.driver import (
-    ChunkRunner,
-    ChunkTask,
-    JobFunction,
-    run_in_process,
-    run_sweep,
-)
-from roamcheck.checker.pubsub.sweep.folder import SweepFolder
-from roamcheck.checker.pubsub.sweep.jobs import Axes, Job, JobLimits, Radio, Source, make_jobs
+from roamcheck.checker.pubsub.sweep.jobs import Axes, Radio, Source, plan_scenarios
 from roamcheck.checker.pubsub.sweep.sources import load_sources
-from roamcheck.checker.pubsub.sweep.worker import execute_job
+from roamcheck.checker.sweeps.parquet import read_rows
+from roamcheck.checker.sweeps.rows import JobLimits
+from roamcheck.checker.sweeps.storage import LocalStore
+from roamcheck.checker.sweeps.sweep import Plan, run_sweep
 
 LIMITS = JobLimits(max_states=150, seeds=(0, 1), examples=20, max_steps=60)
 AXES = Axes(
@@ -26,35 +21,31 @@ AXES = Axes(
 SCENARIOS = ("figure-1b", "child-above-parent", "client-there-and-back", "loss-detected")
 
 
-def small_jobs(scenarios: tuple[str, ...] = SCENARIOS) -> list[Job]:
-    """Return the jobs for `scenarios`, plus one for an invalid file."""
-    return list(
-        make_jobs(
-            [*load_sources(scenarios), Source("bad.toml", None, "bad.toml:1: not TOML; see there")],
-            AXES,
-        )
+def small_plan(scenarios: tuple[str, ...] = SCENARIOS, limits: JobLimits = LIMITS) -> Plan:
+    """Return the plan for `scenarios`, plus a job for an invalid file."""
+    invalid = Source("bad.toml", None, "bad.toml:1: not TOML; see there")
+    return plan_scenarios([*load_sources(scenarios), invalid], AXES, limits, {"test": 1})
+
+
+def sweep_into(path: Path, plan: Plan, session: Any = None, resume: bool = False) -> LocalStore:
+    """Run a sweep into `path` and return its store."""
+    store = LocalStore(path, session)
+    run_sweep(plan, store, resume)
+    return store
+
+
+def stable(rows: Any) -> list[dict[str, Any]]:
+    """Return the rows in job order, without their timings and attempts."""
+    kept = [{k: v for k, v in row.items() if k not in ("seconds", "attempt")} for row in rows]
+    return sorted(
+        kept, key=lambda r: (r["number"], r["seed"] is not None, r["seed"], r.get("property"))
     )
 
 
-def sweep_into(
-    path: Path,
-    jobs: list[Job],
-    run: ChunkRunner = run_in_process,
-    execute: JobFunction = execute_job,
-    resume: bool = False,
-    limits: JobLimits = LIMITS,
-) -> SweepFolder:
-    """Run a sweep into `path` and return its folder."""
-    folder = SweepFolder(path)
-    if folder.prepare({"test": 1}, jobs, resume):
-        folder.remove_partial_files()
-    run_sweep(ChunkTask(folder, limits, execute), jobs, run, lambda phase, text: None)
-    return folder
-
-
-def stable_rows(folder: SweepFolder) -> dict[str, list[dict[str, Any]]]:
-    """Return all rows by table, without the timings."""
-    tables = {table: folder.rows(table) for table in ("jobs", "violations")}
-    for row in tables["jobs"]:
-        assert row.pop("seconds") >= 0
-    return tables
+def stable_rows(folder: LocalStore | Path) -> dict[str, list[dict[str, Any]]]:
+    """Return the `stable` rows by table, as any Parquet reader sees them."""
+    store = LocalStore(folder) if isinstance(folder, Path) else folder
+    return {
+        table: stable(row for path in store.files(table) for row in read_rows(path))
+        for table in ("jobs", "violations")
+    }

@@ -1,0 +1,119 @@
+"""The implementation of `roamcheck.sweep`, which needs the `spark` extra."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict
+from typing import Any
+
+from roamcheck.checker import loader
+from roamcheck.checker.files import FileError
+from roamcheck.checker.options import require_choice, require_integer
+from roamcheck.checker.pubsub.sweep.jobs import Axes, Source, parse_radio, plan_scenarios
+from roamcheck.checker.pubsub.sweep.sources import load_sources
+from roamcheck.checker.spark.actions import spark_errors
+from roamcheck.checker.spark.session import active_session, spark_session
+from roamcheck.checker.sweeps.cluster_stores import CachedStore
+from roamcheck.checker.sweeps.grid import as_axis, expand_values, from_numpy
+from roamcheck.checker.sweeps.networks import plan_network
+from roamcheck.checker.sweeps.pipeline import ProgressCallback
+from roamcheck.checker.sweeps.rows import JobLimits
+from roamcheck.checker.sweeps.storage import open_store
+from roamcheck.checker.sweeps.sweep import Plan, run_sweep
+from roamcheck.checker.system import System
+from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
+from roamcheck.spec.errors import UsageError
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+from roamcheck.spec.readings import NAMED_SETS
+
+# By parameter of a scenario: its field of Axes, and its values.
+SCENARIO_AXES: dict[str, tuple[str, Iterable[str]]] = {
+    "protocol": ("protocols", KNOWN_PROTOCOLS),
+    "readings": ("readings", NAMED_SETS),
+    "in_flight": ("in_flight", ASSUMPTIONS["in-flight"]),
+    "bounce": ("bounce", ASSUMPTIONS["bounce"]),
+    "client_links": ("client_links", ASSUMPTIONS["client-links"]),
+}
+
+
+def as_seeds(seeds: int | Iterable[int]) -> range | tuple[int, ...]:
+    if isinstance(seeds, range):
+        return seeds
+    if isinstance(seeds, Iterable):
+        return tuple(map(from_numpy, seeds))
+    require_integer("seeds", seeds, 0)
+    return range(seeds or 0)
+
+
+def make_plan(
+    target: Any, params: object, world: object, properties: Sequence[str], limits: JobLimits
+) -> Plan:
+    """Return the plan for one Python model, or for any number of scenarios."""
+    if not isinstance(params, Mapping):
+        raise UsageError(f"params must map names to lists of values, got {params!r}")
+    worlds = [] if world is None else as_axis("world", world)
+    for name in worlds:
+        require_choice("world", name, tuple(WORLDS))
+    targets = [os.fspath(t) if isinstance(t, os.PathLike) else t for t in as_axis("target", target)]
+    if any(isinstance(item, System) or loader.is_python(item) for item in targets):
+        if len(targets) > 1:
+            raise UsageError("a Python or loaded model must be the only target of a sweep")
+        return plan_network(targets[0], expand_values(params), limits, worlds, properties)
+    axes = Axes(worlds=(*worlds,) or (None,), properties=(*properties,), **scenario_axes(params))
+    sources = (source for item in targets for source in scenario_sources(item))
+    asked = {**asdict(axes), **asdict(limits), "seeds": [*limits.seeds]}
+    return plan_scenarios(sources, axes, limits, asked)
+
+
+def scenario_axes(params: Mapping[str, object]) -> dict[str, Any]:
+    axes: dict[str, Any] = {}
+    for name, values in params.items():
+        require_choice("a parameter of a scenario", name, (*SCENARIO_AXES, "radio"))
+        axis = tuple(as_axis(name, values))
+        if name == "radio":
+            axes["radios"] = tuple(parse_radio(str(value)) for value in axis)
+            continue
+        field, choices = SCENARIO_AXES[name]
+        for value in axis:
+            require_choice(name, value, tuple(choices))
+        axes[field] = axis
+    return axes
+
+
+def scenario_sources(target: object) -> Iterable[Source]:
+    if isinstance(target, Scenario):
+        return [Source(target.name, target)]
+    if not isinstance(target, str):
+        raise UsageError(f"expected a Network, a file or a scenario name, got {target!r}")
+    return load_sources([target])
+
+
+def sweep_to_frame(
+    plan: Plan,
+    spark: Any,
+    out: str | os.PathLike[str] | None,
+    resume: bool,
+    on_progress: ProgressCallback,
+) -> Any:
+    """Run the plan on the caller's session, and return the DataFrame of its rows."""
+    if resume and out is None:
+        raise UsageError("resume needs a folder: name it with out=...")
+    if spark is None and (spark := active_session()) is None:
+        raise UsageError(
+            "sweep() needs a SparkSession: pass spark=SparkSession.builder.getOrCreate()"
+        )
+    with spark_session(session=spark) as session:
+        if out is not None:
+            store = open_store(out, session)
+            run_sweep(plan, store, resume, on_progress)
+            with spark_errors():
+                return store.frame()
+        cache = CachedStore(session)
+        try:
+            run_sweep(plan, cache, resume, on_progress)
+            return cache.merge()
+        finally:
+            with suppress(FileError):  # the session may have failed
+                cache.release()

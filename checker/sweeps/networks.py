@@ -1,0 +1,95 @@
+"""Plans the sweep of a Python model: one job for each combination of parameters and world."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import ClassVar
+
+from roamcheck.checker.factories import as_params
+from roamcheck.checker.loader import Target
+from roamcheck.checker.result import Result
+from roamcheck.checker.resume import SOURCES
+from roamcheck.checker.spark.shipping import ShippedTarget, ship
+from roamcheck.checker.system import System
+from roamcheck.spec.errors import ModelError
+
+from .grid import Point
+from .jobs import Job, JobList, signature
+from .rows import JobChecker, JobLimits
+from .schema import Row
+from .sweep import NETWORK, Plan
+
+
+@dataclass(frozen=True)
+class NetworkChecker(JobChecker):
+    """Runs jobs whose payload is a grid point and a world."""
+
+    target: ShippedTarget
+    name: str
+    place: str
+    properties: tuple[str, ...]
+    reduce: ClassVar[bool] = False  # so that the state counts of a grid are comparable
+
+    def identify(self, job: Job) -> Row:
+        point, world = job.payload
+        label = " ".join(f"{name}={value}" for name, value in point.items())
+        names = {"place": self.place, "network": self.name}
+        return {**names, "params": point, "label": label, "world": world}
+
+    def load(self, job: Job) -> System:
+        point, world = job.payload
+        return self.target.load(params=as_params(point), world=world).select(self.properties)
+
+    def columns(self, result: Result) -> Row:
+        return super().columns(result) | {"world": result.system.world}
+
+
+def plan_network(
+    target: Target,
+    points: Sequence[Point],
+    limits: JobLimits,
+    worlds: Sequence[str] = (),
+    properties: Sequence[str] = (),
+) -> Plan:
+    """Return the plan for a snapshot of the model. Raises UsageError and ModelError."""
+    limits.validate()
+    shipped = ship(target, points)
+    system = load_sample(shipped, points, worlds[0] if worlds else None).select(properties)
+    if system.selected:
+        system.with_model(lambda _: None)  # reports a misspelt property before any work
+    asked = {
+        "network": system.name,
+        SOURCES: system.sources(),
+        "checksum of the model's code and data": shipped.digest,
+        "--world": sorted(worlds),
+        "--property": sorted(system.selected),
+        "--max-states": limits.max_states,
+        "--strategy": limits.strategy,
+        "--examples": limits.examples,
+        "--steps": limits.max_steps,
+    }
+    place = system.file or system.name
+    checker = NetworkChecker(limits, shipped, system.name, place, system.selected)
+    jobs = JobList(grid_jobs(signature(asked), points, worlds))
+    return Plan(NETWORK, asked, jobs, limits, checker)
+
+
+def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | None) -> System:
+    """Load the first, middle or last point. If all three fail, the model itself is at fault."""
+    errors = []
+    for index in sorted({0, len(points) // 2, len(points) - 1}):
+        try:
+            return target.load(params=as_params(points[index]), world=world)
+        except ModelError as error:
+            errors.append(error)
+    raise errors[0]
+
+
+def grid_jobs(digest: str, points: Sequence[Point], worlds: Sequence[str | None]) -> Iterator[Job]:
+    keys: set[str] = set()
+    for point in points:
+        for world in worlds or [None]:
+            if (key := signature(digest, point, world)) not in keys:
+                yield Job(key, len(keys), (point, world))
+                keys.add(key)

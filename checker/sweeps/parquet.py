@@ -1,0 +1,72 @@
+"""Reads and writes local Parquet files without Java, with one-line errors."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pyarrow as pa
+import pyarrow.parquet as pq
+
+from roamcheck.checker.files import FileError
+
+from .schema import Row
+
+DAMAGE_HINT = "restore it, or move it out of the folder and run sweep --resume to redo its jobs"
+
+
+def to_table(rows: Sequence[Row], schema: pa.Schema) -> pa.Table:
+    """Return the rows as a table. Absent columns are null."""
+    try:
+        return pa.Table.from_pylist(rows, schema)
+    except UnicodeEncodeError:
+        return pa.Table.from_pylist(escape_surrogates(rows), schema)
+
+
+def escape_surrogates(value: Any) -> Any:
+    """Escape the characters that UTF-8 cannot encode, as in the name of a Latin-1 file."""
+    if isinstance(value, dict):
+        return dict(escape_surrogates([*value.items()]))
+    if isinstance(value, list | tuple):
+        return [*map(escape_surrogates, value)]
+    return value.encode(errors="backslashreplace").decode() if isinstance(value, str) else value
+
+
+@contextmanager
+def atomic_file(path: Path) -> Iterator[Any]:
+    """Yield a binary file that replaces `path` if the block succeeds. Raises FileError."""
+    temporary = path.with_name(f".{path.name}.{os.getpid()}")  # Parquet readers skip dot files
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        try:
+            with temporary.open("wb") as file:
+                yield file
+            temporary.replace(path)
+        finally:
+            temporary.unlink(missing_ok=True)
+    except OSError as error:
+        raise FileError(f"{path}: cannot be written: {error.strerror or error}") from None
+
+
+def write_table(path: Path, table: pa.Table) -> None:
+    """Write a file atomically. Raises FileError."""
+    content = pa.BufferOutputStream()
+    pq.write_table(table, content, compression="zstd")
+    with atomic_file(path) as file:
+        file.write(content.getvalue())
+
+
+def read_rows(path: Path, columns: Sequence[str] | None = None) -> list[Row]:
+    """Return the rows of a file, without the columns that it lacks. Raises FileError."""
+    try:
+        with path.open("rb") as file:
+            table = pq.ParquetFile(file, pre_buffer=False).read(columns, use_threads=False)
+        rows: list[Row] = table.to_pylist(maps_as_pydicts="strict")
+    except (OSError, pa.ArrowException, KeyError, ValueError) as error:
+        reason = re.sub(r"\s+", " ", str(error))[:200]
+        raise FileError(f"{path}: not a valid Parquet file: {reason}; {DAMAGE_HINT}") from None
+    return rows

@@ -1,0 +1,157 @@
+"""Checks or searches one configuration of a sweep, and converts its `Result` to a row."""
+
+from __future__ import annotations
+
+import json
+from abc import ABC, abstractmethod
+from dataclasses import dataclass
+from typing import ClassVar
+
+from roamcheck import __version__
+from roamcheck.checker.check import check_system
+from roamcheck.checker.exit_code import ExitCode
+from roamcheck.checker.options import EngineOptions, SamplingOptions, require_integer
+from roamcheck.checker.result import PropertyResult, Result
+from roamcheck.checker.sampling.search import import_hypothesis_guide, search_system
+from roamcheck.checker.system import System
+from roamcheck.checker.verdict import Violated
+from roamcheck.spec.errors import RoamcheckError, UsageError
+
+from .jobs import Job, describe_job_error, signature
+from .schema import Row
+
+MAX_SEEDS = 1_000_000
+OUTCOMES = {ExitCode.HOLDS: "holds", ExitCode.VIOLATED: "violated", ExitCode.UNDECIDED: "undecided"}
+DEFAULTS: Row = {
+    "complete": False,
+    "bounded": False,
+    "violations": 0,
+    **{name: [] for name in ("verdicts", "traces", "reductions", "warnings", "lines")},
+}
+
+
+@dataclass(frozen=True, slots=True)
+class JobLimits:
+    """The state limit of an exploration, and the settings of the random searches after it."""
+
+    max_states: int = 100_000
+    strategy: str = "swarm"
+    seeds: range | tuple[int, ...] = (0,)
+    examples: int = 200  # runs per seed
+    max_steps: int = 200  # per run
+
+    def sampling(self, seed: int) -> SamplingOptions:
+        return SamplingOptions(
+            self.strategy, examples=self.examples, max_steps=self.max_steps, seed=seed, compare=0
+        )
+
+    def validate(self) -> None:
+        """Raise UsageError for an invalid value, and EngineSetupError for a missing extra."""
+        require_integer("max_states", self.max_states or 0, 1)
+        self.sampling(0).validate()
+        if self.seeds[MAX_SEEDS:]:
+            raise UsageError(f"at most {MAX_SEEDS:,} seeds are allowed")
+        for seed in self.seeds:
+            if type(seed) is not int or not 0 <= seed < 2**63:
+                raise UsageError(f"a seed must be an integer from 0 to 2**63 - 1, got {seed!r}")
+        if self.seeds and self.strategy == "hypothesis":
+            import_hypothesis_guide()
+
+
+@dataclass(frozen=True)
+class JobChecker(ABC):
+    """The job function of a sweep: exhaustive without a seed, a random search with one."""
+
+    limits: JobLimits
+    reduce: ClassVar[bool] = True
+
+    @abstractmethod
+    def identify(self, job: Job) -> Row:
+        """Return the columns that name the configuration, even if it cannot be loaded."""
+
+    @abstractmethod
+    def load(self, job: Job) -> System: ...
+
+    def columns(self, result: Result) -> Row:
+        """Return the columns that hold the result."""
+        return result_columns(result)
+
+    def __call__(self, job: Job) -> Row:
+        engine = "tabled" if job.seed is None else self.limits.strategy
+        row = DEFAULTS | {"engine": engine, "version": __version__} | self.identify(job)
+        try:
+            return row | self.columns(self.run(job))
+        except Exception as error:
+            code = ExitCode.USAGE if isinstance(error, RoamcheckError) else ExitCode.UNDECIDED
+            return row | error_columns(describe_job_error(error), code)
+
+    def run(self, job: Job) -> Result:
+        system = self.load(job)
+        if job.seed is None:
+            options = EngineOptions(self.limits.max_states, reduce=self.reduce)
+            result = check_system(system, options=options)
+        else:
+            result = search_system(system, self.limits.sampling(job.seed))
+        if result.stats.interrupted:
+            raise KeyboardInterrupt
+        return result
+
+
+def error_columns(message: str, code: ExitCode) -> Row:
+    return {"outcome": "error", "error": message, "exit_code": int(code)}
+
+
+def result_columns(result: Result) -> Row:
+    """Return the columns that every kind of model has. They do not depend on the machine."""
+    record, stats = result.to_json(), result.stats
+    del record["seconds"]
+    traces = [
+        violation_entry(result.system, name, prop)
+        for name, prop in result.properties.items()
+        if prop.failed and prop.trace is not None
+    ]
+    row = {
+        "digest": record["digest"],
+        "outcome": OUTCOMES.get(result.exit_code),
+        "exit_code": int(result.exit_code),
+        "complete": record["complete"],
+        "verdicts": [verdict_entry(name, prop) for name, prop in result.properties.items()],
+        "violations": len(traces),
+        "traces": traces,
+        "warnings": list(result.warnings),
+        "result": json.dumps(record),
+    }
+    if (reason := result.system.why_not_applicable()) is not None:
+        return row | {"outcome": "not-applicable", "warnings": [reason]}
+    if {prop.status for prop in result.properties.values() if prop.required} == {"not-applicable"}:
+        row["outcome"] = "not-applicable"
+    if result.disagreements:
+        row |= error_columns("; ".join(result.disagreements), result.exit_code)
+    if stats.sampling is None:
+        row |= {key: record[key] for key in ("transitions", "quiescent", "reductions", "bounded")}
+    else:
+        row |= {"runs": stats.examples, "steps": stats.transitions}
+    return row | {"states": stats.states, "depth": stats.depth}
+
+
+def verdict_entry(name: str, prop: PropertyResult) -> Row:
+    record = prop.to_json()
+    entry = {key: record[key] for key in ("verdict", "length", "shortest")}
+    return {"property": name, **entry, "why": None if prop.failed else prop.reason}
+
+
+def violation_entry(system: System, name: str, prop: PropertyResult) -> Row:
+    assert isinstance(prop.verdict, Violated)
+    assert prop.trace is not None
+    violation = prop.verdict.counterexample.violation
+    return {
+        "property": name,
+        "promised": system.is_required(name),
+        "length": prop.trace.length,
+        "shortest": prop.shortest,
+        "conjunct": violation.conjunct,
+        "values": dict(violation.values),
+        "cause": signature(system.name, name, violation.conjunct),
+        "cause_lines": [],
+        "trace": prop.trace.dumps(),
+    }

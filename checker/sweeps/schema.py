@@ -1,0 +1,104 @@
+"""The columns of a sweep's tables, and the rule that picks one row for each job."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import pyarrow as pa
+
+Row = dict[str, Any]
+
+# Every table of jobs has these columns, which `jobs.run_job` fills in.
+BOOKKEEPING = pa.schema(
+    [
+        ("job", pa.string()),
+        ("number", pa.int64()),
+        ("seed", pa.int64()),
+        ("attempt", pa.int32()),
+        ("error", pa.string()),
+        ("seconds", pa.float64()),
+    ]
+)
+# If a job has several rows, the first in this SQL order counts. `precedence` is the same order.
+PRECEDENCE_SQL = "error IS NOT NULL, attempt DESC, seconds"
+
+_TEXTS, _TEXT_MAP = pa.list_(pa.string()), pa.map_(pa.string(), pa.string())
+_VERDICT = [
+    ("property", pa.string()),
+    ("verdict", pa.string()),
+    ("length", pa.int32()),
+    ("shortest", pa.bool_()),
+    ("why", pa.string()),
+]
+_VIOLATION = [
+    ("property", pa.string()),
+    ("promised", pa.bool_()),
+    ("length", pa.int32()),
+    ("shortest", pa.bool_()),
+    ("conjunct", pa.string()),
+    ("values", _TEXT_MAP),
+    ("cause", pa.string()),
+    ("cause_lines", _TEXTS),
+    ("trace", pa.string()),
+]
+IDENTITY = pa.schema(
+    [
+        ("job", pa.string()),
+        ("number", pa.int64()),
+        ("place", pa.string()),
+        ("network", pa.string()),
+        ("params", _TEXT_MAP),
+        ("label", pa.string()),
+        ("scenario", pa.string()),
+        ("protocol", pa.string()),
+        ("readings", pa.string()),
+        ("world", pa.string()),
+        ("in_flight", pa.string()),
+        ("bounce", pa.string()),
+        ("client_links", pa.string()),
+        ("radio", pa.string()),
+        ("engine", pa.string()),
+        ("seed", pa.int64()),
+        ("version", pa.string()),
+    ]
+)
+JOBS = pa.schema(
+    [
+        *IDENTITY,
+        ("reading_values", _TEXT_MAP),
+        ("digest", pa.string()),
+        ("outcome", pa.string()),
+        ("exit_code", pa.int32()),
+        ("complete", pa.bool_()),
+        ("bounded", pa.bool_()),
+        ("states", pa.int64()),
+        ("transitions", pa.int64()),
+        ("depth", pa.int32()),
+        ("quiescent", pa.int64()),
+        ("reductions", _TEXTS),
+        ("runs", pa.int64()),
+        ("steps", pa.int64()),
+        ("verdicts", pa.list_(pa.struct(_VERDICT))),
+        ("violations", pa.int32()),
+        ("traces", pa.list_(pa.struct(_VIOLATION))),
+        ("warnings", _TEXTS),
+        ("lines", _TEXTS),
+        ("result", pa.string()),
+        ("error", pa.string()),
+        ("attempt", pa.int32()),
+        ("seconds", pa.float64()),
+    ]
+)
+VIOLATIONS = pa.schema([*IDENTITY, *_VIOLATION])
+
+
+def precedence(row: Row) -> tuple[bool, int, float]:
+    """Return a sort key by which a job's result precedes its errors, the latest error first."""
+    return row["error"] is not None, -row["attempt"], row["seconds"]
+
+
+def violation_rows(row: Row) -> Iterator[Row]:
+    """Yield the rows of the table `violations` that derive from a job's row."""
+    for violation in row["traces"] or ():
+        yield {name: row[name] for name in IDENTITY.names} | violation

@@ -1,0 +1,57 @@
+"""Detects whether executors see the driver's folder, and not merely one with the same path.
+
+Spark does not check this: each executor would write to its own disk, and the job would succeed.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import pyarrow as pa
+
+from roamcheck.checker.spark.actions import run_with_progress
+from roamcheck.checker.spark.failures import package_versions, require_same_versions
+
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
+
+
+@dataclass(frozen=True)
+class FolderMark:
+    """The identity of a file in the folder, as the driver sees it."""
+
+    path: str
+    identity: tuple[int, ...] | None
+
+    @classmethod
+    def from_file(cls, path: Path) -> FolderMark:
+        return cls(str(path.resolve()), file_identity(str(path)))
+
+    def is_visible(self) -> bool:
+        """Return whether this process sees the same file, with the same permissions."""
+        return self.identity is not None and file_identity(self.path) == self.identity
+
+
+def file_identity(path: str) -> tuple[int, ...] | None:
+    try:
+        status = os.stat(path)
+    except OSError:
+        return None
+    return status.st_ino, status.st_ctime_ns, os.getuid(), os.access(Path(path).parent, os.W_OK)
+
+
+def is_seen_by_executors(session: SparkSession, slots: int, mark: FolderMark) -> bool:
+    """Look for the file in one task for each slot. Executors that join later are not covered."""
+    versions = dict(package_versions())
+
+    def probe(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+        require_same_versions(versions)
+        for _ in batches:
+            yield pa.RecordBatch.from_pydict({"visible": [mark.is_visible()]})
+
+    frame = session.range(0, slots, 1, slots).mapInArrow(probe, "visible boolean")
+    return all(row.visible for row in run_with_progress(session, frame.collect))

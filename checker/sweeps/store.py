@@ -1,0 +1,133 @@
+"""`Store`: where the rows of jobs are kept.
+
+    sweep.json    the manifest: what the rows depend on
+    jobs/         Parquet files with one row for each finished job
+    violations/   derived from `jobs/`: one row for each trace
+    grid.jsonl    derived from `jobs/`: the JSON results of a Python model or an evaluation
+
+A job is finished once `jobs/` has a row without an error for its key. A retried job or a
+repeated Spark task adds another row; `schema.precedence` picks one.
+"""
+
+# ruff: noqa: B027 (a store without files has nothing to prepare, export or tidy)
+
+from __future__ import annotations
+
+import logging
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import pyarrow as pa
+
+from roamcheck.checker.files import FileError
+from roamcheck.checker.jsonlines import parse_object
+from roamcheck.checker.manifests import reject_newer
+from roamcheck.checker.resume import require_resumable
+from roamcheck.checker.sources import version
+from roamcheck.checker.spark.actions import task_slots
+from roamcheck.model import formats
+from roamcheck.spec.filters import show
+
+from .schema import Row
+
+if TYPE_CHECKING:
+    from pyspark.sql import DataFrame, SparkSession
+
+LOG = logging.getLogger("roamcheck")
+MANIFEST = "sweep.json"
+FORMATS = (formats.SWEEP, "roamcheck-sweep/1")
+
+
+class Store(ABC):
+    """The results of one sweep or evaluation. Methods raise FileError and SparkJobError."""
+
+    location: str
+    session: SparkSession | None
+    schema: pa.Schema
+
+    @cached_property
+    def slots(self) -> int:
+        """The number of tasks that the session can run at once."""
+        return task_slots(self.session)
+
+    @abstractmethod
+    def rows(self, columns: Sequence[str] | None = None) -> Iterator[Row]:
+        """Yield one row for each job, in no particular order."""
+
+    @abstractmethod
+    def frame(self) -> DataFrame:
+        """Return a DataFrame with one row for each job."""
+
+    @abstractmethod
+    def write(self, frame: DataFrame) -> None:
+        """Compute the rows of `frame` and add them. This is a Spark action."""
+
+    def manifest(self) -> dict[str, Any] | None:
+        """Return the contents of the manifest, or None if there is none."""
+        return None
+
+    def prepare(self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool) -> None:
+        """Write the manifest, or verify that the stored rows may be reused.
+
+        `asked` holds what the rows depend on, and `questions` is the number of configurations.
+        """
+
+    def export_violations(self) -> None:
+        """Bring the table `violations` up to date."""
+
+    def export_lines(self, records: Iterable[Row]) -> None:
+        """Replace `grid.jsonl`. Only local folders have one."""
+
+    def tidy(self) -> None:
+        """Release what only a running sweep needs."""
+
+
+def make_manifest(kind: str, asked: Mapping[str, Any], questions: int) -> dict[str, Any]:
+    inputs = {"version": version(), **asked}
+    return {"format": formats.SWEEP, "kind": kind, "asked": inputs, "questions": questions}
+
+
+def parse_manifest(text: str, where: str) -> dict[str, Any]:
+    """Return the manifest of any release up to this one. Raises FileError."""
+    manifest = parse_object(text)
+    if manifest is None:
+        raise FileError(f"{where}: cannot be read: expected a JSON object; name another folder")
+    marker, asked = manifest.get("format"), manifest.get("asked")
+    reject_newer(Path(where), marker, asked.get("version") if isinstance(asked, dict) else None)
+    if marker not in FORMATS:
+        raise FileError(
+            f"{where}: expected the format {formats.SWEEP}, got {show(marker)}; name another folder"
+        )
+    if not isinstance(asked, dict):
+        raise FileError(f'{where}: damaged: "asked" is not an object; name another folder')
+    return manifest
+
+
+def is_same_release(manifest: Mapping[str, Any]) -> bool:
+    return (manifest["format"], manifest["asked"].get("version")) == (formats.SWEEP, version())
+
+
+def require_same_inputs(
+    location: str, stored: Mapping[str, Any], current: Mapping[str, Any], resume: bool
+) -> None:
+    """Raise FileError unless `resume` is set and the two manifests describe the same work."""
+    old, new = ({"kind": item.get("kind"), **item["asked"]} for item in (stored, current))
+    require_resumable(location, old, new, kind=noun_for(current), resume=resume)
+
+
+def noun_for(manifest: Mapping[str, Any]) -> str:
+    return "evaluation" if manifest["kind"] == "evaluation" else "sweep"
+
+
+def note_new_start(location: str, manifest: Mapping[str, Any]) -> None:
+    LOG.warning("note: %s has no %s to resume; starting a new one", location, noun_for(manifest))
+
+
+def foreign_entry_error(location: str, name: str) -> FileError:
+    return FileError(
+        f"{location}: not a sweep folder (it has no {MANIFEST}), but it has an entry named {name};"
+        " name another with --out"
+    )

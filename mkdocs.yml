@@ -47,7 +47,7 @@ nav:
       - Readings: docs/reference/readings.md
       - Verdicts: docs/reference/verdicts.md
       - Proofs: docs/guides/proofs.md
-      - One scenario on Spark: docs/guides/one-scenario-on-spark.md
+      - One search on Spark: docs/guides/one-scenario-on-spark.md
   - Findings:
       - Summary: FINDINGS.md
       - Published protocols: docs/findings/protocols.md

@@ -32,7 +32,7 @@ from spin import pan as spin
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled.warmup import load
-from roamcheck.checker.engines.dispatch import executor_model
+from roamcheck.checker.engines.distributed.replica import explored_model
 from roamcheck.checker.files import FileError
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.config import make_config
@@ -149,7 +149,7 @@ def search_in_process(explore: Callable[..., Exploration], scenario: str) -> Run
     config = make_config(
         load_scenario(scenario), protocol="mft-pubsub", readings="printed", world="ideal"
     )
-    model = executor_model(scenario_system(config))
+    model = explored_model(scenario_system(config))
     load()
     result = explore(model)
     assert result.complete, f"{scenario}: {result.stopped}"

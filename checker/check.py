@@ -47,14 +47,22 @@ def check_system(
         return make_result(system, engine, None, {}, Stats())
     if options.max_states is None and options.max_memory is None:
         options = replace(options, max_states=system.default_max_states)
-    dispatch.prepare_checkpoint(system, options)
-    return system.with_model(partial(check_model, system, engine, options, progress))
+    dispatch.prepare_checkpoint(system, engine, options)
+    with dispatch.engine_resources(system, engine, options) as resources:
+        return system.with_model(
+            partial(check_model, system, engine, options, progress, **resources)
+        )
 
 
 def check_model(
-    system: System, engine: str, options: EngineOptions, progress: Observer | None, model: Model
+    system: System,
+    engine: str,
+    options: EngineOptions,
+    progress: Observer | None,
+    model: Model,
+    **resources: object,
 ) -> Result:
-    exploration = dispatch.explore(system, model, engine, options, progress)
+    exploration = dispatch.explore(system, model, engine, options, progress, **resources)
     try:
         verdicts, shortest = dict(exploration.verdicts), {*shortest_traces(model, exploration)}
         if (failure := failure_of(model, exploration)) is not None:

@@ -53,7 +53,7 @@ HELP_SECTIONS = {
         "--protocol --readings --reading --in-flight --bounce --client-links --radio --notice"
         " --repeats --periods --mutant --cost"
     ),
-    "Spark (--engine spark; TOML scenarios only)": "--master --conf --partitions",
+    "Spark (--engine spark)": "--master --conf --partitions",
     "Generated scenarios (instead of a MODEL)": (
         "--enumerate --brokers --components --subscribers --publishers --filters --events --moves"
         " --overlay --kinds --leaders --unordered --where --at-most --yes"

@@ -19,7 +19,7 @@ from roamcheck.checker.system import System
 from roamcheck.spec.errors import ReplayMismatch, UsageError
 
 LOG = logging.getLogger("roamcheck")
-ENGINES = ("tabled", "reference", "search")
+ENGINES = ("tabled", "reference", "spark", "search")
 MAX_STATES_IF_UNBOUNDED = 1_000_000  # for models whose state space may be infinite
 MAX_CACHED = 64
 RESULTS = pytest.StashKey[dict[Hashable, Result]]()
@@ -27,7 +27,7 @@ WARNED = pytest.StashKey[set[str]]()
 ENGINES_BY_FLAG = {
     "--roamcheck-examples": ("search",),
     "--roamcheck-seed": ("search",),
-    "--roamcheck-max-states": ("tabled", "reference"),
+    "--roamcheck-max-states": ("tabled", "reference", "spark"),
     "--roamcheck-debug": ("tabled",),
 }
 

@@ -38,7 +38,7 @@ class Checker:
         """Return the assertions for a network or scenario.
 
         The keywords are those of `roamcheck.load`, and `properties`, `engine` ("tabled",
-        "reference" or "search"), `max_states` and `debug`.
+        "reference", "spark" or "search"), `max_states` and `debug`.
         """
         require_keywords(self._item, "roamcheck(…)", options, KEYWORDS)
         options = marker_options(self._item) | options

@@ -45,7 +45,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
     group.addoption(
         "--roamcheck-engine",
-        choices=("tabled", "reference", "search"),
+        choices=("tabled", "reference", "spark", "search"),
         help="The engine for tests that do not choose one (default: tabled).",
     )
     group.addoption(

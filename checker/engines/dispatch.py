@@ -3,32 +3,70 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from roamcheck.checker import vacuity
 from roamcheck.checker.files import FileError
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.sources import version
 from roamcheck.checker.system import System
-from roamcheck.checker.verdict import RECURRENCE_KINDS, Exploration, Progress
+from roamcheck.checker.verdict import RECURRENCE_KINDS, Exploration, Progress, StepFailed
 from roamcheck.model.interface import Model
-from roamcheck.spec.errors import UsageError
+from roamcheck.spec.errors import RebuildModel, UsageError
 
-from . import auto, reference
+from . import auto, memoized, reference
+
+if TYPE_CHECKING:
+    from .distributed.engine import SparkOptions
 
 LOG = logging.getLogger("roamcheck")
 Observer: TypeAlias = Callable[[Progress], None]
 Engine: TypeAlias = Callable[..., Exploration]
 BRANCHING = "branch limits"
+PROBE_STATES = 2_000  # explored on the driver before Spark starts
+
+
+@contextmanager
+def engine_resources(system: System, name: str, options: EngineOptions) -> Iterator[dict[str, Any]]:
+    """Yield the keywords of `explore` that outlive a rebuild of the model: the Spark cluster."""
+    if name != "spark":
+        yield {}
+        return
+    from .distributed.engine import open_cluster
+
+    where = spark_options(options)
+    if checkpoint_file(options) is None:
+        system.with_model(partial(probe_branching, options))
+    with open_cluster(where) as cluster:
+        yield {"cluster": cluster}
+
+
+def probe_branching(options: EngineOptions, model: Model) -> None:
+    """Raise RebuildModel if a network's first states need it; a restart on Spark costs more."""
+    if model.declares_quiescence:
+        return
+    limit = min(PROBE_STATES, options.max_states or PROBE_STATES)
+    search = memoized.MemoizedSearch(model, limit, options.max_depth, options.first)
+    try:
+        with suppress(reference.StopSearch):
+            search.run(None)
+    except StepFailed as failed:
+        if isinstance(failed.cause, RebuildModel):
+            raise failed.cause from None
 
 
 def explore(
-    system: System, model: Model, name: str, options: EngineOptions, progress: Observer | None
+    system: System,
+    model: Model,
+    name: str,
+    options: EngineOptions,
+    progress: Observer | None,
+    **resources: Any,
 ) -> Exploration:
     """Explore `model`, which was built from `system`, with the engine `name`."""
     engine = partial(
@@ -37,6 +75,7 @@ def explore(
         max_depth=options.max_depth,
         first=options.first,
         observe=progress,
+        **resources,
     )
     return (
         vacuity.explore_with_vacuity(engine, model) if model.declares_quiescence else engine(model)
@@ -74,27 +113,26 @@ def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engin
 
 
 def spark_engine(system: System, model: Model, options: EngineOptions) -> Engine:
-    if not model.declares_quiescence:
-        raise UsageError("--engine spark applies only to TOML scenarios; use `roamcheck sweep`")
     from .distributed import engine as spark
+    from .distributed.replica import shipped_factory
 
+    where = replace(spark_options(options), identity=checkpoint_inputs(system, model, False, 64))
+    factory = shipped_factory(system)
+    return partial(spark.explore, model_factory=factory, system=system, options=where)
+
+
+def spark_options(options: EngineOptions) -> SparkOptions:
+    """Return the Spark engine's options. A resumed search keeps its number of partitions."""
+    from .distributed.engine import SparkOptions
+
+    if "://" in str(options.checkpoint):
+        raise UsageError(f"--checkpoint {options.checkpoint}: expected a mounted folder, not a URI")
     folder = None if options.checkpoint is None else Path(options.checkpoint)
-    inputs = checkpoint_inputs(system, model, False, 64)
-    where = spark.SparkOptions(
-        options.master, options.conf, options.partitions, folder, options.resume, inputs
-    )
-    # The copy holds no compiled model, so it can be sent to the executors.
-    return partial(
-        spark.explore, model_factory=partial(executor_model, replace(system)), options=where
-    )
+    partitions = options.partitions or stored_checkpoint(options).get("partitions")
+    return SparkOptions(options.master, options.conf, partitions, folder, options.resume)
 
 
 ENGINES = {"tabled": tabled_engine, "reference": reference_engine, "spark": spark_engine}
-
-
-def executor_model(system: System) -> Model:
-    """Return the model as the engines explore it, with its vacuity checks."""
-    return system.with_model(vacuity.with_premises)
 
 
 def checkpoint_inputs(system: System, model: Model, reduce: bool, bits: int) -> dict[str, Any]:
@@ -120,19 +158,27 @@ def checkpoint_file(options: EngineOptions) -> Path | None:
     return path if path.exists() else None
 
 
-def prepare_checkpoint(system: System, options: EngineOptions) -> None:
-    """Make the system build the same steps as the search that wrote the checkpoint."""
-    if options.checkpoint is not None and system.digest() is None:
-        raise UsageError(
-            "checkpoint needs the model's sources to detect edits: pass its file or"
-            " 'package.module:function' instead of an object"
-        )
+def stored_checkpoint(options: EngineOptions) -> dict[str, Any]:
+    """Return the contents of the checkpoint's manifest; empty if it is missing or damaged."""
     if (path := checkpoint_file(options)) is not None:
         from .compiled.manifest import read_checkpoint
         from .compiled.store import StoreError
 
         with suppress(FileError, StoreError):  # the engine reports a damaged checkpoint
-            system.branching(read_checkpoint(path)[1]["about"].get(BRANCHING))
+            return read_checkpoint(path)[1]
+    return {}
+
+
+def prepare_checkpoint(system: System, name: str, options: EngineOptions) -> None:
+    """Make the system build the same steps as the search that wrote the checkpoint."""
+    is_only_shared_folder = name == "spark" and not options.resume
+    if options.checkpoint is not None and system.digest() is None and not is_only_shared_folder:
+        raise UsageError(
+            "checkpoint needs the model's sources to detect edits: pass its file or"
+            " 'package.module:function' instead of an object"
+        )
+    if checkpoint_file(options) is not None:
+        system.branching(stored_checkpoint(options).get("about", {}).get(BRANCHING))
     elif options.resume:
         LOG.warning("note: %s holds no checkpoint yet; starting a new search", options.checkpoint)
 

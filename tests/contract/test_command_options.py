@@ -107,7 +107,7 @@ FORMS = [
                 **LOSSY,
             }
         },
-        network={"refused": f"cost {SPARK}"},
+        network={"refused": "cost"},
     ),
     Form(
         f"check {ENUMERATE}",

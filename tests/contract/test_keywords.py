@@ -58,7 +58,7 @@ VALUES = {
     "keep_runs": True,
 }
 SPARK = ("master", "conf", "partitions")
-REFUSED = {"scenario": ("params", "periods"), "network": (*ScenarioOptions.__annotations__, *SPARK)}
+REFUSED = {"scenario": ("params", "periods"), "network": (*ScenarioOptions.__annotations__,)}
 BASE = {"search": {"strategy": "swarm", "examples": 30}, "simulate": {"runs": 5}}
 NEEDS = {
     "resume": {"checkpoint": "saved"},

@@ -20,7 +20,7 @@ from hypothesis import strategies as st
 
 import roamcheck
 from roamcheck import ALL, Change, Network, Note, Tell
-from roamcheck.checker.engines.distributed.values import serialize_value
+from roamcheck.checker.engines.distributed.codec import ValueCodec
 from roamcheck.checker.traces import network_format
 from roamcheck.spec.errors import ModelError, ReplayMismatch
 from roamcheck.spec.identity import canonical, clear_cache, identity
@@ -224,8 +224,10 @@ def test_node_without_eq_is_compared_by_fields():
 
 
 def test_spark_serialization_rejects_a_value_that_would_not_round_trip():
+    codec = ValueCodec()
+    assert vars(codec.deserialize(codec.serialize(Undeclared(1)))) == vars(Undeclared(1))
     with pytest.raises(ModelError, match="cannot be sent to Spark"):
-        serialize_value(Undeclared(1))
+        codec.serialize(Undeclared(object()))
 
 
 def stays_empty(keeper):

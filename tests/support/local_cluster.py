@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import json
+import pickle
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
 import pyarrow as pa
+from pyspark.cloudpickle.cloudpickle import _DYNAMIC_CLASS_TRACKER_BY_ID
 
 from roamcheck.checker.engines.distributed.engine import run_search
 from roamcheck.checker.engines.distributed.files import DistributedManifest
 from roamcheck.checker.engines.distributed.frontier import DistributedSearch
+from roamcheck.checker.engines.distributed.replica import Replica
 from roamcheck.checker.engines.distributed.tasks import EdgeScan, LevelJob, expand, merge, scan
 from roamcheck.checker.engines.distributed.values import unpack_values
+from roamcheck.checker.result import Result
 from roamcheck.checker.verdict import Exploration
 from roamcheck.model.interface import Model
 
@@ -38,6 +42,9 @@ class LocalCluster:
     ) -> None:
         self.partitions, self.before_level = partitions, before_level
         self.shuffle_keys = tuple(100 + partition for partition in range(partitions))
+
+    def require_shared(self, folder: Path) -> None:
+        assert folder.is_dir()
 
     def watch(self, observe: Callable[[], None]) -> None:
         self.observe = observe
@@ -64,6 +71,21 @@ class LocalCluster:
         ]
 
 
+class PicklingCluster(LocalCluster):
+    """Pickles each job, so that the tasks load their own copy of the model."""
+
+    def run_level(self, job: LevelJob) -> list[Any]:
+        _DYNAMIC_CLASS_TRACKER_BY_ID.clear()  # or unpickling would return the driver's classes
+        return super().run_level(pickle.loads(pickle.dumps(job)))
+
+
+def comparable_result(result: Result) -> tuple[Any, ...]:
+    """Return the parts of a result on which all engines must agree."""
+    data = result.to_json()
+    keys = ("states", "transitions", "depth", "quiescent", "complete", "properties", "warnings")
+    return {key: data[key] for key in keys}, {n: str(trace) for n, trace in result.traces.items()}
+
+
 def explore(
     model: Model,
     folder: Path,
@@ -76,7 +98,12 @@ def explore(
     manifest = DistributedManifest(folder, {"model": model.name}, resume)
     return run_search(
         DistributedSearch(
-            model, lambda: model, cluster or LocalCluster(partitions), manifest, False, **limits
+            Replica(model),
+            lambda: model,
+            cluster or LocalCluster(partitions),
+            manifest,
+            False,
+            **limits,
         ),
         None,
     )

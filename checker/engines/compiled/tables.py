@@ -78,7 +78,7 @@ class Tables:
         self.values: list[Value] = []
         self.slots: list[Slot] = []  # by value
         self.value_ids: list[dict[str, int]] = [{} for _ in slots]  # by identity
-        self._fingerprints = Fingerprints()
+        self.fingerprints = Fingerprints()
         self.messages: list[SlotItem] = []
         self._message_ids: dict[tuple[Slot, str], int] = {}
         self.key, self.busy = Column(np.uint64, self.width), Column(np.uint8)
@@ -215,7 +215,7 @@ class Tables:
 
     def _add_value(self, slot: Slot, value: Value) -> int:
         """Intern a new value of a state variable, fill in its table columns, and return its id."""
-        key = self._fingerprints.assign(self.model.layout.slots[slot].name, value)[: self.width]
+        key = self.fingerprints.assign(self.model.layout.slots[slot].name, value)[: self.width]
         head = tail = -1
         if isinstance(value, tuple) and value and slot in self.input_slots:
             tail = self.intern(slot, value[1:])

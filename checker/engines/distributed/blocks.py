@@ -22,7 +22,8 @@ from roamcheck.checker.engines.compiled.kernels.arrays import (
     StateVectors,
 )
 
-from .values import CorruptDataError, SerializedValue, ValueIdMap, pack_values, unpack_values
+from .codec import CorruptDataError
+from .values import SerializedValue, ValueIdMap, pack_values, unpack_values
 
 # All columns are binary.
 BLOCK_COLUMNS = ("prints", "labels", "flags", "words", "widths", "base", "extra")

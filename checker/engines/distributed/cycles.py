@@ -23,7 +23,7 @@ from roamcheck.checker.engines.compiled.kernels.arrays import (
     StateVectors,
 )
 from roamcheck.checker.engines.compiled.search import CompiledSearch
-from roamcheck.checker.engines.compiled.store import Chunk, StoreError
+from roamcheck.checker.engines.compiled.store import Chunk
 from roamcheck.checker.engines.compiled.termination import (
     Cycles,
     ProtocolEdges,
@@ -35,8 +35,8 @@ from roamcheck.checker.engines.compiled.termination import (
 from roamcheck.model.interface import StepKind
 
 from .files import BLOCK_STATES, Change, read_frontier
+from .task_errors import raise_reported
 from .tasks import EdgeScan, partition_of
-from .values import CorruptDataError
 
 if TYPE_CHECKING:
     from .frontier import DistributedSearch
@@ -60,11 +60,7 @@ def check_cycles(search: DistributedSearch) -> Cycles:
     reports = search.cluster.scan(
         EdgeScan(search.make_job(0), frontiers, np.array(deltas, np.uint64), prefilter)
     )
-    for report in reports:
-        if "damaged" in report:
-            raise CorruptDataError(report["damaged"])
-        if "stopped" in report:
-            raise StoreError(report["stopped"])
+    raise_reported(reports)
     files = [str(search.folder / report["edges"][0]) for report in reports]
     fingerprints, depths, labels = states_on_cycles(
         search, files, sum(report["count"] for report in reports)

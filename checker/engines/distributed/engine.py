@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from importlib.util import find_spec
 from pathlib import Path
@@ -12,28 +12,41 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from roamcheck.checker.engines.auto import with_diagnosis
 from roamcheck.checker.engines.compiled.engine import collision_bound
+from roamcheck.checker.engines.compiled.manifest import CheckpointError
 from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.engines.compiled.termination import Cycles, no_cycles
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.scratch import scratch
+from roamcheck.checker.system import System
 from roamcheck.checker.verdict import (
+    BASIC_KINDS,
+    LIVENESS_KINDS,
+    NETWORK_KINDS,
     RECURRENCE_KINDS,
     Counts,
     Exploration,
     Progress,
+    Unknown,
     count_by_action,
     decide_verdicts,
 )
 from roamcheck.model.interface import Model
-from roamcheck.spec.errors import EngineSetupError
+from roamcheck.spec.errors import EngineSetupError, RebuildModel
+
+from .codec import CorruptDataError
+from .replica import ModelFactory, Replica
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
     from roamcheck.checker.engines.distributed.frontier import DistributedSearch
+    from roamcheck.checker.engines.distributed.jobs import Cluster
+
+NO_RECURRENCE = "--engine spark does not check recurrence or stabilization; use --engine tabled"
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,103 +55,137 @@ class SparkOptions:
 
     master: str | None = None  # default: all local cores, or spark-submit's master
     properties: Mapping[str, str] = field(default_factory=dict)  # Spark configuration
-    partitions: int | None = None  # default: Spark's default parallelism
+    partitions: int | None = None  # default: one per task slot
     folder: Path | None = None  # default: a temporary folder (local mode only)
     resume: bool = False
     # The inputs that a checkpoint must match in order to be resumed.
     identity: Mapping[str, Any] = field(default_factory=dict)
 
 
+@contextmanager
+def open_cluster(options: SparkOptions, session: SparkSession | None = None) -> Iterator[Cluster]:
+    """Start Spark, or borrow `session` or the active one. Raises EngineSetupError."""
+    from roamcheck.checker.spark.session import is_connect, spark_session
+
+    for package in ("pyspark", "pyarrow"):
+        if find_spec(package) is None:
+            raise EngineSetupError(f"{package} is not installed; {install_hint('spark')}")
+    from .jobs import SETTINGS, Cluster
+
+    with ExitStack() as stack:
+        with defer_interrupts():  # Py4J prints a long traceback if interrupted
+            session = stack.enter_context(
+                spark_session(
+                    options.master,
+                    options.properties,
+                    fast_start=True,
+                    session=session,
+                    defaults=SETTINGS,
+                )
+            )
+            is_local = not is_connect(session) and session.sparkContext.master.startswith("local")
+            if options.folder is None and not is_local:
+                raise EngineSetupError(
+                    "a Spark cluster needs a folder that all executors can access; pass"
+                    " --checkpoint DIR"
+                )
+            cluster = Cluster(session, options.partitions)
+        yield cluster
+
+
 def explore(
     model: Model,
     *,
-    model_factory: Callable[[], Model],
+    model_factory: ModelFactory,
+    system: System | None = None,
     max_states: int | None = None,
     max_depth: int | None = None,
     first: bool = False,
     observe: Callable[[Progress], None] | None = None,
     options: SparkOptions | None = None,
-    session: SparkSession | None = None,
+    cluster: Cluster | None = None,
 ) -> Exploration:
-    """Explore `model` on Spark and return a verdict for each property.
+    """Explore `model`, which was built from `system`, on Spark, and return the verdicts.
 
     Executors build the model with `model_factory`, which must be picklable. A limit, a first
     violation or a failed step stops the search only between BFS levels, so it may exceed
-    `max_states`. Without `session`, a Spark session is started and stopped here. Raises
-    EngineSetupError.
+    `max_states`. Without `cluster`, one is opened and closed here. Raises EngineSetupError.
     """
-    from roamcheck.checker.spark.gateway import spark_home
-    from roamcheck.checker.spark.session import spark_session
-
-    if unsupported := [prop.name for prop in model.properties if prop.kind in RECURRENCE_KINDS]:
-        raise EngineSetupError(
-            f"{', '.join(unsupported)}: --engine spark cannot check recurrence or stabilization"
-            " properties; use another engine, or select other properties with --property"
-        )
-    spark_home()
-    if find_spec("pyarrow") is None:
-        raise EngineSetupError(f"pyarrow is not installed; {install_hint('spark')}")
-    from roamcheck.checker.engines.distributed.files import DistributedManifest
-    from roamcheck.checker.engines.distributed.frontier import DistributedSearch
-    from roamcheck.checker.engines.distributed.jobs import Cluster
-
     options = options or SparkOptions()
     with ExitStack() as stack:
-        with defer_interrupts():  # Py4J prints a long traceback if interrupted
-            if session is None:
-                new_session = spark_session(options.master, options.properties, fast_start=True)
-                session = stack.enter_context(new_session)
-            if options.folder is None and not str(session.sparkContext.master).startswith("local"):
-                raise EngineSetupError(
-                    "a Spark cluster needs a folder that all executors can access; pass"
-                    " --checkpoint DIR"
-                )
-            folder = options.folder or stack.enter_context(scratch())
-            search = DistributedSearch(
-                model,
-                model_factory,
-                Cluster(session, options.partitions),
-                DistributedManifest(folder.absolute(), options.identity, options.resume),
-                options.folder is not None,
-                max_states,
-                max_depth,
-                first,
-            )
+        cluster = cluster or stack.enter_context(open_cluster(options))
+        from .files import DistributedManifest  # these need pyarrow
+        from .frontier import DistributedSearch
+
+        folder = options.folder or stack.enter_context(scratch())
+        search = DistributedSearch(
+            Replica(model, system),
+            model_factory,
+            cluster,
+            DistributedManifest(folder.absolute(), options.identity, options.resume),
+            options.folder is not None,
+            max_states,
+            max_depth,
+            first,
+        )
         return run_search(search, observe)
 
 
 def run_search(
     search: DistributedSearch, observe: Callable[[Progress], None] | None
 ) -> Exploration:
-    """Run the search until it completes or is stopped. Raises EngineSetupError."""
-    from roamcheck.checker.engines.distributed.cycles import check_cycles
-
-    complete = interrupted = False
+    """Run the search until it completes or is stopped. Raises EngineSetupError, RebuildModel."""
+    complete = interrupted = is_exhausted = False
     stopped: str | None = None
-    cycles = no_cycles()
+    cycles: Cycles | Unknown = no_cycles()
     try:
         with defer_interrupts():
-            search.explore(observe)
-            cycles = check_cycles(search)
-        complete = True
-    except StopSearch:
-        pass
+            with suppress(StopSearch):
+                search.explore(observe)
+                is_exhausted = True
+            cycles = check_liveness(search, is_exhausted)
+        complete = is_exhausted
+    except CorruptDataError as error:
+        raise CheckpointError(f"{error}; start again in another folder") from None
+    except RebuildModel:
+        search.manifest.discard()  # its step indices belong to the old model
+        raise
     except StoreError as error:
         stopped = str(error)
     except KeyboardInterrupt:
         interrupted = True
-    return make_exploration(search, cycles, complete, interrupted, stopped)
+    result = make_exploration(search, cycles, complete, interrupted, stopped)
+    return result if search.model.declares_quiescence else with_diagnosis(result, "")
+
+
+def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Unknown:
+    """Check liveness on the whole graph, or on the part that a network's search expanded."""
+    from .cycles import check_cycles
+    from .liveness import check_on_driver, required_bytes
+
+    if search.model.declares_quiescence:
+        return check_cycles(search) if is_exhausted else no_cycles()
+    if search.failed is not None or search.is_at_first_violation():
+        return no_cycles()
+    try:
+        return Cycles(0, 0, check_on_driver(search))
+    except MemoryError:
+        size = f"{max(1, required_bytes(search) >> 20):,} MB"
+        return Unknown(f"liveness needs about {size} of free memory on the Spark driver")
 
 
 def make_exploration(
     search: DistributedSearch,
-    cycles: Cycles,
+    outcome: Cycles | Unknown,
     complete: bool,
     interrupted: bool,
     stopped: str | None,
 ) -> Exploration:
-    """Return the counts and verdicts of a finished or stopped search."""
-    model = search.model
+    """Return the counts and verdicts of a finished or stopped search.
+
+    `outcome` is that of `check_liveness`.
+    """
+    model, cycles = search.model, no_cycles() if isinstance(outcome, Unknown) else outcome
     failed = None if search.failed is None else search.failure()
     counts = Counts(
         search.states,
@@ -148,11 +195,26 @@ def make_exploration(
         cycles.unfair,
         cycles.waiting,
     )
-    counterexamples = {
-        model.properties[index].name: search.counterexample(index) for index in search.violations
-    }
+    counterexamples = search.counterexamples()
     longer = cycles.liveness.merge_into(counterexamples)
-    verdicts = decide_verdicts(model, counterexamples, counts, complete, failed)
+    verdicts = decide_verdicts(
+        model,
+        counterexamples,
+        counts,
+        complete,
+        failed,
+        supports=BASIC_KINDS if model.declares_quiescence else NETWORK_KINDS,
+        vacuous=cycles.liveness.vacuous,
+        has_fair_execution=cycles.liveness.has_fair_execution,
+    )
+    for prop in model.properties:
+        if prop.kind in RECURRENCE_KINDS:
+            verdicts[prop.name] = Unknown(NO_RECURRENCE)
+        elif prop.kind in LIVENESS_KINDS and isinstance(outcome, Unknown):
+            if prop.name in counterexamples:
+                longer |= {prop.name}  # a lasso may be shorter
+            else:
+                verdicts[prop.name] = outcome
     unfired = tuple(np.flatnonzero(search.fired == 0).tolist())
     return Exploration(
         counts,
@@ -166,4 +228,5 @@ def make_exploration(
         stopped,
         collision_bound(search.states, 64),
         not_shortest=longer,
+        bounded=search.bounded,
     )

@@ -5,11 +5,14 @@ The model and the compiled engine's memoization tables are kept between tasks.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 
 import numpy as np
 
 from roamcheck.checker.engines.compiled.commit import build_new_states
+from roamcheck.checker.engines.compiled.constraint import prune_candidates
+from roamcheck.checker.engines.compiled.engine import invariants_only
 from roamcheck.checker.engines.compiled.kernels import frontier as kernels
 from roamcheck.checker.engines.compiled.kernels.arrays import (
     I64,
@@ -18,41 +21,58 @@ from roamcheck.checker.engines.compiled.kernels.arrays import (
     StateVectors,
 )
 from roamcheck.checker.engines.compiled.kernels.rows import materialise
+from roamcheck.checker.engines.compiled.quiescence import QuiescenceChecker
 from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.engines.compiled.store import Chunk
 from roamcheck.checker.engines.compiled.warmup import load
-from roamcheck.model.interface import Model, StepKind
+from roamcheck.checker.engines.reference import PER_STATE_KINDS
+from roamcheck.model.interface import Model, PropertyKind, StepKind
+from roamcheck.spec.errors import ModelError
 
 from .blocks import Block, decode_block, encode_block
+from .codec import PortableFingerprints
 from .files import Change
+from .replica import NONDETERMINISM_HINT, ModelFactory, Replica
 from .values import ValueIdMap
 
 SENT_CACHE_BITS = range(10, 23)  # log2 of the size of a task's cache of sent fingerprints
 CHANGE_BATCH_SIZE = 1 << 12
+# A network's state is known to be quiescent only once it has been expanded. A violation there is
+# reported under the label of its last step, with a predicate number from this one up.
+AFTER_EXPANSION = 1 << 32
 
 
 class Expander:
     """Expands blocks of states with this process's memoization tables."""
 
-    def __init__(self, model: Model) -> None:
+    def __init__(self, replica: Replica) -> None:
         load()
-        self.model, self.search = model, CompiledSearch(model, None, None, False)
+        model = replica.model
+        self.replica, self.model = replica, model
+        self.search = CompiledSearch(checked_on_discovery(model), None, None, False)
         self.tables = self.search.tables
-        self.value_ids, self.loaded_value_files = ValueIdMap(self.tables), 0
+        if not model.declares_quiescence:
+            assert not self.tables.values
+            self.tables.fingerprints = PortableFingerprints(replica.codec)
+        self.value_ids, self.loaded_value_files = ValueIdMap(self.tables, replica.codec), 0
+        # The steps whose effects are recorded for `cycles`, which networks do not use.
         self.is_protocol_step = np.array(
-            [step.kind is StepKind.PROTOCOL for step in model.steps], np.uint8
+            [model.declares_quiescence and step.kind is StepKind.PROTOCOL for step in model.steps],
+            np.uint8,
         )
         # Process-local hash of a firing -> (change ID, change).
         self._change_by_firing: dict[int, tuple[int, Change]] = {}
         self.start_task((), (), 0)
 
     def start_task(
-        self, known_changes: Iterable[int], violated: Iterable[int], estimated_states: int
+        self, known_changes: Iterable[int], violated: Sequence[int], estimated_states: int
     ) -> None:
         """Reset the per-task state. Properties whose index is in `violated` are skipped."""
         self.search.failed, self.search.violations = None, {}
         self.search.active[:] = 1
         self.search.active[list(violated)] = 0
+        self.quiescence = self.search.quiescence = QuiescenceChecker(self.model)
+        self.quiescence.violations = {self.model.properties[prop].name: 0 for prop in violated}
         self.fired = np.zeros(len(self.model.steps), np.int64)
         self.changes: dict[int, Change] = {}  # newly seen in this task, by change ID
         bits = max(
@@ -106,7 +126,12 @@ class Expander:
             if search.failed is None
             else int(labels[search.failed[0]]) * steps + search.failed[1]
         )
+        if self.model.constraints:
+            prune_candidates(search, batch)
         indices, origin, new_labels = self._drop_sent_candidates(batch, labels)
+        if self.model.constraints:  # pruned steps now look like self-loops
+            kept = search.candidates.fingerprints[indices, 0] != batch.fingerprints[origin, 0]
+            indices, origin, new_labels = indices[kept], origin[kept], new_labels[kept]
         candidates, n, already_violated = search.candidates, len(indices), set(search.violations)
         candidates.new[:n], candidates.origin[:n] = indices, origin
         new = build_new_states(search, batch, candidates, n).states
@@ -116,6 +141,9 @@ class Expander:
             if prop not in already_violated
         ]
         flags = np.where(new.busy == 0, kernels.QUIESCENT, 0).astype(np.uint8)
+        if not self.model.declares_quiescence:
+            flags[:] = 0
+            violations += self._check_quiescent_states(batch, labels)
         return (
             encode_block(
                 new.rows, new.fingerprints[:, 0], new_labels, flags, shared_counts, self.value_ids
@@ -123,6 +151,19 @@ class Expander:
             violations,
             failed,
         )
+
+    def _check_quiescent_states(self, batch: Chunk, labels: U64) -> Iterator[tuple[int, int, int]]:
+        """Count the quiescent states of an expanded batch, and yield the new violations there."""
+        search, checker, properties = self.search, self.quiescence, self.model.properties
+        count = len(batch) if search.failed is None else search.failed[0]
+        known, flags = set(checker.violations), search.candidates.enabled_flags[:count]
+        checker.check_batch(self.tables.values, batch.part(0, count), flags)
+        for index, prop in enumerate(properties):
+            if prop.name in checker.violations and prop.name not in known:
+                label = int(labels[checker.violations[prop.name]])
+                last_step = (label + 1) * max(1, len(self.model.steps)) - 1
+                order = index + len(properties) * (prop.kind is PropertyKind.RUN)
+                yield index, last_step, AFTER_EXPANSION + order
 
     def _drop_sent_candidates(self, batch: Chunk, labels: U64) -> tuple[U32, U32, U64]:
         """Return the indices, parents and path labels of the successors that still need shuffling.
@@ -290,13 +331,32 @@ def change_id(change: Change) -> int:
     return sum(3 * before + 5 * after for _, before, after in change) & ((1 << 64) - 1)
 
 
-ModelFactory = Callable[[], Model]
+def checked_on_discovery(model: Model) -> Model:
+    """Return the model with only the predicates that new states need. Properties keep indices."""
+    if model.declares_quiescence:
+        return model
+    properties = tuple(
+        prop
+        if prop.kind in PER_STATE_KINDS
+        else replace(prop, kind=PropertyKind.EVERY_STATE, predicates=())
+        for prop in model.properties
+    )
+    return invariants_only(replace(model, properties=properties))
+
+
 _CURRENT: dict[str, Expander] = {}  # at most one entry, by search ID
 
 
-def get_expander(search_id: str, model_factory: ModelFactory) -> Expander:
-    """Return this process's expander for a search, discarding that of any other search."""
+def get_expander(search_id: str, model_factory: ModelFactory, signature: str) -> Expander:
+    """Return this process's expander for a search, discarding that of any other search.
+
+    Raises ModelError unless the model has the driver's `signature`.
+    """
     if search_id not in _CURRENT:
         _CURRENT.clear()
-        _CURRENT[search_id] = Expander(model_factory())
+        replica = Replica.build(model_factory)
+        with replica.imports():
+            if replica.signature() != signature:
+                raise ModelError(f"an executor built a different model: {NONDETERMINISM_HINT}")
+            _CURRENT[search_id] = Expander(replica)
     return _CURRENT[search_id]

@@ -12,6 +12,7 @@ Retried or abandoned attempts therefore cannot corrupt the search.
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from uuid import uuid4
@@ -23,12 +24,13 @@ import pyarrow.parquet as pq
 from roamcheck.checker.engines.compiled.kernels.arrays import (
     U64,
 )
-from roamcheck.checker.engines.compiled.manifest import FOLDERS, Manifest
+from roamcheck.checker.engines.compiled.manifest import FOLDERS, MANIFEST, Manifest
 from roamcheck.checker.engines.compiled.store import as_store_error
 from roamcheck.model import formats
 
 from .blocks import BLOCK_COLUMNS, Block, block_from_columns
-from .values import CorruptDataError, SerializedValue
+from .codec import CorruptDataError
+from .values import SerializedValue
 
 BLOCK_STATES = 1 << 15
 BLOCK_SCHEMA = pa.schema(
@@ -40,6 +42,9 @@ VALUE_SCHEMA = pa.schema([("slot", pa.int32()), ("key", pa.binary()), ("data", p
 CHANGE_SCHEMA = pa.schema(
     [("change", pa.uint64()), ("slot", pa.int32()), ("before", pa.uint64()), ("after", pa.uint64())]
 )
+
+# The names that `write_table` produces. No other file is ever deleted.
+OWN_FILE = re.compile(r"\d{5,}-(\d{3,}(-edges)?|values|changes)-[0-9a-f]{12}\.parquet")
 
 FileRef = tuple[str, int]  # path relative to the folder, size in bytes
 # The effect of a step: (slot, key of the old value, key of the new value) per changed slot.
@@ -210,9 +215,14 @@ class DistributedManifest(Manifest):
         for name in FOLDERS:
             (self.folder / name).mkdir(exist_ok=True)
 
+    def discard(self) -> None:
+        """Delete the checkpoint of the current search."""
+        (self.folder / MANIFEST).unlink(missing_ok=True)
+        self.remove_unlisted(set())
+
     def remove_unlisted(self, listed: set[str]) -> None:
         """Delete superseded files and those of abandoned task attempts."""
         for name in FOLDERS:
             for path in (self.folder / name).glob("*.parquet"):
-                if f"{name}/{path.name}" not in listed:
+                if OWN_FILE.fullmatch(path.name) and f"{name}/{path.name}" not in listed:
                     path.unlink(missing_ok=True)

@@ -11,7 +11,7 @@ shared value IDs.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import chain
 from time import monotonic
 from typing import TYPE_CHECKING, Any
@@ -20,17 +20,17 @@ from uuid import uuid4
 import numpy as np
 
 from roamcheck.checker.engines.compiled.estimate import estimate_total_states
-from roamcheck.checker.engines.compiled.kernels.arrays import StateVectors
 from roamcheck.checker.engines.compiled.manifest import CheckpointError
-from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.interrupts import check_interrupt
+from roamcheck.checker.liveness.properties import finite_counterexample
 from roamcheck.checker.spark.failures import package_versions
 from roamcheck.checker.verdict import Counterexample, Progress, StepFailed
-from roamcheck.model.interface import Model, PropertyKind, State, fire, state_after
+from roamcheck.model.interface import Disabled, fire, state_after
+from roamcheck.spec.errors import ModelError
 
-from .blocks import encode_block
-from .expander import Expander, ModelFactory
+from .codec import CorruptDataError
+from .expander import AFTER_EXPANSION, Expander
 from .files import (
     Change,
     DistributedManifest,
@@ -43,8 +43,11 @@ from .files import (
     write_frontier,
     write_values,
 )
+from .initial import Location, admitted_indices, initial_block, initial_violations
+from .replica import NONDETERMINISM_HINT, ModelFactory, Replica
+from .task_errors import raise_reported
 from .tasks import LevelJob, Report, partition_of
-from .values import CorruptDataError, SerializedValue, SharedValues
+from .values import SerializedValue, SharedValues
 
 if TYPE_CHECKING:
     from .jobs import Cluster
@@ -57,7 +60,7 @@ class DistributedSearch:
 
     def __init__(
         self,
-        model: Model,
+        replica: Replica,
         model_factory: ModelFactory,
         cluster: Cluster,
         manifest: DistributedManifest,
@@ -66,16 +69,13 @@ class DistributedSearch:
         max_depth: int | None = None,
         first: bool = False,
     ) -> None:
-        self.model, self.model_factory, self.cluster, self.manifest, self.durable = (
-            model,
-            model_factory,
-            cluster,
-            manifest,
-            durable,
-        )
+        model = self.model = replica.model
+        self.replica, self.model_factory = replica, model_factory
+        self.cluster, self.manifest, self.durable = cluster, manifest, durable
         self.max_states, self.max_depth, self.first = max_states, max_depth, first
         self.start_time, self.search_id, self.folder = monotonic(), uuid4().hex, manifest.folder
-        self.expander = Expander(model)
+        self.expander, self.signature = Expander(replica), replica.signature()
+        self.bounded = False  # whether the state constraint has pruned a state
         self.shared = SharedValues(len(model.layout.slots))
         self.partitions = cluster.partitions
         self.frontiers: list[list[FileRef | None]] = []  # by depth and partition
@@ -90,7 +90,7 @@ class DistributedSearch:
         self.quiescent = self.sent_bytes = self.sent_states = 0
         self.fired = np.zeros(len(model.steps), np.int64)
         # Property index -> (depth, label, predicate index) of its first violation.
-        self.violations: dict[int, tuple[int, int, int]] = {}
+        self.violations: dict[int, Location] = {}
         # Depth and label of the successor that a failed step would have produced, and its error.
         self.failed: tuple[int, int, str] | None = None
 
@@ -108,39 +108,36 @@ class DistributedSearch:
     def explore(self, observe: Callable[[Progress], None] | None) -> None:
         """Expand levels until no new state is found.
 
-        Raises StopSearch at a limit, StoreError, CheckpointError.
+        Raises StopSearch at a limit, StoreError, CheckpointError, CorruptDataError.
         """
 
         def report_progress() -> None:
             if observe is not None:
                 observe(self.progress())
 
-        try:
-            resumed = self.manifest.begin()
-            self.resume(resumed) if resumed is not None else self.add_initial_states()
-            while self.levels[-1]:
-                self.stop_at_limit()
-                self.save()
-                self.cluster.watch(report_progress)  # repeated during a long level
-                report_progress()
-                check_interrupt()
-                self.commit_level(self.cluster.run_level(self.next_job()))
+        resumed = self.manifest.begin()
+        self.cluster.require_shared(self.folder)
+        self.resume(resumed) if resumed is not None else self.add_initial_states()
+        while self.levels[-1]:
             self.save()
-        except CorruptDataError as error:
-            raise CheckpointError(f"{error}; start again in another folder") from None
-
-    def stop_at_limit(self) -> None:
-        """Save a checkpoint and raise StopSearch if a limit is reached. Called between levels."""
-        too_many_states = self.max_states is not None and self.states > self.max_states
-        if (
-            too_many_states
-            or (self.max_depth is not None and len(self.levels) > self.max_depth)
-            or (self.first and self.required_violations())
-        ):
-            self.save()
+            if self.is_at_limit() or self.is_at_first_violation():
+                raise StopSearch
+            self.cluster.watch(report_progress)  # repeated during a long level
+            report_progress()
+            check_interrupt()
+            self.commit_level(self.cluster.run_level(self.next_job()))
+        self.save()
+        if self.is_at_first_violation():
             raise StopSearch
 
-    def required_violations(self) -> list[tuple[int, int, int]]:
+    def is_at_limit(self) -> bool:
+        too_many_states = self.max_states is not None and self.states > self.max_states
+        return too_many_states or (self.max_depth is not None and len(self.levels) > self.max_depth)
+
+    def is_at_first_violation(self) -> bool:
+        return self.first and bool(self.required_violations())
+
+    def required_violations(self) -> list[Location]:
         """Return the locations of the violations that affect the exit code."""
         return [
             location
@@ -150,47 +147,14 @@ class DistributedSearch:
 
     def add_initial_states(self) -> None:
         """Check the initial states and write them as level 0."""
-        rows, tables, violations = (
-            [],
-            self.expander.tables,
-            list[tuple[int, tuple[int, int, int]]](),
-        )
-        for i, initial in enumerate(self.model.initial_states):
-            row = tables.row(initial)
-            if row not in rows:
-                rows.append(row)
-                self.initial.append(i)
-                violations += self.initial_violations(len(rows) - 1, initial)
-        self.record_violations(violations, ())
-        table: StateVectors = np.array(
-            rows, np.uint16 if len(tables.values) < 1 << 16 else np.uint32
-        )
-        fingerprints, labels = (
-            np.bitwise_xor.reduce(tables.key.array[table, 0], axis=1),
-            np.arange(len(rows), dtype=np.uint64),
-        )
-        self.add_values(
-            encode_block(
-                table,
-                fingerprints,
-                labels,
-                np.empty(0, np.uint8),
-                self.shared.counts,
-                self.expander.value_ids,
-            ).extra_values,
-            0,
-        )
-        block, owners = (
-            encode_block(
-                table,
-                fingerprints,
-                labels,
-                np.empty(0, np.uint8),
-                self.shared.counts,
-                self.expander.value_ids,
-            ),
-            partition_of(fingerprints, self.partitions),
-        )
+        model = self.model
+        self.initial = admitted_indices(model)
+        self.bounded = not all(map(model.satisfies_constraints, model.initial_states))
+        states = [model.initial_states[index] for index in self.initial]
+        self.violations.update(initial_violations(model, states))
+        self.add_values(initial_block(self.expander, states, self.shared.counts).extra_values, 0)
+        block = initial_block(self.expander, states, self.shared.counts)
+        owners = partition_of(block.fingerprints, self.partitions)
         files: list[FileRef | None] = []
         for partition in range(self.partitions):
             owned = block.take(np.flatnonzero(owners == partition))
@@ -204,27 +168,9 @@ class DistributedSearch:
                 else []
             )
         self.frontiers.append(files)
-        self.levels, self.label_bound = [len(rows)], len(rows)
-        self.quiescent = sum(
-            self.model.quiescent(self.model.initial_states[i]) for i in self.initial
-        )
-
-    def initial_violations(
-        self, label: int, state: State
-    ) -> Iterator[tuple[int, tuple[int, int, int]]]:
-        """Yield the index and location of each property that an initial state violates."""
-        kinds = [PropertyKind.EVERY_STATE]
-        if self.model.quiescent(state):
-            spent = self.model.spent(tuple(state[slot] for slot in self.model.budget))
-            kinds += (
-                [PropertyKind.QUIESCENT, PropertyKind.RUN] if spent else [PropertyKind.QUIESCENT]
-            )
-        for predicate in chain.from_iterable(
-            self.expander.tables.checks_by_kind[kind] for kind in kinds
-        ):
-            prop, function, slots = self.expander.tables.predicates[predicate]
-            if function(tuple(state[slot] for slot in slots)) is not None:
-                yield prop, (0, label, predicate)
+        self.levels, self.label_bound = [len(states)], len(states)
+        if model.declares_quiescence:
+            self.quiescent = sum(map(model.quiescent, states))
 
     def next_job(self) -> LevelJob:
         """Return the job for the next BFS level.
@@ -243,6 +189,7 @@ class DistributedSearch:
         return LevelJob(
             self.search_id,
             self.model_factory,
+            self.signature,
             package_versions(),
             self.folder,
             self.cluster.shuffle_keys,
@@ -260,18 +207,17 @@ class DistributedSearch:
     def commit_level(self, results: Sequence[tuple[Report, list[SerializedValue]]]) -> None:
         """Merge the partitions' reports on a level into the search.
 
-        Raises CorruptDataError, StoreError, and StopSearch if a step failed.
+        Raises the error of a task, and StopSearch if a step failed.
         """
         results = sorted(results, key=lambda result: int(result[0]["part"]))
         reports = [report for report, _ in results]
-        for report in reports:
-            if "damaged" in report:
-                raise CorruptDataError(report["damaged"])
-            if "stopped" in report:
-                raise StoreError(report["stopped"])
+        raise_reported(reports)
         assert [report["part"] for report in reports] == [*range(self.partitions)], (
             "expected exactly one report per partition"
         )
+        for report in reports:
+            self.bounded |= report["bounded"]
+            self.replica.add_observations(report["observations"])
         failures = [report["failed"] for report in reports if report["failed"] is not None]
         self.record_violations(
             [
@@ -283,7 +229,8 @@ class DistributedSearch:
         )
         if failures:
             label, kind, text = min(failures)
-            self.failed = (len(self.levels), label, f"{kind}: {text}")
+            if not self.is_at_first_violation():
+                self.failed = (len(self.levels), label, f"{kind}: {text}")
             raise StopSearch
         depth = len(self.levels)
         self.add_values(chain.from_iterable(extra for _, extra in results), depth)
@@ -307,38 +254,13 @@ class DistributedSearch:
 
     def record_violations(
         self,
-        violations: Iterable[tuple[int, tuple[int, int, int]]],
+        violations: Iterable[tuple[int, Location]],
         failures: Sequence[Sequence[Any]],
     ) -> None:
-        """Keep the earliest violation of each property.
-
-        Violations after a failed step are dropped. With `first`, so are those after the earliest
-        violation of a required property.
-        """
-        earliest: dict[int, tuple[int, int, int]] = {}
-        for prop, location in violations:
-            if (
-                prop not in self.violations
-                and location < earliest.get(prop, (len(self.levels) + 1, 0, 0))
-                and all(location[1] < failed[0] for failed in failures)
-            ):
-                earliest[prop] = location
-        required = (
-            [
-                location
-                for prop, location in earliest.items()
-                if self.model.properties[prop].required
-            ]
-            if self.first
-            else []
-        )
-        self.violations.update(
-            {
-                prop: location
-                for prop, location in earliest.items()
-                if not required or location <= min(required)
-            }
-        )
+        """Keep the earliest violation of each property, unless it comes after a failed step."""
+        for prop, location in sorted(violations):
+            if all(location[1] < failed[0] for failed in failures):
+                self.violations.setdefault(prop, location)
 
     def add_values(self, values: Iterable[SerializedValue], depth: int) -> None:
         """Give new values of state variables cluster-wide IDs and store them. Raises StoreError."""
@@ -365,6 +287,9 @@ class DistributedSearch:
         self.manifest.write(
             {
                 "partitions": self.partitions,
+                "signature": self.signature,
+                "bounded": self.bounded,
+                "observations": self.replica.observations(),
                 "levels": self.levels,
                 "quiescent": self.quiescent,
                 "fired": self.fired.tolist(),
@@ -401,6 +326,13 @@ class DistributedSearch:
                 f"{self.folder}: the checkpoint has {count} partitions, not {self.partitions};"
                 f" pass --partitions {count}"
             )
+        if checkpoint["signature"] != self.signature:
+            raise CheckpointError(
+                f"{self.folder}: the model was built differently when this checkpoint was saved:"
+                f" {NONDETERMINISM_HINT}"
+            )
+        self.bounded = checkpoint["bounded"]
+        self.replica.add_observations(checkpoint["observations"])
 
         def file_ref(data: Sequence[Any] | None) -> FileRef | None:
             return None if data is None else (data[0], data[1])
@@ -457,7 +389,7 @@ class DistributedSearch:
         """
         steps: list[int] = []
         while depth > 0:
-            label, step = divmod(label, len(self.model.steps))
+            label, step = divmod(label, max(1, len(self.model.steps)))
             steps.append(step)
             depth -= 1
             if depth in self.ranked_depths:
@@ -469,25 +401,30 @@ class DistributedSearch:
                 label = int(np.partition(np.concatenate(labels), label)[label])
         return self.initial[label], tuple(reversed(steps))
 
-    def counterexample(self, prop: int) -> Counterexample:
-        """Rebuild a property's counterexample with the reference semantics."""
-        depth, label, predicate = self.violations[prop]
-        initial, steps = self.path(depth, label)
-        _, function, slots = self.expander.tables.predicates[predicate]
-        state = state_after(self.model, initial, steps)
-        violation = function(tuple(state[slot] for slot in slots))
-        assert violation is not None, "a memoized violation did not reproduce"
-        return Counterexample(initial, steps, None, violation)
+    def counterexamples(self) -> dict[str, Counterexample]:
+        """Rebuild the counterexamples with the reference semantics.
+
+        With `first`, later violations are omitted. The checkpoint keeps them for a resumed search.
+        """
+        result = {}
+        for index, location in self.violations.items():
+            if not self.is_at_first_violation() or location <= min(self.required_violations()):
+                prop, (depth, label, predicate) = self.model.properties[index], location
+                initial, steps = self.path(depth, label)
+                path = initial, steps[:-1] if predicate >= AFTER_EXPANSION else steps
+                result[prop.name] = finite_counterexample(self.model, path, prop.predicates)
+        return result
 
     def failure(self) -> StepFailed:
         """Fire the failed step again with the reference semantics to recover its exception."""
         assert self.failed is not None
         depth, label, text = self.failed
         initial, (*steps, step) = self.path(depth, label)
-        # Fall back on the executor's message: a value without a content key fails only there.
-        cause: Exception = RuntimeError(text)
+        cause: Exception = ModelError(f"{self.model.steps[step]} fails only on executors: {text}")
         try:
-            fire(self.model, self.model.steps[step], state_after(self.model, initial, tuple(steps)))
+            before = state_after(self.model, initial, steps)
+            if not isinstance(after := fire(self.model, self.model.steps[step], before), Disabled):
+                self.expander.tables.row(after)  # fails for a value that cannot be serialized
         except Exception as raised:
             cause = raised
         return StepFailed(self.model.steps[step], step, initial, tuple(steps), cause)

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterable
 from functools import partial
+from pathlib import Path
+from tempfile import NamedTemporaryFile
 from typing import TYPE_CHECKING, TypeVar
 
-from roamcheck.checker.engines.compiled.store import StoreError
-from roamcheck.checker.interrupts import check_interrupt
-from roamcheck.checker.spark.failures import package_versions, translate_spark_error
+from roamcheck.checker.engines.compiled.store import StoreError, as_store_error
+from roamcheck.checker.spark.actions import run_with_progress, task_slots
+from roamcheck.checker.spark.failures import SparkJobError, package_versions
 from roamcheck.spec.errors import EngineSetupError
 
 from .tasks import (
@@ -23,6 +23,7 @@ from .tasks import (
     expand,
     load_distributed_kernels,
     merge,
+    probe_folder,
     scan,
     warm_up_executor,
 )
@@ -34,9 +35,9 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-POLL_SECONDS = 0.1
+# Tuning for a session that roamcheck starts. The results do not depend on it.
 SETTINGS = {
-    "spark.sql.adaptive.enabled": "false",  # keeps Spark from coalescing partitions
+    "spark.sql.adaptive.enabled": "false",
     "spark.sql.execution.arrow.maxRecordsPerBatch": "16",  # blocks
 }
 
@@ -47,26 +48,34 @@ class Cluster:
     def __init__(self, session: SparkSession, partitions: int | None) -> None:
         """Choose the shuffle keys and warm up the executors. Raises EngineSetupError."""
         self.session = session
-        self.partitions = partitions or max(1, session.sparkContext.defaultParallelism)
+        self.partitions = partitions or task_slots(session)
         self._observe: Callable[[], None] = lambda: None
         load_distributed_kernels()  # compile once, so that local executors hit the cache
-        try:
-            key_count = 16 * self.partitions + 64
-            rows = (
-                session.range(key_count)
-                .selectExpr("id", f"pmod(hash(cast(id as int)), {self.partitions}) as part")
-                .collect()
+        self.shuffle_keys = run_with_progress(session, self._find_shuffle_keys)
+        warm_up = partial(warm_up_executor, package_versions())
+        run_with_progress(
+            session, lambda: self._partition_numbers().mapInArrow(warm_up, "id long").collect()
+        )
+
+    def _find_shuffle_keys(self) -> tuple[int, ...]:
+        """Return, for each partition, an integer that Spark's hash partitioner routes to it."""
+        keys = self.session.range(32 * self.partitions + 64)
+        rows = keys.selectExpr("id", f"pmod(hash(cast(id as int)), {self.partitions}) as part")
+        by_partition = {row["part"]: row["id"] for row in rows.collect()}
+        return tuple(by_partition[partition] for partition in range(self.partitions))
+
+    def require_shared(self, folder: Path) -> None:
+        """Raise EngineSetupError unless the executors see the driver's `folder` and can write."""
+        with as_store_error(str(folder)), NamedTemporaryFile(dir=folder, prefix=".probe-") as probe:
+            task = partial(probe_folder, Path(probe.name))
+            failures = self._run_interruptibly(
+                lambda: self._partition_numbers().mapInArrow(task, "id long").collect()
             )
-            first_key: dict[int, int] = {}
-            for row in rows:
-                first_key.setdefault(row["part"], row["id"])
-            # For each partition, an integer that Spark's hash partitioner routes to it.
-            self.shuffle_keys = tuple(first_key[partition] for partition in range(self.partitions))
-            session.range(0, 4 * self.partitions, 1, self.partitions).mapInArrow(
-                partial(warm_up_executor, package_versions()), "id long"
-            ).collect()
-        except Exception as error:
-            raise translate_spark_error(error) from None
+        if failures:
+            raise EngineSetupError(
+                f"{folder}: an executor cannot see or write to this folder; pass --checkpoint a"
+                " folder that all machines mount under the same path"
+            )
 
     def watch(self, observe: Callable[[], None]) -> None:
         """Set a callback to be called periodically while a job runs."""
@@ -97,7 +106,7 @@ class Cluster:
 
         Stops at `max_edges`, or when a round removes at most 10%. Raises StoreError.
         """
-        names = [*files]
+        names = [f"file://{file}" for file in files]  # whatever the default file system is
 
         def trim() -> pa.Table:
             edges = self.session.read.parquet(*names)
@@ -129,43 +138,6 @@ class Cluster:
     def _run_interruptibly(self, work: Callable[[], T]) -> T:
         """Run `work` in a thread and return its result. Raises StoreError, KeyboardInterrupt."""
         try:
-            with ThreadPoolExecutor(1) as pool, self._job_settings():
-                future = pool.submit(work)
-                try:
-                    while True:
-                        try:
-                            return future.result(POLL_SECONDS)
-                        except TimeoutError:
-                            check_interrupt()
-                            self._observe()
-                except KeyboardInterrupt:
-                    with suppress(Exception):
-                        self.session.sparkContext.cancelAllJobs()
-                    raise
-        except Exception as error:
-            raise translate_job_error(error) from None
-
-    @contextmanager
-    def _job_settings(self) -> Iterator[None]:
-        """Temporarily apply SETTINGS to the session."""
-        conf = self.session.conf
-        before = {name: conf.get(name) for name in SETTINGS}
-        for name, value in SETTINGS.items():
-            conf.set(name, value)
-        try:
-            yield
-        finally:
-            with suppress(Exception):  # the session may be gone
-                for name, previous in before.items():
-                    if previous is not None:
-                        conf.set(name, previous)
-
-
-def translate_job_error(error: Exception) -> Exception:
-    """Convert a Spark job's exception to an EngineSetupError or a StoreError."""
-    translated = translate_spark_error(error)
-    return (
-        translated
-        if isinstance(translated, EngineSetupError)
-        else StoreError(f"Spark: {translated}")
-    )
+            return run_with_progress(self.session, work, lambda _: self._observe())
+        except SparkJobError as error:
+            raise StoreError(f"Spark: {error}") from None

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import gc
 import json
+import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache
@@ -24,12 +25,11 @@ from roamcheck.checker.engines.compiled.kernels.arrays import (
     U16,
     U64,
 )
-from roamcheck.checker.engines.compiled.store import StoreError
 from roamcheck.checker.engines.compiled.warmup import TWO_STATES, load
 from roamcheck.checker.spark.failures import require_same_versions
 
 from .blocks import BLOCK_COLUMNS, Block, block_from_columns, concatenate_blocks, encode_block
-from .expander import Expander, ModelFactory, get_expander
+from .expander import Expander, get_expander
 from .files import (
     Change,
     FileRef,
@@ -41,7 +41,9 @@ from .files import (
     write_frontier,
     write_table,
 )
-from .values import CorruptDataError, pack_values
+from .replica import ModelFactory, Replica
+from .task_errors import FORWARDED, as_model_error, error_report
+from .values import pack_values
 
 MAX_VISITED_FILES = 8  # per partition; more are merged into one
 SHUFFLE_SCHEMA = pa.schema(
@@ -65,6 +67,7 @@ class LevelJob:
 
     search_id: str
     model_factory: ModelFactory
+    signature: str  # of the driver's model
     versions: Mapping[str, str]
     folder: Path
     shuffle_keys: tuple[int, ...]  # by partition: an integer that Spark routes to it
@@ -84,10 +87,11 @@ class LevelJob:
         Raises VersionMismatchError, CorruptDataError, StoreError.
         """
         require_same_versions(self.versions)
-        expander = get_expander(self.search_id, self.model_factory)
-        for file in self.value_files[expander.loaded_value_files :]:  # the list is append-only
-            expander.value_ids.add_shared(read_values(self.folder, file))
-            expander.loaded_value_files += 1
+        expander = get_expander(self.search_id, self.model_factory, self.signature)
+        with expander.replica.imports():
+            for file in self.value_files[expander.loaded_value_files :]:  # the list is append-only
+                expander.value_ids.add_shared(read_values(self.folder, file))
+                expander.loaded_value_files += 1
         states = self.frontier[partition]
         expander.start_task(
             self.known_changes, self.violated, 0 if states is None else states[1] // 32
@@ -96,19 +100,17 @@ class LevelJob:
         return expander
 
 
-def with_file_errors_reported(
+def with_errors_reported(
     task: Callable[[LevelJob, int], Iterator[pa.RecordBatch]],
     job: LevelJob,
     partition: int,
     to_batch: Callable[[Report], pa.RecordBatch],
 ) -> Iterator[pa.RecordBatch]:
-    """Run `task`, turning file errors into reports, because a retry by Spark would not help."""
+    """Run `task`, turning errors in the files or in the model into a report."""
     try:
         yield from task(job, partition)
-    except CorruptDataError as error:
-        yield to_batch({"part": partition, "damaged": str(error)})
-    except StoreError as error:
-        yield to_batch({"part": partition, "stopped": str(error)})
+    except FORWARDED as error:
+        yield to_batch(error_report(partition, error))
 
 
 # ---- expand --------------------------------------------------------------------------------------
@@ -118,7 +120,7 @@ def expand(job: LevelJob, batches: Batches) -> Iterator[pa.RecordBatch]:
     """Map partition numbers to blocks of successor candidates and one report each."""
     for batch in batches:
         for partition in batch.column(0).to_pylist():
-            yield from with_file_errors_reported(
+            yield from with_errors_reported(
                 expand_partition, job, partition, lambda report: report_batch(job, report)
             )
 
@@ -134,9 +136,10 @@ def expand_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
         ranks, offset = label_ranks(job, partition) if job.rank_labels else None, 0
         for block in read_frontier(job.folder, file):
             labels = block.labels if ranks is None else ranks[offset : offset + len(block)]
-            candidates, violations, failed = expander.expand(
-                expander.to_chunk(block), labels, job.shared_counts
-            )
+            with expander.replica.imports(), as_model_error():
+                candidates, violations, failed = expander.expand(
+                    expander.to_chunk(block), labels, job.shared_counts
+                )
             report["violations"] += violations
             offset += len(block)
             batch = block_batch(job, candidates)
@@ -149,6 +152,8 @@ def expand_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
                 cause = expander.tables.causes[failed % len(expander.model.steps)]
                 report["failed"] = (failed, type(cause).__name__, str(cause))
                 break
+    report["quiescent"], report["bounded"] = expander.quiescence.states, expander.quiescence.bounded
+    report["observations"] = expander.replica.observations()
     report["fired"] = expander.fired.tolist()
     report["changes"] = [*expander.changes.items()]
     yield report_batch(job, report)
@@ -221,7 +226,7 @@ def merge(job: LevelJob, batches: Batches) -> Iterator[pa.RecordBatch]:
         ) -> Iterator[pa.RecordBatch]:
             yield merge_partition(job, partition, blocks.pop(partition, []), report)
 
-        yield from with_file_errors_reported(
+        yield from with_errors_reported(
             merged, job, partition, lambda report: result_batch(report, b"")
         )
 
@@ -235,12 +240,11 @@ def merge_partition(
     """
     report |= {
         "states": 0,
-        "quiescent": 0,
         "received": sum(map(len, blocks)),
         "frontier": None,
         "visited": job.visited[partition],
     }
-    if not blocks or "damaged" in report or "stopped" in report:
+    if not blocks or "error" in report:
         return result_batch(report, b"")
     block = concatenate_blocks(blocks)
     blocks.clear()
@@ -257,10 +261,8 @@ def merge_partition(
         kernels.mark_visited(fingerprints, run, is_visited)
     selected, fingerprints = selected[is_visited == 0], fingerprints[is_visited == 0]
     new = block.take(selected[np.argsort(block.labels[selected])])
-    report["states"], report["quiescent"] = (
-        len(new),
-        int(np.count_nonzero(new.flags & kernels.QUIESCENT)),
-    )
+    report["states"] = len(new)
+    report["quiescent"] += int(np.count_nonzero(new.flags & kernels.QUIESCENT))
     new.flags = np.empty(0, np.uint8)
     if len(new):
         stem = f"{job.depth + 1:05}-{partition:03}"
@@ -328,7 +330,7 @@ def scan(task: EdgeScan, batches: Batches) -> Iterator[pa.RecordBatch]:
 
     for batch in batches:
         for partition in batch.column(0).to_pylist():
-            yield from with_file_errors_reported(
+            yield from with_errors_reported(
                 scan_partition, task.job, partition, lambda report: result_batch(report, b"")
             )
 
@@ -361,11 +363,17 @@ def warm_up_executor(versions: Mapping[str, str], batches: Batches) -> Iterator[
     yield from batches
 
 
+def probe_folder(probe: Path, batches: Batches) -> Iterator[pa.RecordBatch]:
+    """Yield a row unless this executor sees the driver's file `probe` and can write next to it."""
+    is_shared = os.path.exists(probe) and os.access(probe.parent, os.W_OK)
+    yield from (batch for batch in batches if not is_shared)
+
+
 @cache
 def load_distributed_kernels() -> None:
     """Load or compile every kernel of this engine by running it on a two-state model."""
     load()
-    expander = Expander(TWO_STATES)
+    expander = Expander(Replica(TWO_STATES))
     zeros, no_flags = np.zeros(1, np.uint64), np.zeros(0, np.uint8)
     first = encode_block(
         np.zeros((1, 1), np.uint16) + expander.tables.intern(0, 0),

@@ -1,21 +1,14 @@
 """Exchanges slot values between processes.
 
-Values are serialized as tagged JSON, so reading them runs no code. Each process interns values
-under its own *local IDs*. The driver also assigns *shared IDs*, which number the values of a slot
-in the order in which it received them.
+Each process interns values under its own *local IDs*. The driver also assigns *shared IDs*, which
+number the values of a slot in the order in which it received them.
 """
 
 from __future__ import annotations
 
-import json
 import struct
-import sys
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
-from dataclasses import fields, is_dataclass
-from enum import Enum
-from functools import cache
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -26,15 +19,11 @@ from roamcheck.checker.engines.compiled.kernels.arrays import (
     U8,
 )
 from roamcheck.checker.engines.compiled.tables import Tables
-from roamcheck.model.interface import Slot, Value
-from roamcheck.spec.errors import ModelError
-from roamcheck.spec.identity import is_same
+from roamcheck.model.interface import Slot
+
+from .codec import CorruptDataError, ValueCodec
 
 VALUE_HEADER = struct.Struct("<HI16s")
-
-
-class CorruptDataError(Exception):
-    """Stored or shuffled data is missing or corrupt."""
 
 
 class SerializedValue(NamedTuple):
@@ -43,72 +32,6 @@ class SerializedValue(NamedTuple):
     slot: Slot
     key: bytes
     data: bytes
-
-
-def serialize_value(value: Value) -> bytes:
-    """Return JSON in which each list begins with its type. Raises ModelError if that is lossy."""
-    with suppress(TypeError, CorruptDataError):
-        data = json.dumps(to_tagged_json(value), separators=(",", ":")).encode()
-        if is_same(deserialize_value(data), value):
-            return data
-    raise ModelError(
-        f"{value!r} cannot be sent to Spark executors; use None, numbers, strings, tuples,"
-        " frozensets, and module-level enums and frozen dataclasses"
-    )
-
-
-def deserialize_value(data: bytes) -> Value:
-    """Invert `serialize_value`. Raises CorruptDataError."""
-    try:
-        value: Value = from_tagged_json(json.loads(data))
-        return value
-    except Exception as error:  # corrupt bytes can raise anything
-        raise CorruptDataError(f"cannot deserialize a state value: {error}") from None
-
-
-def to_tagged_json(value: Any) -> Any:
-    """Convert a value to JSON data in which each list starts with a type name."""
-    cls = type(value)
-    name = f"{cls.__module__}:{cls.__qualname__}"
-    if issubclass(cls, Enum):
-        return [name, value.name]
-    if value is None or issubclass(cls, str | int | float):
-        return value
-    if issubclass(cls, tuple | frozenset):
-        return [name, *map(to_tagged_json, value)]
-    return [name, *(to_tagged_json(getattr(value, field.name)) for field in fields(value))]
-
-
-def from_tagged_json(parts: Any) -> Any:
-    """Rebuild a value without calling user-defined constructors. Bad data may raise anything."""
-    if not isinstance(parts, list | dict):
-        return parts
-    cls = resolve_type(parts[0])
-    if issubclass(cls, Enum):
-        return cls[parts[1]]
-    items = [from_tagged_json(part) for part in parts[1:]]
-    if issubclass(cls, tuple):
-        return tuple.__new__(cls, items)
-    if issubclass(cls, frozenset):
-        return frozenset.__new__(cls, items)
-    instance = object.__new__(cls)
-    for field, part in zip(fields(cls), items, strict=True):
-        object.__setattr__(instance, field.name, part)
-    return instance
-
-
-@cache
-def resolve_type(name: str) -> Any:
-    """Look up `module:qualname` among the imported state value types. Raises CorruptDataError."""
-    module, _, path = name.partition(":")
-    target: Any = sys.modules.get(module)
-    for part in path.split("."):
-        target = getattr(target, part, None)
-    if isinstance(target, type) and (
-        is_dataclass(target) or issubclass(target, Enum | frozenset | tuple)
-    ):
-        return target
-    raise CorruptDataError(f"{name} is not an imported dataclass, enum, tuple or frozenset type")
 
 
 def pack_values(values: Iterable[SerializedValue]) -> bytes:
@@ -155,8 +78,8 @@ class SharedValues:
 class ValueIdMap:
     """Maps between shared value IDs and this process's local IDs."""
 
-    def __init__(self, tables: Tables) -> None:
-        self.tables = tables
+    def __init__(self, tables: Tables, codec: ValueCodec) -> None:
+        self.tables, self.codec = tables, codec
         self.local_ids: list[list[int]] = [[] for _ in tables.value_ids]  # [slot][shared ID]
         self._shared_ids = np.full(1 << 10, -1, np.int32)  # [local ID]
 
@@ -169,7 +92,7 @@ class ValueIdMap:
 
     def intern(self, value: SerializedValue) -> int:
         """Return the local ID of a value from another process. Raises CorruptDataError."""
-        return self.tables.intern(value.slot, deserialize_value(value.data))
+        return self.tables.intern(value.slot, self.codec.deserialize(value.data))
 
     @property
     def shared_ids(self) -> I32:
@@ -185,11 +108,8 @@ class ValueIdMap:
 
     def serialize(self, local_id: int) -> SerializedValue:
         slot, value = self.tables.slots[local_id], self.tables.values[local_id]
-        return SerializedValue(
-            slot,
-            struct.pack("<QQ", *keys(self.tables.model.layout.slots[slot].name, value)),
-            serialize_value(value),
-        )
+        data = self.codec.serialize(value)
+        return SerializedValue(slot, struct.pack("<QQ", *keys("", data)), data)
 
     def encoding_table(
         self, shared_counts: Sequence[int], is_used: U8

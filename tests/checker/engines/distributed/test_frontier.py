@@ -28,13 +28,10 @@ from roamcheck.checker.engines.distributed.blocks import (
     encode_block,
     packing_for,
 )
+from roamcheck.checker.engines.distributed.codec import CorruptDataError, ValueCodec
 from roamcheck.checker.engines.distributed.cycles import reversible_changes
 from roamcheck.checker.engines.distributed.expander import Expander, change_id
-from roamcheck.checker.engines.distributed.values import (
-    CorruptDataError,
-    deserialize_value,
-    serialize_value,
-)
+from roamcheck.checker.engines.distributed.replica import Replica
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration, HoldsWithin, Unknown, Violated
 from roamcheck.model.interface import Layout, Model, Predicate, Property, PropertyKind, SlotSpec
@@ -385,7 +382,7 @@ def test_corrupt_checkpoint_file_is_rejected(folder: str, damage: str, tmp_path:
 
 
 def encode_states(model: Model, states: list[tuple[Any, ...]]) -> tuple[Expander, Block]:
-    expander = Expander(model)
+    expander = Expander(Replica(model))
     rows = np.array([expander.tables.row(state) for state in states], np.uint16)
     fingerprints, labels = (
         expander.tables.key.array[rows, 0].sum(axis=1),
@@ -414,7 +411,7 @@ def test_state_blocks_that_intern_values_differently_can_be_concatenated() -> No
     both = concatenate_blocks(
         [block_from_columns(block.to_columns()) for block in (forward, backward)]
     )
-    reader = Expander(model)
+    reader = Expander(Replica(model))
     rows = decode_block(both, reader.value_ids)
     assert [reader.tables.state(row) for row in rows.tolist()] == [*states, *states[::-1]]
 
@@ -431,11 +428,11 @@ def test_state_variables_are_bit_packed_without_overlap() -> None:
 def test_state_values_round_trip_and_deserialization_runs_no_code() -> None:
     model = scenario("free-crash")
     for value in model.initial_states[0]:
-        assert deserialize_value(serialize_value(value)) == value
+        assert ValueCodec().deserialize(ValueCodec().serialize(value)) == value
 
     for data, message in {
-        b'["os:getcwd"]': "getcwd is not an imported dataclass, enum, tuple or frozenset type",
-        b'["io:StringIO"]': "StringIO is not an imported dataclass, enum, tuple or frozenset type",
+        b'["os:getcwd"]': "getcwd is not defined by the model",
+        b'["io:StringIO"]': "StringIO is not defined by the model",
         b'["roamcheck.spec.messages:Sub"]': "",  # without its fields
         b'{"__class__": 1}': "",
         pickle.dumps(1): "",
@@ -443,7 +440,7 @@ def test_state_values_round_trip_and_deserialization_runs_no_code() -> None:
         with pytest.raises(
             CorruptDataError, match=f"cannot deserialize a state value: .*{message}"
         ):
-            deserialize_value(data)
+            ValueCodec().deserialize(data)
 
 
 # ---- cycle candidates ----------------------------------------------------------------------------

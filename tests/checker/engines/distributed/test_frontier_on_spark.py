@@ -9,21 +9,23 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from roamcheck import load
-from roamcheck.app.cli import main
+from roamcheck import Network, Tell, check, load
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.engines.dispatch import executor_model
 from roamcheck.checker.engines.distributed import cycles, engine
 from roamcheck.checker.engines.distributed.jobs import Cluster
+from roamcheck.checker.engines.distributed.replica import explored_model
 from roamcheck.checker.spark.session import GATEWAY_VARIABLES, spark_session
 from roamcheck.checker.verdict import Exploration
 from roamcheck.model.interface import Model
+from roamcheck.spec.errors import EngineSetupError
+from support.local_cluster import comparable_result
 from support.spark_cluster import SMALL_EXECUTORS, StandaloneCluster, standalone_cluster
 
 pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("spark")]
@@ -36,7 +38,7 @@ def factory_for(
     name: str, protocol: str = "mft-pubsub", readings: str | None = None
 ) -> Callable[[], Model]:
     # Load on each call: a system that has compiled its model cannot be sent to an executor.
-    return lambda: executor_model(load(name, protocol=protocol, readings=readings, world="ideal"))
+    return lambda: explored_model(load(name, protocol=protocol, readings=readings, world="ideal"))
 
 
 def comparable(result: Exploration) -> tuple[Any, ...]:
@@ -46,6 +48,7 @@ def comparable(result: Exploration) -> tuple[Any, ...]:
 
 @pytest.fixture(scope="module")
 def session() -> Iterator[Any]:
+    """Start the active session, which the engine borrows."""
     with spark_session("local[2]", fast_start=True) as started:
         yield started
 
@@ -63,9 +66,7 @@ def test_spark_engine_matches_reference_engine_on_scenarios(
 ) -> None:
     make_model = factory_for(name, protocol)
     assert comparable(
-        engine.explore(
-            make_model(), model_factory=make_model, session=session, options=TWO_PARTITIONS
-        )
+        engine.explore(make_model(), model_factory=make_model, options=TWO_PARTITIONS)
     ) == comparable(reference.explore(make_model()))
 
 
@@ -86,9 +87,7 @@ def test_cycle_detection_prunes_edges_on_spark_when_too_many_for_the_driver(
 
     monkeypatch.setattr(Cluster, "trim_edges", counted)
     assert comparable(
-        engine.explore(
-            make_model(), model_factory=make_model, session=session, options=TWO_PARTITIONS
-        )
+        engine.explore(make_model(), model_factory=make_model, options=TWO_PARTITIONS)
     ) == comparable(reference.explore(make_model()))
     assert 2 <= kept[0] < 92, "of 92 protocol steps"
 
@@ -101,7 +100,6 @@ def test_spark_engine_matches_reference_engine_with_more_partitions_than_cores(
         engine.explore(
             make_model(),
             model_factory=make_model,
-            session=session,
             options=engine.SparkOptions(partitions=5),
         )
     ) == comparable(reference.explore(make_model()))
@@ -121,9 +119,7 @@ def test_spark_engine_retries_a_failed_task(event: str, session: Any, tmp_path: 
         return make_model()
 
     assert comparable(
-        engine.explore(
-            make_model(), model_factory=fails_once, session=session, options=TWO_PARTITIONS
-        )
+        engine.explore(make_model(), model_factory=fails_once, options=TWO_PARTITIONS)
     ) == comparable(reference.explore(make_model()))
     assert marker.exists()
 
@@ -133,7 +129,7 @@ def test_persistent_spark_task_failure_is_reported_in_one_line(session: Any) -> 
         raise OSError("a cable was pulled")
 
     result = engine.explore(
-        factory_for("crash-durable")(), model_factory=fails, session=session, options=TWO_PARTITIONS
+        factory_for("crash-durable")(), model_factory=fails, options=TWO_PARTITIONS
     )
     assert result.stopped == "Spark: OSError: a cable was pulled"
     assert not result.complete
@@ -154,7 +150,6 @@ def test_interrupted_spark_search_resumes_from_last_bfs_level(session: Any, tmp_
     result = engine.explore(
         make_model(),
         model_factory=make_model,
-        session=session,
         observe=interrupt,
         options=engine.SparkOptions(partitions=2, folder=tmp_path),
     )
@@ -164,7 +159,6 @@ def test_interrupted_spark_search_resumes_from_last_bfs_level(session: Any, tmp_
     resumed = engine.explore(
         make_model(),
         model_factory=make_model,
-        session=session,
         observe=lambda progress: depths.append(progress.depth),
         options=engine.SparkOptions(partitions=2, folder=tmp_path, resume=True),
     )
@@ -174,48 +168,73 @@ def test_interrupted_spark_search_resumes_from_last_bfs_level(session: Any, tmp_
     )
 
 
+SET_MODEL = """
+from dataclasses import dataclass
+from roamcheck import Network, Tell
+
+NAMES = frozenset({"ann", "bob", "cy", "di"})
+
+@dataclass(frozen=True)
+class Picker:
+    left: frozenset = NAMES
+
+    def receive(self, sender, message):
+        return Picker(self.left - {next(iter(self.left))})
+
+def keeps_cy(ann):
+    return "cy" in ann.left
+
+def pickers():
+    nodes, tells = {name: Picker() for name in NAMES}, [Tell(name, NAMES) for name in NAMES]
+    return Network(nodes, may=tells, at_most=2, at_rest=[keeps_cy], rests=True)
+"""
+
+
+def test_network_built_from_sets_matches_under_another_hash_seed(
+    session: Any, tmp_path: Path
+) -> None:
+    (path := tmp_path / "pickers.py").write_text(SET_MODEL)
+    assert comparable_result(check(path, engine="spark")) == comparable_result(check(path))
+
+
+def test_network_defined_in_a_function_runs_on_spark(session: Any) -> None:
+    done = object()
+
+    @dataclass(frozen=True)
+    class Worker:
+        status: object = None
+
+        def receive(self, sender: str, message: str) -> Any:
+            return Worker(done)
+
+    network = Network({"a": Worker()}, moves=[Tell("a", 1)], at_last=[lambda a: a.status is done])
+    assert comparable_result(check(network, engine="spark")) == comparable_result(check(network))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "params", "states"),
+    [("paxos", {}, 16_668), ("two_phase_commit", {"workers": 6}, 50_816)],
+)
+def test_examples_have_their_published_counts_on_spark(
+    name: str, params: dict[str, int], states: int, session: Any
+) -> None:
+    system = load(Path(__file__).parents[4] / "examples" / f"{name}.py", params=params)
+    result = check(system, engine="spark")
+    assert result.stats.states == states
+    assert comparable_result(result) == comparable_result(check(system, reduce=False))
+
+
+def test_folder_that_differs_on_the_executors_is_refused(
+    session: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)  # the executors keep their working directory
+    with pytest.raises(EngineSetupError, match="an executor cannot see or write to this folder"):
+        check("figure-1a", engine="spark", checkpoint="/proc/self/cwd/search")
+
+
 def test_pyspark_gateway_environment_variables_do_not_leak_to_subprocesses(session: Any) -> None:
     assert not {*GATEWAY_VARIABLES} & {*os.environ}
-
-
-@pytest.mark.parametrize(
-    ("args", "message"),
-    [
-        (["--debug"], "--debug is an option of --engine tabled"),
-        (["--workers", "2"], "--workers is an option of --engine tabled"),
-        (["--counts"], "--counts is an option of --engine tabled and --engine reference"),
-        (
-            ["--master", "mesos://here"],
-            "--master mesos://here: invalid Spark master; expected local",
-        ),
-        (["--conf", "spark.memory"], "--conf 'spark.memory': expected NAME=VALUE"),
-    ],
-)
-def test_spark_engine_rejects_invalid_options(
-    args: list[str],
-    message: str,
-    monkeypatch: pytest.MonkeyPatch,
-    capsys: pytest.CaptureFixture[str],
-) -> None:
-    monkeypatch.setattr(
-        sys, "argv", ["roamcheck", "check", "figure-1a", "--engine", "spark", "--json", "-", *args]
-    )
-    with pytest.raises(SystemExit) as caught:
-        main()
-    assert caught.value.code == 2
-    assert message in capsys.readouterr().err
-
-
-def test_non_spark_engines_reject_spark_options(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    monkeypatch.setattr(sys, "argv", ["roamcheck", "check", "figure-1a", "--partitions", "3"])
-    with pytest.raises(SystemExit) as caught:
-        main()
-    assert (
-        caught.value.code,
-        "--partitions is an option of --engine spark" in capsys.readouterr().err,
-    ) == (2, True)
 
 
 # ---- slow tests: the agreement table and subprocesses --------------------------------------------
@@ -233,9 +252,7 @@ def test_non_spark_engines_reject_spark_options(
 def test_spark_engine_gives_the_expected_state_counts(key: str, session: Any) -> None:
     name, protocol, readings = key.split()
     make_model, row = factory_for(name, protocol, readings), AGREEMENT_TABLE[key]
-    result = engine.explore(
-        make_model(), model_factory=make_model, session=session, options=TWO_PARTITIONS
-    )
+    result = engine.explore(make_model(), model_factory=make_model, options=TWO_PARTITIONS)
     counts = result.counts
     assert [
         counts.states,

@@ -1,0 +1,87 @@
+"""Liveness of a network after a distributed search: the driver rebuilds the state graph."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from itertools import accumulate
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.kernels.arrays import U64, Integers
+from roamcheck.checker.engines.compiled.liveness import has_liveness
+from roamcheck.checker.engines.compiled.store import Chunk
+from roamcheck.checker.engines.system_memory import available
+from roamcheck.checker.interrupts import check_interrupt
+from roamcheck.checker.liveness.arrays import ArrayGraph
+from roamcheck.checker.liveness.properties import LivenessResult, check_liveness
+from roamcheck.spec.errors import ModelError
+
+from .files import BLOCK_STATES, read_frontier
+from .frontier import DistributedSearch
+from .replica import NONDETERMINISM_HINT
+
+# Estimates of the peak memory, including temporary arrays.
+BYTES_PER_EDGE, BYTES_PER_STATE, BYTES_PER_SLOT = 64, 96, 12
+
+
+def required_bytes(search: DistributedSearch) -> int:
+    """Estimate the memory that the driver needs to check liveness."""
+    per_state = BYTES_PER_STATE + BYTES_PER_SLOT * len(search.model.layout.slots)
+    return search.states * per_state + int(search.fired.sum()) * BYTES_PER_EDGE
+
+
+def check_on_driver(search: DistributedSearch) -> LivenessResult:
+    """Check liveness on the expanded levels. Raises MemoryError if they do not fit."""
+    ends = [*accumulate(search.levels[:-1])]
+    if not has_liveness(search.model) or not ends:
+        return LivenessResult()
+    if required_bytes(search) > available():
+        raise MemoryError
+    states, labels = load_expanded_states(search)
+    graph = ArrayGraph(
+        search.model,
+        search.expander.tables.values,
+        states.rows,
+        regenerate_edges(search, states),
+        lambda state: bisect_right(ends, state),
+        lambda state: search.path(bisect_right(ends, state), int(labels[state])),
+    )
+    return check_liveness(graph, search.bounded)
+
+
+def load_expanded_states(search: DistributedSearch) -> tuple[Chunk, U64]:
+    """Return the states of all levels but the last in BFS order, and their labels."""
+    parts = []
+    for depth, files in enumerate(search.frontiers[:-1]):
+        for file in filter(None, files):
+            check_interrupt()
+            for block in read_frontier(search.folder, file):
+                chunk, depths = search.expander.to_chunk(block), np.full(len(block), depth)
+                parts.append((chunk.rows, chunk.fingerprints, chunk.busy, block.labels, depths))
+    rows, fingerprints, busy, labels, depths = map(np.concatenate, zip(*parts, strict=True))
+    order = np.lexsort((labels, depths))
+    return Chunk(rows[order], fingerprints[order], busy[order], 0), labels[order]
+
+
+def regenerate_edges(search: DistributedSearch, states: Chunk) -> list[Integers]:
+    """Return the source, target and step of each edge; a target outside `states` is -1."""
+    local, parts, fired = search.expander.search, [], np.zeros_like(search.fired)
+    needs_effect = np.array([step.needs_effect for step in search.model.steps], bool)
+    order = np.argsort(states.fingerprints[:, 0]).astype(np.int32)
+    known = states.fingerprints[order, 0]
+    may_leave, is_closed = search.bounded or search.levels[-1] > 0, True
+    for first in range(0, len(states), BLOCK_STATES):
+        check_interrupt()
+        batch = states.part(first, first + BLOCK_STATES)
+        fired += local.expand(batch, np.ones(len(batch), np.uint8))
+        row, indices = local.candidates.by_row(len(batch))
+        source, step = (row + first).astype(np.int32), local.candidates.step[indices]
+        successors = local.candidates.fingerprints[indices, 0]
+        positions = np.minimum(np.searchsorted(known, successors), len(known) - 1)
+        target = np.where(known[positions] == successors, order[positions], -1)
+        is_closed &= bool((target >= 0).all())
+        kept = (source != target) | ~needs_effect[step]
+        parts.append((source[kept], target[kept], step[kept]))
+    if not np.array_equal(fired, search.fired) or not (is_closed or may_leave):
+        raise ModelError(f"the model takes other steps on the executors: {NONDETERMINISM_HINT}")
+    return [np.concatenate(column) for column in zip(*parts, strict=True)]

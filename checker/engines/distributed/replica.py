@@ -1,0 +1,132 @@
+"""One process's copy of the model, and what keeps the copies on driver and executors consistent."""
+
+from __future__ import annotations
+
+import pickle
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import fields
+from functools import partial
+from typing import Any
+
+from roamcheck.checker import vacuity
+from roamcheck.checker.networks import NetworkSystem
+from roamcheck.checker.spark.shipping import ship_system
+from roamcheck.checker.system import System, json_digest
+from roamcheck.model.interface import Model
+from roamcheck.model.network import Network
+from roamcheck.spec.identity import canonical
+
+from .codec import ValueCodec
+
+ModelFactory = Callable[[], Model | System]
+Observation = tuple[str, ...]  # a kind, a node, and an event or timer
+NONDETERMINISM_HINT = (
+    "it must not depend on set order, randomness or the environment; iterate over sorted(...)"
+)
+
+
+class Replica:
+    """A model with the system from which it was built, if there is one."""
+
+    def __init__(self, model: Model, system: System | None = None) -> None:
+        self.model, self.system = model, system
+        self.compiler = system.compilers[0] if isinstance(system, NetworkSystem) else None
+        self.network = None if self.compiler is None else self.compiler.net
+        with self.imports():
+            self.codec = ValueCodec(self.network, (system and system.sources()) or ())
+
+    @classmethod
+    def build(cls, factory: ModelFactory) -> Replica:
+        built = factory()
+        return cls(built) if isinstance(built, Model) else cls(explored_model(built), built)
+
+    def imports(self) -> AbstractContextManager[object]:
+        """Return the context in which the model's code can run."""
+        return nullcontext() if self.system is None else self.system.imports()
+
+    def signature(self) -> str:
+        """Return a hash of everything that processes refer to by index. Raises ModelError."""
+        model = self.model
+        return json_digest(
+            [
+                [slot.name for slot in model.layout.slots],
+                [*map(str, model.steps)],
+                [prop.name for prop in model.properties],
+                [[self.codec.serialize(v).decode() for v in s] for s in model.initial_states],
+                None if self.network is None else declaration_order(self.network),
+            ]
+        )
+
+    def observations(self) -> list[Observation]:
+        """Return what running the handlers has revealed, on which the warnings are based."""
+        if self.compiler is None:
+            return []
+        events = [("event", *seen) for seen in sorted(self.compiler.events_seen)]
+        return [*events, *(("timer", *timer) for timer in self.compiler.deferred_timers.items())]
+
+    def add_observations(self, observations: Iterable[Sequence[str]]) -> None:
+        """Merge the observations of another process."""
+        for kind, node, name in observations:
+            assert self.compiler is not None
+            if kind == "event":
+                self.compiler.events_seen.add((node, name))
+            else:
+                self.compiler.deferred_timers.setdefault(node, name)
+
+
+def explored_model(system: System) -> Model:
+    """Return the model as the engines explore it: that of a scenario has vacuity checks."""
+    return system.with_model(
+        lambda model: vacuity.with_premises(model) if model.declares_quiescence else model
+    )
+
+
+def shipped_factory(system: System) -> ModelFactory:
+    """Return a picklable function that loads `system` on an executor."""
+    load = ship_system(system).load
+    pickle.dumps(load)  # Spark would wrap a ShippingError in a traceback
+    if not isinstance(system, NetworkSystem):
+        return load
+    return partial(load_in_order, load, declaration_order(system.network), system.network.links)
+
+
+def declaration_order(network: Network) -> dict[str, list[str]]:
+    """Return the order of the nodes, moves and other collections, by keyword of `Network`."""
+    return {
+        field.name: [*map(order_key, items)]
+        for field in fields(network)
+        if isinstance(items := getattr(network, field.name), tuple | list | Mapping)
+        and field.name not in ("ground", "links")
+    }
+
+
+def order_key(item: object) -> str:
+    """Identify a node name, move or property in every process."""
+    if isinstance(item, tuple | list):
+        return json_digest([*map(order_key, item)])
+    # The canonical text of a function has its captured values; that of data changes with pickling.
+    return json_digest(canonical(item).decode() if callable(item) else ValueCodec().encode(item))
+
+
+def load_in_order(load: Callable[[], System], order: Mapping[str, list[str]], links: Any) -> System:
+    """Load a network with the driver's links and `declaration_order`.
+
+    Its own order differs if it was built by iterating over a set under another hash seed.
+    """
+    system = load()
+    assert isinstance(system, NetworkSystem)
+    changes: dict[str, Any] = {} if links == system.network.links else {"links": links}
+    for name, keys in declaration_order(system.network).items():
+        if keys != (wanted := order.get(name, [])) and sorted(keys) == sorted(wanted):
+            items = getattr(system.network, name)
+            ordered = sorted(items, key=lambda item: wanted.index(order_key(item)))
+            changes[name] = (
+                {k: items[k] for k in ordered} if isinstance(items, Mapping) else ordered
+            )
+    if not changes:
+        return system
+    with system.imports():
+        reordered = system.assuming(**changes)
+    reordered.branching(system.branching())
+    return reordered

@@ -57,7 +57,7 @@ SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary
             "List, show, validate or enumerate scenarios.",
         ),
         "prove": ("prove", "prove", "Prove invariants by induction, with Z3."),
-        "report": ("sweep_report", "sweep_report", "Summarize the results of a scenario sweep."),
+        "report": ("sweep_report", "sweep_report", "Summarize the results of a sweep."),
         "evaluate": (
             "evaluate",
             "evaluate",

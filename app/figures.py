@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.files import FileError
+from roamcheck.checker.text import escape_controls
 from roamcheck.spec.errors import EngineSetupError
 
 if TYPE_CHECKING:
@@ -16,12 +18,32 @@ if TYPE_CHECKING:
 Row = Mapping[str, Any]
 FORMATS = ("svg", "png")
 MAX_RATE_BARS = 60
+MAX_COLUMNS = 100
 
 
-def draw_sweep_figures(folder: Path, verdicts: Sequence[Row], rates: Sequence[Row]) -> list[Path]:
+def draw_sweep_figures(folder: Path, summary: Row) -> list[Path]:
     """Write a sweep's figures and return their paths. Raises FileError, EngineSetupError."""
+    verdicts, rates = summary.get("parameters", summary["verdicts"]), summary["rates"]
     figures = {"verdicts": lambda: plot_verdicts(verdicts)}
     return write_figures(folder, figures | ({"rates": lambda: plot_rates(rates)} if rates else {}))
+
+
+def group_label(row: Row) -> str:
+    """Return the name of the group of jobs that a row of a summary describes."""
+    if "parameter" in row:
+        return plot_text(f"{row['parameter']}={row['value']}")
+    names = ("label", "world") if "label" in row else ("protocol", "readings", "radio")
+    return plot_text(" ".join(row[name] for name in names if row[name]))
+
+
+def plot_text(text: str) -> str:
+    """Escape a user's text, which Matplotlib would otherwise parse as a formula."""
+    return escape_controls(text).replace("$", r"\$")
+
+
+def natural_order(text: str) -> list[tuple[int, str]]:
+    """Return a sort key that puts n=2 before n=10."""
+    return [(len(part) * part.isdigit(), part) for part in re.split(r"(\d+)", text)]
 
 
 def write_figures(folder: Path, figures: Mapping[str, Callable[[], Figure]]) -> list[Path]:
@@ -59,11 +81,12 @@ def plot_verdicts(verdicts: Sequence[Row]) -> Figure:
     """Return a heat map of the fraction of jobs that violate each property, by configuration."""
     from matplotlib.figure import Figure
 
-    columns = sorted({(row["protocol"], row["readings"], row["radio"]) for row in verdicts})
+    groups = sorted({*map(group_label, verdicts)}, key=natural_order)
+    columns = groups[:MAX_COLUMNS]
     rows = list(dict.fromkeys(row["property"] for row in verdicts))
     violated, applicable = dict[Any, int](), dict[Any, int]()
     for row in verdicts:
-        key = row["property"], (row["protocol"], row["readings"], row["radio"])
+        key = row["property"], group_label(row)
         violated[key] = violated.get(key, 0) + row["violated"]
         applicable[key] = applicable.get(key, 0) + row["jobs"] - row["not_applicable"]
     table = [
@@ -76,13 +99,13 @@ def plot_verdicts(verdicts: Sequence[Row]) -> Figure:
     figure = Figure(figsize=(2 + 0.42 * max(len(columns), 4), 1.2 + 0.28 * max(len(rows), 4)))
     axes = figure.add_subplot()
     if not columns:
-        axes.set_title("no verdicts yet")
+        axes.set_title("no verdicts to compare")
         return figure
+    if groups != columns:
+        axes.set_title(f"the first {MAX_COLUMNS} of {len(groups):,} columns")
     image = axes.imshow(table, vmin=0, vmax=1, cmap="Reds", aspect="auto")
-    axes.set_xticks(
-        range(len(columns)), [" ".join(column) for column in columns], rotation=60, ha="right"
-    )
-    axes.set_yticks(range(len(rows)), rows)
+    axes.set_xticks(range(len(columns)), columns, rotation=60, ha="right")
+    axes.set_yticks(range(len(rows)), [*map(plot_text, rows)])
     for y, fractions in enumerate(table):
         for x, fraction in enumerate(fractions):
             if fraction == fraction:  # NaN where no job applies
@@ -117,11 +140,7 @@ def plot_rates(rates: Sequence[Row]) -> Figure:
     axes.errorbar(centres, positions, xerr=errors, fmt="o", markersize=3, capsize=2, linewidth=1)
     axes.set_yticks(
         positions,
-        [
-            f"{row['property']} {row['protocol']} {row['readings']} {row['radio']}"
-            f" ({row['searches']})"
-            for row in shown
-        ],
+        [f"{plot_text(row['property'])} {group_label(row)} ({row['searches']})" for row in shown],
     )
     axes.invert_yaxis()
     axes.set_xlim(0, 1)

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from roamcheck.app.commands.evaluate import group_by_cell, save_figures
 from roamcheck.app.commands.radio_simulation import medians
-from roamcheck.checker.sweeps.grid import read_results
+from roamcheck.checker.sweeps.report.migration import read_grid_lines
 from roamcheck.simulator.parameters import CONFIGURATIONS
 
 ROOT = Path(__file__).parent.parent
@@ -25,7 +25,7 @@ SHOWN = ("figure-5-delivery-rate", "figure-9-messages")
 
 
 def main() -> None:
-    records = [record for folder in sys.argv[1:] for record in read_results(Path(folder))]
+    records = [record for folder in sys.argv[1:] for _, record in read_grid_lines(Path(folder))]
     groups = group_by_cell(records)
     rows = [
         {

@@ -7,34 +7,33 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from statistics import quantiles
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from roamcheck.app import report
 from roamcheck.app.figures import write_figures
 from roamcheck.app.options import SEED, common_options, parse_assignments, refuse, warn_unused
+from roamcheck.checker.spark.failures import SparkJobError
 from roamcheck.checker.sweeps import grid
-from roamcheck.checker.sweeps.grid import RUNS
 from roamcheck.checker.verdict import ExitCode
-from roamcheck.model import formats
 from roamcheck.simulator.parameters import CONFIGURATIONS
 from roamcheck.spec.errors import (
     RoamcheckError,
     UsageError,
 )
 
-from .radio_simulation import (
-    COLUMNS,
-    ExperimentConfig,
-    format_row,
-    medians,
-    parse_config,
-    published_metrics,
-    run_record,
-)
-from .sweep import require_pyarrow
+from .radio_simulation import COLUMNS, format_row, medians, published_metrics
+from .sweep import SPARK_OPTIONS, add_options, require_pyarrow
+from .sweep_report import local_folder, spark_properties
 
+if TYPE_CHECKING:
+    from roamcheck.checker.sweeps.jobs import Job
+    from roamcheck.checker.sweeps.storage import Store
+
+    from .evaluation_jobs import Evaluation
+
+RESUME_HINT = "finished runs are kept, and --resume continues"
 PROTOCOLS = ("mft-pubsub", "mft-pubsub amended", "mft-pubsub-r", "aodv")
 Cell = tuple[str, str, str]  # configuration, speed, protocol
 
@@ -62,12 +61,8 @@ Cell = tuple[str, str, str]  # configuration, speed, protocol
 @SEED
 @click.option("--set", "given", multiple=True, metavar="NAME=VALUE", help="As in `simulate`.")
 @click.option("--reading", multiple=True, metavar="NAME=VALUE", help="As in `simulate`.")
-@click.option(
-    "--master",
-    metavar="MASTER",
-    help="The Spark master (default: this machine); none: one process, without Spark.",
-)
-@click.option("--out", required=True, metavar="DIR", help="The output folder.")
+@add_options(SPARK_OPTIONS)
+@click.option("--out", required=True, metavar="DIR", help="The output folder: a path or a URI.")
 @click.option("--resume", is_flag=True, help="Continue the evaluation in DIR.")
 @click.option("--figures", metavar="DIR", help="Draw the papers' figures 5 to 9 into DIR.")
 @common_options
@@ -80,6 +75,7 @@ def evaluate(
     given: tuple[str, ...],
     reading: tuple[str, ...],
     master: str | None,
+    conf: tuple[str, ...],
     out: str,
     resume: bool,
     figures: str | None,
@@ -89,39 +85,48 @@ def evaluate(
 
     The runs are stored in DIR as Parquet. Their medians are printed with the published values.
 
-    Exit code: 0 finished, 2 bad input, 130 interrupted (finished runs are kept).
+    Exit code: 0 finished, 2 bad input, 3 a run or Spark failed, 130 interrupted. Finished runs are
+    always kept.
     """
     require_pyarrow()
-    lines, folder = report.JsonLines(json_to), Path(out)
+    from roamcheck.checker.sweeps.pipeline import sweep_session
+    from roamcheck.checker.sweeps.storage import open_store
+
+    from .evaluation_jobs import SCHEMA, Evaluation, collect_records
+
+    lines = report.JsonLines(json_to)
     try:
         points = grid_points(
             names or tuple(CONFIGURATIONS), speeds, protocols, range(seed, seed + seeds)
         )
-        overrides = parse_assignments(given, "--set"), parse_assignments(reading, "--reading")
-        if "speed" in overrides[0]:
+        evaluation = Evaluation(
+            parse_assignments(given, "--set"), parse_assignments(reading, "--reading")
+        )
+        if "speed" in evaluation.params:
             raise UsageError("--set speed would override the speed of every row; use --speeds")
         if all(point["protocol"] == "aodv" for point in points):
             warn_unused(["reading"], "on aodv, which has no readings")
-        for point in points:
-            config_at(point, *overrides)
-        records = load_finished(folder, points, overrides, resume)
-        complete = run_missing(folder, points, overrides, records, master)
-        write_parquet(folder, records)
-        figure_paths = save_figures(Path(figures), records) if figures is not None else []
+        jobs, figure_folder = [*evaluation.jobs(points)], local_folder("--figures", figures)
+        with sweep_session(master, spark_properties(master, conf)) as session:
+            store = open_store(out, session, SCHEMA)
+            code = run_evaluation(evaluation, jobs, store, resume)
+            records = collect_records(store, jobs)
+        finished = [record for record in records if "error" not in record]
+        figure_paths = [] if figure_folder is None else save_figures(figure_folder, finished)
     except RoamcheckError as error:
         lines.add({"error": str(error)})
         sys.exit(refuse(error))
     for record in records:
         lines.add(record)
+        if "error" in record:
+            run = " ".join(f"{name}={value}" for name, value in record["set"].items())
+            report.warn(f"error: {run}: {record['error']}")
+            code = code or ExitCode.UNDECIDED
     lines.close()
     if not lines.quiet:
-        print_medians(records)
-        report.say(f"{len(records):,} runs in {folder / RUNS}")
-        for path in figure_paths:
-            report.say(str(path))
-    if not complete:
-        report.warn("interrupted; finished runs are kept, and --resume continues")
-        sys.exit(ExitCode.INTERRUPTED)
+        print_medians(finished)
+        report.say("\n".join([f"{len(finished):,} runs in {out}", *map(str, figure_paths)]))
+    sys.exit(code)
 
 
 def grid_points(
@@ -137,72 +142,24 @@ def grid_points(
     return grid.expand_grid(axes)
 
 
-def config_at(
-    point: grid.Point, params: Mapping[str, str], reading: Mapping[str, str]
-) -> ExperimentConfig:
-    """Return the configuration of one grid point. Raises UsageError."""
-    protocol, _, readings = point["protocol"].partition(" ")
-    overrides = {} if protocol == "aodv" else reading
-    return parse_config(
-        point["configuration"], point["speed"], protocol, readings, overrides, params
-    )
+def run_evaluation(
+    evaluation: Evaluation, jobs: Sequence[Job], store: Store, resume: bool
+) -> ExitCode:
+    """Run the jobs that `store` lacks. If they end early, say why and return the exit code."""
+    from roamcheck.checker.sweeps.pipeline import run_jobs
 
-
-def run_point(
-    params: Mapping[str, str], reading: Mapping[str, str], point: grid.Point
-) -> dict[str, Any]:
-    """Simulate one grid point and return its record. This may run on a Spark executor."""
-    record = run_record(config_at(point, params, reading), int(point["seed"]))
-    return {"set": point, "also": [params, reading], **record}
-
-
-def load_finished(
-    folder: Path, points: list[grid.Point], overrides: tuple[Any, Any], resume: bool
-) -> list[dict[str, Any]]:
-    """Open the output folder, and return its records for `points`. Raises FileError."""
-    inputs = {"--set": overrides[0], "--reading": overrides[1]}
-    records = grid.open_folder(folder, formats.EVALUATION, inputs, kind="evaluation", resume=resume)
-    return [record for record in records if record["set"] in points]
-
-
-def run_missing(
-    folder: Path,
-    points: list[grid.Point],
-    overrides: tuple[Any, Any],
-    records: list[dict[str, Any]],
-    master: str | None,
-) -> bool:
-    """Append the missing runs to `records`. Return False if interrupted."""
-    finished = [record["set"] for record in records]
-    missing = [point for point in points if point not in finished]
+    inputs = {"--set": evaluation.params, "--reading": evaluation.reading}
+    store.prepare("evaluation", inputs, len(jobs), resume)
     try:
-        with report.counting("runs", len(missing)) as count:
-            results = grid.evaluate_points(
-                partial(run_point, *overrides), missing, folder, master, master != "none"
-            )
-            for number, record in enumerate(results if missing else (), 1):
-                records.append(record)
-                count(number)
+        with report.status() as set_status:
+            run_jobs(store, jobs, evaluation, set_status)
     except KeyboardInterrupt:
-        return False
-    finally:
-        records.sort(key=lambda record: points.index(record["set"]))
-    return True
-
-
-def write_parquet(folder: Path, records: list[dict[str, Any]]) -> None:
-    import pyarrow as pa
-    import pyarrow.parquet as pq
-
-    omitted = ("set", "also", "world", "seed")
-    rows = [
-        {**record["set"], **{key: value for key, value in record.items() if key not in omitted}}
-        for record in records
-    ]
-    if rows:
-        pq.write_table(
-            pa.Table.from_pylist(rows, metadata={"format": formats.EVALUATION}), folder / RUNS
-        )
+        report.warn(f"interrupted; {RESUME_HINT}")
+        return ExitCode.INTERRUPTED
+    except (SparkJobError, OSError, MemoryError) as error:
+        report.warn(f"error: {str(error) or 'out of memory'}; {RESUME_HINT}")
+        return ExitCode.UNDECIDED
+    return ExitCode.HOLDS
 
 
 # ---- Output --------------------------------------------------------------------------------------

@@ -106,16 +106,32 @@ def spark_engine_table() -> str:
 
 
 def sweep_overhead_table() -> str:
+    """Return a sweep's throughput on Spark against one process, and the driver's memory."""
     result = load_results("sweeps")
-    rows = [
-        ["throughput relative to one process, after start-up", f"{result['ratio']}×"],
-        ["overhead per job", f"{result['overhead per job, ms']:.1f} ms"],
-        ["median time to the first result", f"{median(result['first result, s']):.0f} s"],
-        ["time to start the Spark session", f"{result['session, s']:.0f} s"],
-        ["load average at the start", result["load before"]],
+    timing, (small, large) = result["throughput"], result["memory"]
+    runs = timing["single"], timing["spark"]
+    times = [
+        [
+            "whole command",
+            *(f"{median(r['seconds']):.1f} s" for r in runs),
+            f"{timing['ratio']:.2f}×",
+        ]
     ]
-    header = [f"{result['jobs']:,} jobs", f"`{result['master']}`"]
-    return f"{table(header, rows, 1)}\n\n{spark_conditions(result)}"
+    if ratio := timing["ratio_after_startup"]:
+        net_times = (f"{median(run['seconds']) - run['startup']:.1f} s" for run in runs)
+        times.append(["without start-up", *net_times, f"{ratio:.2f}×"])
+    memory = [
+        [label, f"{small[key]:,} MB", f"{large[key]:,} MB", f"{large[key] / small[key] - 1:+.0%}"]
+        for label, key in (("Python", "python"), ("JVM", "jvm"))
+    ]
+    workload = f"{timing['jobs']:,} jobs of {timing['states']:,} states"
+    sizes = (f"{run['jobs']:,} jobs" for run in (small, large))
+    return (
+        f"{table([workload, 'one process', *code([result['master']]), 'speedup'], times, 1)}\n\n"
+        f"{table(['peak memory of the driver', *sizes, 'growth'], memory, 1)}\n\n"
+        f"Measured with `--jobs {timing['jobs']} --rounds {len(timing['spark']['seconds'])}` at"
+        f" load average {result['load_average']}; {spark_conditions(result)}"
+    )
 
 
 def tool_table() -> str:

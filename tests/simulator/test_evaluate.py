@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import json
 import subprocess
-import sys
 from pathlib import Path
 
 import pyarrow.parquet as pq
 import pytest
+
+from roamcheck.app.commands.radio_simulation import run_record
+from support.commands import roamcheck
 
 pytestmark = pytest.mark.integration
 
@@ -16,18 +18,33 @@ SMALL = ("--set", "publishes=20", "--set", "lasts=30", "--speeds", "2", "--seeds
 
 
 def evaluate(*args: str, cwd: Path) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [sys.executable, "-m", "roamcheck", "evaluate", *args, "--out", "kept"],
-        capture_output=True,
-        text=True,
-        cwd=cwd,
-        check=False,
-    )
+    return roamcheck("evaluate", *args, "--out", "kept", cwd=cwd)
 
 
-def test_resumed_evaluate_command_repeats_only_the_run_with_a_truncated_record(
-    tmp_path: Path,
+@pytest.mark.parametrize(
+    ("fault", "code"), [(KeyboardInterrupt, 130), (ValueError, 3), (MemoryError, 3)]
+)
+def test_resumed_evaluation_repeats_only_the_unfinished_run(
+    fault: type[BaseException], code: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    seeds = []
+
+    def fail_second_call(config, seed):
+        seeds.append(seed)
+        if len(seeds) == 2:
+            raise fault
+        return run_record(config, seed)
+
+    monkeypatch.setattr("roamcheck.app.commands.evaluation_jobs.run_record", fail_second_call)
+    options = ("C2", *SMALL, "--protocols=aodv", "--master=none")
+    assert evaluate(*options, cwd=tmp_path).returncode == code
+    assert pq.read_table(tmp_path / "kept" / "runs.parquet").num_rows == 1
+    assert evaluate(*options, "--resume", "--seeds=3", cwd=tmp_path).returncode == 0
+    assert seeds == [0, 1, 1, 2]
+    assert pq.read_table(tmp_path / "kept" / "runs.parquet").num_rows == 3
+
+
+def test_resumed_evaluation_restores_its_derived_files(tmp_path: Path) -> None:
     options = ("C2", *SMALL, "--protocols", "mft-pubsub,aodv", "--master", "none")
     first = evaluate(*options, "--json", "-", cwd=tmp_path)
     assert first.returncode == 0
@@ -40,7 +57,7 @@ def test_resumed_evaluate_command_repeats_only_the_run_with_a_truncated_record(
     other = evaluate(*options, "--set", "shadow=0", "--resume", cwd=tmp_path)
     assert (other.returncode, other.stdout) == (2, "")
     again = evaluate(*options, "--resume", "--json", "-", "--figures", "drawn", cwd=tmp_path)
-    assert again.stdout == first.stdout
+    assert again.stdout == first.stdout == lines.read_text(encoding="utf-8")
     assert pq.read_table(tmp_path / "kept" / "runs.parquet").num_rows == 4
     assert len([*(tmp_path / "drawn").glob("*.svg")]) == 5
 

@@ -1,0 +1,205 @@
+"""Opens the sweep folder of any release. An old one is converted to a temporary current one.
+
+The format roamcheck-sweep/1 kept traces in a separate table. In it, release e5db5db wrote `bounce`
+but no `world`, and c5a61bd `world` but no `bounce`. Sweeps of networks had only `grid.jsonl`.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING, Any
+
+import pyarrow as pa
+
+from roamcheck.checker.files import FileError, exists, read_text
+from roamcheck.checker.interrupts import check_interrupt
+from roamcheck.checker.jsonlines import content_lines, parse_object
+from roamcheck.checker.manifests import read_manifest, write_manifest
+from roamcheck.checker.sweeps.jobs import signature
+from roamcheck.checker.sweeps.local_store import LEGACY_MANIFEST, LINES
+from roamcheck.checker.sweeps.parquet import read_rows, to_table
+from roamcheck.checker.sweeps.schema import JOBS, VIOLATIONS, Row
+from roamcheck.checker.sweeps.storage import LocalStore, RemoteStore, Store, open_store
+from roamcheck.checker.sweeps.store import LOG, MANIFEST
+from roamcheck.checker.sweeps.sweep import NETWORK, SCENARIOS
+from roamcheck.model import formats
+from roamcheck.model.scenario import WORLDS, Assumptions
+from roamcheck.model.scenario.data import BROKERS_APART
+
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
+
+MAX_GRID_BYTES = 1 << 30
+PLAN = pa.schema([("number", pa.int64()), ("asked", pa.string())])
+Manifest = dict[str, Any]
+
+
+@contextmanager
+def open_sweep(location: str, session: SparkSession | None) -> Iterator[Store]:
+    """Yield the sweep at a path or URI in the current format, without modifying it.
+
+    Raises FileError.
+    """
+    store = open_store(location, session)
+    manifest = sweep_manifest(store)
+    if manifest["format"] == formats.SWEEP:
+        yield store
+        return
+    with TemporaryDirectory(prefix="roamcheck-report-") as folder:
+        converted = LocalStore(Path(folder), session)
+        write_manifest(converted.path / MANIFEST, manifest | {"format": formats.SWEEP})
+        if manifest["format"] == formats.GRID:
+            converted.append(_convert_grid(Path(store.location)))
+        else:
+            with _reporting_damage(store.location):
+                for rows in _convert_chunks(store, manifest):
+                    converted.append(to_table(rows, JOBS))
+                    check_interrupt()
+        yield converted
+
+
+def sweep_manifest(store: Store) -> Manifest:
+    """Return the manifest, completed for an old folder. Raises FileError if there is no sweep."""
+    manifest = {"kind": SCENARIOS, **(store.manifest() or _grid_manifest(store))}
+    if manifest["kind"] == "evaluation":
+        raise FileError(
+            f"{store.location}: holds an evaluation, not a sweep; `roamcheck evaluate` prints its"
+            " own report"
+        )
+    if manifest["kind"] not in (NETWORK, SCENARIOS) or type(manifest.get("questions")) is not int:
+        raise FileError(f'{store.location}/{MANIFEST}: damaged: invalid "kind" or "questions"')
+    return manifest
+
+
+@contextmanager
+def _reporting_damage(place: str) -> Iterator[None]:
+    try:
+        yield
+    except FileError:
+        raise
+    except (LookupError, TypeError, ValueError, AttributeError, OverflowError) as error:
+        reason = f"{error} is missing" if isinstance(error, KeyError) else str(error)[:200]
+        raise FileError(f"{place}: damaged: not the results of a sweep ({reason})") from None
+
+
+# ---- roamcheck-sweep/1 ---------------------------------------------------------------------------
+
+
+def _convert_chunks(store: Store, manifest: Manifest) -> Iterator[list[Row]]:
+    """Yield batches of job rows with their traces. Violations of unfinished jobs are dropped."""
+    apart = set() if "worlds" in manifest["asked"] else _jobs_with_separate_notices(store)
+    names = [path.name for path in store.files()] if isinstance(store, LocalStore) else [""]
+    keys: set[str] = set()
+    for name in names:
+        traces: dict[tuple[int, int | None], list[Row]] = {}
+        for violation in _read_table(store, f"violations/{name}", VIOLATIONS):
+            traces.setdefault((violation["number"], violation["seed"]), []).append(violation)
+        rows = _read_table(store, f"jobs/{name}", JOBS)
+        for row in rows:
+            row |= {"attempt": 1, "traces": traces.get((row["number"], row["seed"]), [])}
+            if row["job"] in keys:  # the same configuration from another file, not a retry
+                row["job"] = signature(row["job"], row["number"])
+            keys.add(row["job"])
+            row |= _derive_assumptions(row, row["number"] in apart)
+        yield rows
+
+
+def _read_table(store: Store, name: str, schema: pa.Schema) -> list[Row]:
+    """Return the rows of a file or, at a URI, of a folder; none if it does not exist."""
+    if isinstance(store, RemoteStore):
+        with store.translating_errors():
+            return [*store.table(name, schema).toArrow().to_pylist(maps_as_pydicts="strict")]
+    path = Path(store.location, name)
+    return read_rows(path) if path.exists() else []
+
+
+def _derive_assumptions(row: Row, is_apart: bool) -> Row:
+    """Return whichever of the columns `world` and `bounce` the row lacks."""
+    world, bounce = row.get("world"), row.get("bounce")
+    if bounce and not world:
+        notice = BROKERS_APART if is_apart else "together"
+        return {"world": Assumptions(world="ideal", notice=notice, bounce=bounce).world_text()}
+    if world and not bounce:
+        override = re.search(r"bounce = ([\w-]+)", world)
+        return {"bounce": override[1] if override else WORLDS[world.partition(",")[0]]["bounce"]}
+    return {}
+
+
+def _jobs_with_separate_notices(store: Store) -> set[int]:
+    """Return the numbers of the jobs with `notice = apart`. In e5db5db, only the plan has it."""
+    return {
+        row["number"]
+        for row in _read_table(store, "plan/explore.parquet", PLAN)
+        if row["asked"] is not None
+        and json.loads(row["asked"])["scenario"].get("assume", {}).get("notice") == "apart"
+    }
+
+
+# ---- grid.jsonl ----------------------------------------------------------------------------------
+
+
+def read_grid_lines(folder: Path) -> Iterator[tuple[str, Row]]:
+    """Yield the place and record of each line of `grid.jsonl`. A kill may have truncated some."""
+    for number, line in content_lines(read_text(str(folder / LINES), MAX_GRID_BYTES)):
+        place = f"{folder / LINES}:{number}"
+        if (record := parse_object(line)) is None:
+            LOG.warning("note: %s: skipped an incomplete line", place)
+        else:
+            yield place, record
+
+
+def _grid_manifest(store: Store) -> Manifest:
+    if not isinstance(store, LocalStore) or not exists(str(store.path / LINES)):
+        raise FileError(
+            f"{store.location}: not a sweep folder (it has no {MANIFEST}); pass the --out folder of"
+            " `roamcheck sweep`"
+        )
+    lines = content_lines(read_text(str(store.path / LINES), MAX_GRID_BYTES))
+    first = next(filter(None, (parse_object(line) for _, line in lines)), None)
+    if first is None:
+        raise FileError(f"{store.path / LINES}: holds no results; repeat the sweep")
+    if "also" in first:
+        return {"kind": "evaluation"}
+    asked = read_manifest(store.path / LEGACY_MANIFEST, formats.GRID) or {}
+    asked.setdefault("network", first.get("network"))
+    return {"format": formats.GRID, "kind": NETWORK, "asked": asked, "questions": 0}
+
+
+def _convert_grid(folder: Path) -> pa.Table:
+    rows = []
+    for number, (place, record) in enumerate(read_grid_lines(folder)):
+        with _reporting_damage(place):
+            rows.append(_grid_row(number, record))
+    with _reporting_damage(str(folder / LINES)):
+        return to_table(rows, JOBS)
+
+
+def _grid_row(number: int, record: Row) -> Row:
+    params = {name: str(value) for name, value in record["set"].items()}
+    properties = {} if "error" in record else record["properties"]
+    copied = ("network", "world", "complete", "bounded", "states", "error")
+    return {name: record.get(name) for name in copied} | {
+        "job": signature(number, params),
+        "number": number,
+        "attempt": 1,
+        "place": record.get("file") or LINES,
+        "params": params,
+        "label": " ".join(f"{name}={value}" for name, value in params.items()),
+        "engine": "tabled",
+        "outcome": "error" if "error" in record else _grid_outcome(record),
+        "verdicts": [{**result, "property": name} for name, result in properties.items()],
+        "seconds": float(record.get("seconds", 0)),
+    }
+
+
+def _grid_outcome(record: Row) -> str:
+    verdicts = {result["verdict"] for result in record["properties"].values()}
+    if verdicts & {"violated", "never"}:
+        return "violated"
+    is_decided = verdicts <= {"holds", "comes-about"} if verdicts else record["complete"]
+    return "holds" if is_decided else "undecided"

@@ -1,0 +1,107 @@
+"""Assembles the report of a finished or partial sweep from the results of its queries."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from math import sqrt
+from typing import Any
+
+from roamcheck.checker.filenames import safe_stem
+from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.storage import Store
+from roamcheck.checker.sweeps.sweep import NETWORK
+
+from . import queries
+from .migration import sweep_manifest
+from .sql import open_backend
+
+Z_95 = 1.959964  # z-score of a two-sided 95% confidence interval
+NETWORK_SECTIONS = {
+    "combinations": queries.COMBINATIONS,
+    "verdicts": queries.NETWORK_VERDICTS,
+    "parameters": queries.BY_PARAMETER,
+    "rates": queries.NETWORK_RATES,
+}
+SCENARIO_SECTIONS = {
+    "verdicts": queries.SCENARIO_VERDICTS,
+    "rates": queries.SCENARIO_RATES,
+    "coverage": queries.COVERED_LINES,
+}
+
+
+def summarize(
+    store: Store,
+    printed_lines: Callable[[str], Sequence[str]],
+    on_progress: Callable[[str], None] = lambda _: None,
+) -> dict[str, Any]:
+    """Return every section of the report. A cause holds the text of its shortest trace.
+
+    `printed_lines` returns the pseudocode lines of a published protocol.
+    Raises FileError, EngineSetupError, SparkJobError, KeyboardInterrupt.
+    """
+    manifest = sweep_manifest(store)
+    sections, results = section_queries(manifest["kind"]), {}
+    with open_backend(store) as backend:
+        for number, (name, query) in enumerate(sections.items(), 1):
+            on_progress(f"query {number} of {len(sections)}: {name}")
+            results[name] = backend.rows(query)
+    results["rates"] = [*map(with_rate, results["rates"])]
+    if "coverage" in results:
+        results["coverage"] = coverage(results["coverage"], printed_lines)
+    for row in results.get("combinations", ()):  # Spark does not keep the order of a map
+        row["params"] = dict(sorted((row["params"] or {}).items()))
+    explored = sum(row["jobs"] for row in results["totals"] if not row["searched"])
+    return {
+        "kind": manifest["kind"],
+        "questions": max(manifest["questions"], explored),  # --resume can extend a grid
+        "explored": explored,
+        "asked": manifest["asked"],
+        **results,
+    }
+
+
+def section_queries(kind: str) -> dict[str, str]:
+    names = queries.NETWORK_NAMES if kind == NETWORK else queries.SCENARIO_NAMES
+    return {
+        "totals": queries.TOTALS,
+        **(NETWORK_SECTIONS if kind == NETWORK else SCENARIO_SECTIONS),
+        "slowest": queries.slowest_jobs(names),
+        "errors": queries.failed_jobs(names),
+        "causes": queries.causes(names),
+    }
+
+
+def with_rate(row: Row) -> Row:
+    """Return `row` with its violation rate and the 95% Wilson confidence interval."""
+    searches = row["searches"]
+    rate = row["violated"] / searches
+    centre = rate + Z_95 * Z_95 / 2 / searches
+    half = Z_95 * sqrt(rate * (1 - rate) / searches + Z_95 * Z_95 / 4 / searches**2)
+    scale = 1 + Z_95 * Z_95 / searches
+    low, high = max(0.0, (centre - half) / scale), min(1.0, (centre + half) / scale)
+    return {**row, "rate": rate, "low": low, "high": high}
+
+
+def coverage(covered: list[Row], printed_lines: Callable[[str], Sequence[str]]) -> list[Row]:
+    """Return, per protocol, how many pseudocode lines were covered and which were not."""
+    by_protocol: dict[str, set[str]] = {}
+    for row in covered:
+        by_protocol.setdefault(row["protocol"], set()).add(row["line"])
+    result = []
+    for protocol, lines in sorted(by_protocol.items()):
+        printed = printed_lines(protocol)
+        result.append(
+            {
+                "protocol": protocol,
+                "lines": len(printed),
+                "passed": len(lines),
+                "never": [line for line in printed if line not in lines],
+            }
+        )
+    return result
+
+
+def trace_name(cause: Row) -> str:
+    """Return the file name for the shortest trace of a cause."""
+    model = cause.get("protocol") or cause.get("network")
+    return safe_stem(f"{model}.{cause['property']}.{cause['cause']}") + ".jsonl"

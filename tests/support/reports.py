@@ -1,0 +1,60 @@
+"""A network sweep with every kind of verdict, and a shorthand for `roamcheck report --json`."""
+
+import json
+
+from support.commands import roamcheck
+
+MODEL = """
+from dataclasses import dataclass
+
+from roamcheck import Network, Tell
+
+
+@dataclass(frozen=True)
+class Counter:
+    count: int = 0
+
+    def receive(self, sender, message):
+        return Counter(self.count + 1)
+
+
+def counting(events=1, limit=1, note=""):
+    if events == 0:
+        raise ValueError("no events")
+
+    def small(a):
+        return a.count <= limit
+
+    def two(a):
+        return a.count == 2
+
+    moves = [Tell("a", number) for number in range(events)]
+    return Network({"a": Counter()}, [], moves, always=[small], sometimes=[two])
+"""
+NOTE = "it's {jobs} $\\x$ é\x1b[0m"  # special in SQL, Matplotlib and terminals
+
+
+def sweep_counting(folder):
+    """Sweep MODEL into folder/out. Only a random search can exceed the limit 20."""
+    (folder / "counting.py").write_text(MODEL, encoding="utf-8")
+    grid = ("--set=events=1,3,30,0", "--set=limit=2,20", f"--set=note={NOTE}")
+    limits = ("--max-states=10", "--seeds=2", "--examples=2", "--strategy=random")
+    result = roamcheck(
+        "sweep",
+        folder / "counting.py:counting",
+        *grid,
+        *limits,
+        "--master=none",
+        "--out=out",
+        cwd=folder,
+    )
+    assert (folder / "out" / "jobs").is_dir(), result.stderr
+    return folder / "out"
+
+
+def report_json(location, *options, master="none"):
+    result = roamcheck(
+        "report", location, *([f"--master={master}"] if master else []), "--json=-", *options
+    )
+    assert result.returncode == 0, result.stderr
+    return json.loads(result.stdout)

@@ -126,7 +126,7 @@ def summarize_error(error: BaseException) -> str:
     elif "Traceback (most recent call last)" in text:  # use the last traceback
         after = text.rpartition("Traceback (most recent call last)")[2].splitlines()
         python_error = next((line for line in after[1:] if line and not line[0].isspace()), "")
-    causes = re.findall(r"^\s*Caused by: (.*)$", text, re.MULTILINE)
+    causes = re.findall(r"^(?:\s*Caused by)?: (.*)$", text, re.MULTILINE)
     lines = [line.strip() for line in text.splitlines() if line.strip()]
     summary = (
         python_error

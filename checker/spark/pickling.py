@@ -14,6 +14,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from enum import Enum
 from functools import _lru_cache_wrapper, cached_property, lru_cache
 from hashlib import sha256
 from importlib.util import resolve_name
@@ -94,6 +95,8 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
             self.builder.add_import(top_level(obj.__module__ or "builtins"))
         elif isinstance(obj, type) and obj in CLASS_IDS:
             self.class_names[obj] = obj.__qualname__
+            if "__slots__" in vars(obj) and not issubclass(obj, Enum):
+                return with_slots(obj, reduced)
         elif isinstance(obj, FunctionType):
             self.scan_function(obj)
         return reduced
@@ -112,6 +115,13 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
             builder.imports_dynamically |= any(map(DYNAMIC_IMPORT.match, code.co_names))
             for name in imports_in(code, namespace.get("__package__")):
                 builder.add_import(name)
+
+
+def with_slots(cls: type, reduced: tuple[Any, ...]) -> tuple[Any, ...]:
+    """Amend cloudpickle's recipe for a class, which sets `__slots__` too late to take effect."""
+    create, (metaclass, name, _, namespace, *tracking), *state = reduced
+    early = {key: vars(cls)[key] for key in ("__slots__", "__orig_bases__") if key in vars(cls)}
+    return create, (metaclass, name, cls.__bases__, namespace | early, *tracking), *state
 
 
 def cached_function(function: Any, options: dict[str, Any]) -> Any:
@@ -169,8 +179,8 @@ def pickle_object(value: object, strings: Iterable[str] = ()) -> PickledObject:
                 pickler.dump((value, modules, class_names))  # type: ignore[no-untyped-call,unused-ignore]
             except Exception as error:
                 raise ShippingError(
-                    f"cannot ship the model: {summarize(error)}; create that object inside the"
-                    " function, or pass the model as 'FILE.py:NAME'"
+                    f"cannot ship the model: {summarize(error)}; create that object where it is"
+                    " used, or do not import the model and pass it as 'FILE.py:NAME'"
                 ) from None
             bundle = builder.build()
             has_modules = by_value & {*builder.modules} == {*modules}

@@ -13,7 +13,7 @@ import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 from urllib.parse import urlsplit
 from uuid import uuid4
 
@@ -100,8 +100,7 @@ def active_session() -> SparkSession | None:
                 return session
     with suppress(Exception):  # a SparkContext without a session
         if context := sys.modules["pyspark"].SparkContext._active_spark_context:
-            session = sys.modules["pyspark.sql"].SparkSession(context)
-            return session
+            return cast("SparkSession", sys.modules["pyspark.sql"].SparkSession(context))
     return None
 
 
@@ -113,7 +112,7 @@ def require_matching_session(
         raise UsageError(f"expected a SparkSession, got {type(session).__name__}")
     if is_stopped(session):
         raise UsageError("the SparkSession has been stopped; pass a running one")
-    current = "Spark Connect" if is_connect(session) else session.sparkContext.master
+    current = "Spark Connect" if is_connect(session) else str(session.sparkContext.master)
     if master is not None and with_retries(master) != with_retries(current):
         raise UsageError(
             f"--master {public_url(master)}: this process has a SparkSession on {current}; omit"

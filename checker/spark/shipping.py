@@ -155,7 +155,10 @@ def ship_system(system: System) -> ShippedSystem:
 def is_reloadable(system: NetworkSystem, project: Project) -> bool:
     """Return whether loading the system's file again gives the same network."""
     has_objects = any(text.startswith("<object ") for text in system.params.values())
-    return not has_objects and project.matches_files()
+    # The caller may have assigned to the globals of a module that it shares with the model.
+    shared = (sys.modules.get(n) for n in project.sources if n not in project.modules)
+    is_shared = any(module and project.owns(module.__name__, module) for module in shared)
+    return not has_objects and not is_shared and project.matches_files()
 
 
 def ship_file(target: str, project: Project, strings: Iterable[str]) -> ShippedFile:

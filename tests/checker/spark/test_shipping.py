@@ -122,6 +122,7 @@ def test_file_is_shipped_with_what_it_needs_and_hides_stale_modules(case, execut
     assert execute(ship("proto/net.py")) == "Violated"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", ["lazy-relative", "dynamic", "plug-in", "data-pattern"])
 def test_function_is_shipped_with_what_it_needs(case, execute):
     write_model(*CASES[case])
@@ -135,7 +136,8 @@ def test_package_installed_only_on_the_driver_is_shipped(target, execute):
     assert execute(ship(target() if callable(target) else target)) == "Violated"
 
 
-def test_network_keeps_assigned_globals_and_class_identity(execute):
+@pytest.mark.parametrize("file", [None, "proto/net.py"])
+def test_network_keeps_assigned_globals_and_class_identity(file, execute, monkeypatch):
     write(
         "tuning.py",
         "import functools\nclass Token: pass\nSTEP = 1\n@functools.cache\ndef step(): return STEP",
@@ -143,9 +145,28 @@ def test_network_keeps_assigned_globals_and_class_identity(execute):
     write_model(
         "from tuning import Token", "import tuning; STEP = tuning.step() * (tuning.Token is Token)"
     )
+    monkeypatch.setattr(roamcheck, "_IMPORT_TIME", float("inf"))  # the files count as unedited
     network = imported_function()()
     sys.modules["tuning"].STEP = 7
-    assert execute(ship_system(roamcheck.load(network))) == "Violated"
+    assert execute(ship_system(roamcheck.load(file or network))) == "Violated"
+
+
+def test_classes_keep_their_slots_and_qualified_names(execute):
+    write_model(
+        "import typing\nclass Wire:\n    class Ping(typing.NamedTuple): n: int\n"
+        "@dataclass(frozen=True, slots=True)\nclass Box(typing.Generic[typing.AnyStr]): item: tuple",
+        "STEP = Box(Wire.Ping(7)).item.n"
+        " * (Wire.Ping.__qualname__ == 'Wire.Ping' and not Wire.Ping.__dictoffset__)",
+    )
+    assert execute(ship(imported_function())) == "Violated"
+
+
+@pytest.mark.parametrize("by_value", [False, True])
+def test_handler_that_mutates_a_global_is_refused_on_executors(by_value, execute):
+    write_model("SEEN = []", "SEEN.append(1); STEP = len(SEEN)")
+    message = execute(ship(imported_function() if by_value else "proto/net.py"))
+    assert message.startswith("ModelError")
+    assert "SEEN" in message
 
 
 def test_system_is_shipped_as_loaded_although_its_file_was_edited(execute):
@@ -195,6 +216,7 @@ def test_digest_covers_named_files_only():
     assert len({*digests, ship("proto/net.py").digest}) == 3
 
 
+@pytest.mark.slow
 def test_digest_of_a_function_is_the_same_in_every_process():
     script = MODEL.format(top="STEP = 7", handler="") + (
         "from roamcheck.checker.spark.shipping import ship\n"

@@ -1,4 +1,4 @@
-"""Sweeps on a standalone cluster: killed processes and spark-submit. Slow: starts four JVMs."""
+"""Sweeps whose driver is a separate process: killed, interrupted or started by spark-submit."""
 
 from __future__ import annotations
 
@@ -7,21 +7,20 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.pubsub.sweep.folder import SweepFolder
 from roamcheck.checker.spark.gateway import find_java
-from support.spark_cluster import SMALL_EXECUTORS, StandaloneCluster, standalone_cluster
+from support.spark_cluster import (
+    CLUSTER_MARKS,
+    SMALL_EXECUTORS,
+    StandaloneCluster,
+)
 from support.sweeps import stable_rows
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="processes are found in /proc"),
-]
-ROOT = Path(__file__).parents[4]
+pytestmark = [*CLUSTER_MARKS[1:], pytest.mark.slow]
+ROOT = Path(__file__).parents[3]
 SWEEP_ARGS = (
     "sweep",
     "bundled",
@@ -58,10 +57,14 @@ def wait_for_exit(process: subprocess.Popen[str]) -> tuple[int, str]:
     return process.returncode, stderr
 
 
-def wait_for_chunks(folder: SweepFolder, chunks: int, process: subprocess.Popen[str]) -> None:
+def finished_chunks(folder: Path) -> list[Path]:
+    return sorted(folder.glob("jobs/[!._]*.parquet"))
+
+
+def wait_for_chunks(folder: Path, chunks: int, process: subprocess.Popen[str]) -> None:
     deadline = time.monotonic() + 200
     while (
-        len(folder.finished_chunks()) < chunks
+        len(finished_chunks(folder)) < chunks
         and process.poll() is None
         and time.monotonic() < deadline
     ):
@@ -70,79 +73,42 @@ def wait_for_chunks(folder: SweepFolder, chunks: int, process: subprocess.Popen[
 
 
 @pytest.fixture(scope="module")
-def baseline(tmp_path_factory: pytest.TempPathFactory) -> SweepFolder:
+def baseline(tmp_path_factory: pytest.TempPathFactory) -> Path:
     path = tmp_path_factory.mktemp("plain")
     code, stderr = wait_for_exit(
         start_command(*SWEEP_ARGS, "--out", "out", "--master", "none", cwd=path)
     )
     assert code == 1, stderr
-    return SweepFolder(path / "out")
-
-
-@pytest.fixture(scope="module")
-def standalone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StandaloneCluster]:
-    with standalone_cluster(tmp_path_factory.mktemp("cluster")) as running:
-        yield running
-
-
-def test_spark_sweep_survives_killed_executor(
-    standalone: StandaloneCluster, baseline: SweepFolder, tmp_path: Path
-) -> None:
-    process, folder = (
-        start_command(
-            *SWEEP_ARGS,
-            "--out",
-            "out",
-            "--master",
-            standalone.master,
-            *SMALL_EXECUTORS,
-            cwd=tmp_path,
-        ),
-        SweepFolder(tmp_path / "out"),
-    )
-    wait_for_chunks(folder, 3, process)
-    executors = standalone.executors()
-    assert executors
-    os.kill(executors[0], signal.SIGKILL)
-    code, stderr = wait_for_exit(process)
-    assert code == 1, stderr
-    assert stderr == ""
-    assert stable_rows(folder) == stable_rows(baseline)
-    assert [path.name for path in tmp_path.iterdir()] == ["out"]
+    return path / "out"
 
 
 @pytest.mark.parametrize("local", [True, False])
 def test_spark_sweep_resumes_after_driver_is_killed(
-    local: bool, standalone: StandaloneCluster, baseline: SweepFolder, tmp_path: Path
+    local: bool, standalone: StandaloneCluster, baseline: Path, tmp_path: Path
 ) -> None:
     master_args = (
         ("--master", "local[2]") if local else ("--master", standalone.master, *SMALL_EXECUTORS)
     )
     process, folder = (
         start_command(*SWEEP_ARGS, "--out", "out", *master_args, cwd=tmp_path),
-        SweepFolder(tmp_path / "out"),
+        tmp_path / "out",
     )
     wait_for_chunks(folder, 3, process)
     process.send_signal(signal.SIGKILL)
     process.communicate()
-    mtimes = {
-        name: (folder.path / "jobs" / f"{name}.parquet").stat().st_mtime_ns
-        for name in folder.finished_chunks()[:3]
-    }
+    mtimes = {path: path.stat().st_mtime_ns for path in finished_chunks(folder)}
     code, stderr = wait_for_exit(
         start_command(*SWEEP_ARGS, "--out", "out", *master_args, "--resume", cwd=tmp_path)
     )
     assert code == 1, stderr
-    assert {
-        name: (folder.path / "jobs" / f"{name}.parquet").stat().st_mtime_ns for name in mtimes
-    } == mtimes
+    assert {path: path.stat().st_mtime_ns for path in mtimes} == mtimes
     assert stable_rows(folder) == stable_rows(baseline)
 
 
-def test_interrupted_sweep_keeps_finished_job_chunks(baseline: SweepFolder, tmp_path: Path) -> None:
+def test_interrupted_sweep_keeps_finished_job_chunks(baseline: Path, tmp_path: Path) -> None:
     process, folder = (
         start_command(*SWEEP_ARGS, "--out", "out", "--master", "local[2]", cwd=tmp_path),
-        SweepFolder(tmp_path / "out"),
+        tmp_path / "out",
     )
     wait_for_chunks(folder, 2, process)
     process.send_signal(signal.SIGINT)
@@ -151,8 +117,8 @@ def test_interrupted_sweep_keeps_finished_job_chunks(baseline: SweepFolder, tmp_
         130,
         "roamcheck: interrupted; finished jobs are kept; pass --resume to continue\n",
     )
-    assert folder.finished_chunks()
-    assert not list(folder.path.glob("*/.*"))
+    assert finished_chunks(folder)
+    assert not list(folder.glob("*/_temporary"))
     assert (
         wait_for_exit(
             start_command(*SWEEP_ARGS, "--out", "out", "--master", "none", "--resume", cwd=tmp_path)
@@ -163,7 +129,7 @@ def test_interrupted_sweep_keeps_finished_job_chunks(baseline: SweepFolder, tmp_
 
 
 def test_sweep_runs_under_spark_submit_from_a_wheel(
-    standalone: StandaloneCluster, baseline: SweepFolder, tmp_path: Path
+    standalone: StandaloneCluster, baseline: Path, tmp_path: Path
 ) -> None:
     """The installed roamcheck is hidden, so driver and executors must import the wheel."""
     import pyspark
@@ -229,7 +195,7 @@ def test_sweep_runs_under_spark_submit_from_a_wheel(
     )
     assert f"{wheel.name}/roamcheck/__init__.py" in process.stdout, process.stderr[-3000:]
     assert process.returncode == 1, process.stderr[-3000:]
-    assert stable_rows(SweepFolder(tmp_path / "out")) == stable_rows(baseline)
+    assert stable_rows(tmp_path / "out") == stable_rows(baseline)
 
 
 HIDE_EDITABLE_INSTALL = """

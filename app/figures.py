@@ -88,7 +88,8 @@ def plot_verdicts(verdicts: Sequence[Row]) -> Figure:
     for row in verdicts:
         key = row["property"], group_label(row)
         violated[key] = violated.get(key, 0) + row["violated"]
-        applicable[key] = applicable.get(key, 0) + row["jobs"] - row["not_applicable"]
+        jobs = row.get("combinations", row["jobs"])
+        applicable[key] = applicable.get(key, 0) + jobs - row["not_applicable"]
     table = [
         [
             violated[row, c] / applicable[row, c] if applicable.get((row, c)) else float("nan")

@@ -191,7 +191,7 @@ def print_network_causes(summary: Row, names: list[str]) -> None:
     report.say("\nthe shortest trace of each distinct cause:")
     for row in causes[:MAX_PRINTED_ROWS]:
         combination = ", ".join(filter(None, text_cells(row, names))) or "the default parameters"
-        report.prose(f"{row['property']}: {row['conjunct']}")
+        report.prose(": ".join(dict.fromkeys([row["property"], row["conjunct"]])))
         report.say(
             f"    in {row['questions']:,} of {summary['explored']:,} combinations;"
             f" length {row['length']} with {combination}\n    {replay_command(row)}"

@@ -35,9 +35,9 @@ NOTE = "it's {jobs} $\\x$ é\x1b[0m"  # special in SQL, Matplotlib and terminals
 
 
 def sweep_counting(folder):
-    """Sweep MODEL into folder/out. Only a random search can exceed the limit 20."""
+    """Sweep MODEL into folder/out. Only a random search can exceed the limit 4."""
     (folder / "counting.py").write_text(MODEL, encoding="utf-8")
-    grid = ("--set=events=1,3,30,0", "--set=limit=2,20", f"--set=note={NOTE}")
+    grid = ("--set=events=1,3,6,0", "--set=limit=2,4", f"--set=note={NOTE}")
     limits = ("--max-states=10", "--seeds=2", "--examples=2", "--strategy=random")
     result = roamcheck(
         "sweep",

@@ -40,15 +40,17 @@ BEST_VERDICTS = f"""
           FROM {{verdicts}}) AS ranked
     WHERE ranking = 1"""
 NETWORK_VERDICTS = f"{BEST_VERDICTS} ORDER BY number, property"
+# The denominators of these count jobs, because `no_exception` is listed only where it is violated.
 BY_PARAMETER = f"""
-    SELECT parameter, value, property, {VERDICT_COUNTS}
+    SELECT parameter, value, property, combinations, {VERDICT_COUNTS}
     FROM ({BEST_VERDICTS}) AS best
-    JOIN (SELECT number AS combination, parameter, value FROM {{parameters}} WHERE seed IS NULL
-          UNION ALL
-          SELECT number, '--world', world FROM {{jobs}} WHERE seed IS NULL AND world IS NOT NULL
+    JOIN (SELECT number AS combination, parameter, value,
+                 count(*) OVER (PARTITION BY parameter, value) AS combinations
+          FROM (SELECT number, seed, outcome, parameter, value FROM {{parameters}}
+                UNION ALL SELECT number, seed, outcome, '--world', world FROM {{jobs}}) AS settings
+          WHERE seed IS NULL AND outcome <> 'error' AND value IS NOT NULL
          ) AS axes ON combination = number
-    GROUP BY parameter, value, property ORDER BY parameter, value, property"""
-# The denominator counts jobs, because `no_exception` is listed only where it is violated.
+    GROUP BY parameter, value, property, combinations ORDER BY parameter, value, property"""
 NETWORK_RATES = f"""
     SELECT engine, {NETWORK_GROUPS}, property, searches,
            count(*) FILTER (WHERE verdict = 'violated') AS violated,

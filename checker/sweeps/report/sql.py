@@ -31,10 +31,10 @@ from roamcheck.checker.sweeps.storage import Store
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
-SHARED_COLUMNS = [field.name for field in IDENTITY if not pa.types.is_map(field.type)]
+SHARED_COLUMNS = [field.name for field in IDENTITY if not pa.types.is_map(field.type)] + ["outcome"]
 JOB_COLUMNS = [
     *SHARED_COLUMNS,
-    *("params", "outcome", "complete", "bounded", "states", "runs", "error", "seconds"),
+    *("params", "complete", "bounded", "states", "runs", "error", "seconds"),
     *("verdicts", "traces", "lines"),
 ]
 # The columns of query results that SQLite has no type for.

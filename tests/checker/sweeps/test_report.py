@@ -21,7 +21,7 @@ from roamcheck.checker.sweeps.report.summary import trace_name, with_rate
 from roamcheck.checker.sweeps.storage import LocalStore
 from support.commands import roamcheck
 from support.recordings import replay_parsed
-from support.reports import NOTE, report_json, sweep_counting
+from support.reports import MODEL, NOTE, report_json, sweep_counting
 from support.sweeps import small_plan, stable_rows, sweep_into
 
 
@@ -44,11 +44,11 @@ def test_network_verdicts_include_what_only_a_random_search_found(network):
     }
     assert verdicts == {
         "events=1 limit=2": ("holds", None),
-        "events=1 limit=20": ("holds", None),
+        "events=1 limit=4": ("holds", None),
         "events=3 limit=2": ("violated", 3),
-        "events=3 limit=20": ("holds", None),
-        "events=30 limit=2": ("violated", 3),
-        "events=30 limit=20": ("violated", 21),
+        "events=3 limit=4": ("holds", None),
+        "events=6 limit=2": ("violated", 3),
+        "events=6 limit=4": ("violated", 5),
     }
     assert summary["questions"] == summary["explored"] == 8
     assert summary["combinations"][0]["params"] == {"events": "1", "limit": "2", "note": NOTE}
@@ -67,7 +67,7 @@ def test_network_verdicts_are_counted_by_parameter(network):
         for row in report_json(network)["parameters"]
     }
     assert counts["limit", "2", "small"] == (2, 1, 3)
-    assert counts["limit", "20", "small"] == (1, 2, 21)
+    assert counts["limit", "4", "small"] == (1, 2, 5)
     assert counts["events", "1", "two"] == (2, 0, None)  # unreachable
     assert counts["events", "3", "two"] == (0, 2, None)
 
@@ -85,6 +85,27 @@ def test_report_of_a_file_uri_writes_replayable_traces_without_java(network, tmp
     command = shlex.split(re.search("roamcheck (replay .*)", result.stdout)[1])
     assert str(trace) in command
     assert roamcheck(*command).returncode == 0
+
+
+def test_exception_is_counted_among_all_combinations_and_replays(tmp_path):
+    model = MODEL.replace("self.count + 1", "self.count + 1 // (message != 1)")
+    (tmp_path / "failing.py").write_text(model, encoding="utf-8")
+    roamcheck(
+        "sweep",
+        "failing.py",
+        "--set=events=1,2",
+        "--seeds=0",
+        "--master=none",
+        "--out=out",
+        cwd=tmp_path,
+    )
+    summary = report_json(tmp_path / "out", "--traces", tmp_path)
+    row = summary["parameters"][0]
+    assert (row["property"], row["violated"], row["combinations"]) == ("no_exception", 1, 2)
+    (cause,) = summary["causes"]
+    assert (
+        roamcheck("replay", cause["trace"], "--model", cause["place"], cwd=tmp_path).returncode == 0
+    )
 
 
 def test_report_counts_a_retried_job_once(network, tmp_path):

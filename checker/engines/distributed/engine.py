@@ -83,7 +83,9 @@ def open_cluster(options: SparkOptions, session: SparkSession | None = None) -> 
                     defaults=SETTINGS,
                 )
             )
-            is_local = not is_connect(session) and session.sparkContext.master.startswith("local")
+            is_local = not is_connect(session) and str(session.sparkContext.master).startswith(
+                "local"
+            )
             if options.folder is None and not is_local:
                 raise EngineSetupError(
                     "a Spark cluster needs a folder that all executors can access; pass"

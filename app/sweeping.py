@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker import loader
 from roamcheck.checker.files import FileError
@@ -27,6 +27,9 @@ from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
 from roamcheck.spec.errors import UsageError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
+
+if TYPE_CHECKING:
+    from roamcheck.checker.sweeps.frames import DataFrame, SparkSession
 
 # By parameter of a scenario: its field of Axes, and its values.
 SCENARIO_AXES: dict[str, tuple[str, Iterable[str]]] = {
@@ -57,7 +60,7 @@ def make_plan(
     for name in worlds:
         require_choice("world", name, tuple(WORLDS))
     targets = [os.fspath(t) if isinstance(t, os.PathLike) else t for t in as_axis("target", target)]
-    if any(isinstance(item, System) or loader.is_python(item) for item in targets):
+    if any(isinstance(item, System) or loader.takes_params(item) for item in targets):
         if len(targets) > 1:
             raise UsageError("a Python or loaded model must be the only target of a sweep")
         return plan_network(targets[0], expand_values(params), limits, worlds, properties)
@@ -92,11 +95,11 @@ def scenario_sources(target: object) -> Iterable[Source]:
 
 def sweep_to_frame(
     plan: Plan,
-    spark: Any,
+    spark: SparkSession | None,
     out: str | os.PathLike[str] | None,
     resume: bool,
     on_progress: ProgressCallback,
-) -> Any:
+) -> DataFrame:
     """Run the plan on the caller's session, and return the DataFrame of its rows."""
     if resume and out is None:
         raise UsageError("resume needs a folder: name it with out=...")

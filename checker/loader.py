@@ -121,7 +121,7 @@ def is_python(target: object) -> bool:
     return bool(FILE_TARGET.fullmatch(target) or (MODULE_TARGET.fullmatch(target) and not is_data))
 
 
-def takes_params(target: str) -> bool:
+def takes_params(target: object) -> bool:
     """Return whether `--set` applies to the target."""
     return is_python(target)
 
@@ -187,12 +187,6 @@ def locate(target: str) -> tuple[Project, str, str]:
     if project is None:
         raise FileError(f"{module}: no such file, bundled scenario or module")
     return project, module, name
-
-
-def absolute_target(target: str) -> str:
-    """Return a Python target in a form that works from any working directory."""
-    project, _, name = locate(target)
-    return f"{project.path}:{name}".removesuffix(":")
 
 
 def load_network(target: Any, params: Mapping[str, object], recorded: str = "") -> NetworkSystem:

@@ -48,6 +48,9 @@ class JobList:
             self.blocks.append(zlib.compress(pickle.dumps(block), 1))
             self.length += len(block)
 
+    def __repr__(self) -> str:
+        return f"<{len(self)} jobs, {signature(*(job.key for job in self))}>"
+
     def __len__(self) -> int:
         return self.length
 

@@ -150,7 +150,7 @@ class LocalStore(Store):
             or re.search(r"[:\\]|[^ -~]", self.location)
         ):
             return False
-        if re.fullmatch(r"local(\[.*\])?", self.session.sparkContext.master):
+        if re.fullmatch(r"local(\[.*\])?", str(self.session.sparkContext.master)):
             return True
         return is_seen_by_executors(self.session, self.slots, self.mark())
 

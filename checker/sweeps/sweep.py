@@ -29,7 +29,7 @@ class Plan:
     """Everything that is needed to run a sweep."""
 
     kind: str  # NETWORK or SCENARIOS
-    asked: Mapping[str, Any]  # what `--resume` compares
+    asked: Mapping[str, Any] = field(repr=False)  # what `--resume` compares
     jobs: JobList  # one exploration for each configuration
     limits: JobLimits
     execute: JobFunction

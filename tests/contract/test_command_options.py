@@ -164,10 +164,10 @@ FORMS = [
         f"evaluate C2 --speeds 2 --protocols mft-pubsub --seeds 1 --master none --out out {SHORT}",
         reaches={
             f"{COMMAND}.radio_simulation.Experiment": "reading",
-            f"{CHECKER}.sweeps.grid.spark_session": "master",
-            f"{CHECKER}.sweeps.grid.open_folder": "resume",
+            SESSION: "master conf",
+            f"{CHECKER}.sweeps.local_store.LocalStore.prepare": "resume",
         },
-        needs={"--master local[2]": "master"},
+        needs={"--master local[2]": "master conf"},
         values="--set period=2",
         slow=True,
     ),
@@ -181,17 +181,15 @@ FORMS = [
             "warned": "at-most",
             "reaches": {
                 SESSION: "master conf",
-                f"{CHECKER}.pubsub.sweep.driver.run_sweep": (
-                    f"{CONFIG} {SAMPLING} generate enumerate"
-                ),
+                f"{CHECKER}.sweeps.sweep.run_phases": (f"{CONFIG} {SAMPLING} generate enumerate"),
             },
         },
         network={
             "refused": "generate enumerate at-most",
-            "warned": SAMPLING,
             "reaches": {
-                f"{CHECKER}.sweeps.grid.spark_session": "master conf",
-                f"{CHECKER}.sweeps.grid.open_folder": "resume",
+                f"{CHECKER}.sweeps.sweep.run_phases": SAMPLING,
+                SESSION: "master conf",
+                f"{CHECKER}.sweeps.local_store.LocalStore.prepare": "resume",
             },
         },
     ),
@@ -394,7 +392,6 @@ def test_no_cli_option_is_silently_ignored(stored, form, name, param):
         "prove --filters MODEL",
         "scenarios show MODEL",
         "scenarios validate MODEL",
-        "report SWEEP --master none",
         "search MODEL --guide z3 --reach x",
     ],
 )

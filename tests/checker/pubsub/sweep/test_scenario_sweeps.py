@@ -12,42 +12,30 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from roamcheck import check
 from roamcheck.app.cli import main
-from roamcheck.app.commands.sweep_report import print_verdicts
 from roamcheck.checker.files import FileError
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.random_scenarios import Bounds
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.pubsub.sweep import jobs as planning
-from roamcheck.checker.pubsub.sweep.driver import count_outcomes
-from roamcheck.checker.pubsub.sweep.folder import SweepFolder
-from roamcheck.checker.pubsub.sweep.jobs import (
-    Axes,
-    Job,
-    JobLimits,
-    Radio,
-    Source,
-    config_from_json,
-    config_to_json,
-    make_chunks,
-    make_jobs,
-    parse_radio,
-)
+from roamcheck.checker.pubsub.sweep.jobs import Axes, Radio, Source, parse_radio, plan_scenarios
 from roamcheck.checker.pubsub.sweep.sources import generate_sources, load_sources
-from roamcheck.checker.pubsub.sweep.worker import JobResult, execute_job
 from roamcheck.checker.pubsub.trace_format import loads
+from roamcheck.checker.sweeps.jobs import MAX_CHUNK_SECONDS, make_chunks
+from roamcheck.checker.sweeps.rows import JobLimits
+from roamcheck.checker.sweeps.storage import LocalStore
+from roamcheck.checker.sweeps.sweep import count_outcomes
 from roamcheck.spec.errors import (
     UsageError,
 )
 from support.ideal_world import ideal_config
 from support.recordings import replay_parsed
-from support.sweeps import AXES, LIMITS, small_jobs, stable_rows, sweep_into
+from support.sweeps import AXES, LIMITS, small_plan, stable_rows, sweep_into
 
 SWEEP_ARGS = (
     "figure-1b",
@@ -95,12 +83,16 @@ def cli(
 
 
 @pytest.fixture(scope="module")
-def folder(tmp_path_factory: pytest.TempPathFactory) -> SweepFolder:
+def folder(tmp_path_factory: pytest.TempPathFactory) -> LocalStore:
     """The folder of a small finished sweep."""
-    return sweep_into(tmp_path_factory.mktemp("sweep") / "out", small_jobs())
+    return sweep_into(tmp_path_factory.mktemp("sweep") / "out", small_plan())
 
 
 # ---- job planning --------------------------------------------------------------------------------
+
+
+def make_jobs(sources, axes):
+    return list(plan_scenarios(sources, axes, JobLimits(), {}).jobs)
 
 
 def test_sweep_makes_one_job_per_parameter_combination() -> None:
@@ -108,13 +100,13 @@ def test_sweep_makes_one_job_per_parameter_combination() -> None:
     assert [job.number for job in jobs] == list(range(8))
     combinations = [
         (
-            job.config.protocol,
-            job.readings,
-            job.config.assume.radio,
-            job.config.scenario.free.losses,
+            job.payload.config.protocol,
+            job.payload.readings,
+            job.payload.config.assume.radio,
+            job.payload.config.scenario.free.losses,
         )
         for job in jobs
-        if job.config
+        if job.payload.config
     ]
     assert len({*combinations}) == 8
     assert ("phoenix", "amended", "silent", 1) in combinations
@@ -130,9 +122,9 @@ def test_sweep_does_not_vary_message_loss_for_a_scenario_that_sets_its_own() -> 
     (job,) = make_jobs(
         load_sources(["loss-detected"]), Axes(radios=(Radio("reliable", 0), Radio("silent", 2)))
     )
-    assert job.config is not None
-    assert job.config.assume.radio == "detected"
-    assert job.config.scenario.free.losses == load_scenario("loss-detected").free.losses
+    assert job.payload.config is not None
+    assert job.payload.config.assume.radio == "detected"
+    assert job.payload.config.scenario.free.losses == load_scenario("loss-detected").free.losses
 
 
 @pytest.mark.parametrize(
@@ -167,40 +159,27 @@ def test_sweep_rejects_an_invalid_radio_loss_option(text: str) -> None:
         parse_radio(text)
 
 
-def test_sweep_job_configuration_round_trips_through_json() -> None:
-    for job in small_jobs():
-        if job.config is not None:
-            assert (
-                config_from_json(json.loads(json.dumps(config_to_json(job.config)))) == job.config
-            )
-
-
 def test_sweep_job_id_depends_only_on_configuration_and_limits() -> None:
-    job, other = small_jobs()[:2]
-    names = {
-        job.name(LIMITS),
-        other.name(LIMITS),
-        job.name(JobLimits(max_states=151)),
-        job.with_seed(0).name(LIMITS),
-        job.with_seed(1).name(LIMITS),
-        job.with_seed(0).name(JobLimits(examples=21)),
-    }
-    assert len(names) == 6
-    assert job.name(LIMITS) == Job(99, "elsewhere.toml", job.config).name(
-        JobLimits(max_states=150, seeds=(7,))
-    )
+    def keys(origin, **limits):
+        source = Source(origin, load_scenario("figure-1b"))
+        plan = plan_scenarios([source], Axes(), replace(LIMITS, **limits), {})
+        (job,) = plan.jobs
+        return {job.key, *(search.key for search in plan.searches(job))}
+
+    assert len(keys("a")) == 3
+    assert keys("a") == keys("b")
+    assert not keys("a") & keys("a", max_states=151)
+    assert len(keys("a") & keys("a", examples=21)) == 1
 
 
 def test_sweep_chunks_hold_every_job_once_and_the_costly_ones_come_first() -> None:
-    jobs = list(make_jobs(load_sources(["bundled"]), AXES))
-    planned = make_chunks(jobs, JobLimits())
-    assert Counter(job.number for chunk in planned for job in chunk) == Counter(range(len(jobs)))
-    costs = [sum(planning.estimate_seconds(job, JobLimits()) for job in chunk) for chunk in planned]
-    first_job_costs = [planning.estimate_seconds(chunk[0], JobLimits()) for chunk in planned]
-    assert first_job_costs == sorted(first_job_costs, reverse=True)
-    assert len(planned) > 20
-    assert max(costs[:-1]) <= planning.MAX_CHUNK_SECONDS + max(first_job_costs)
-    assert planned == make_chunks(reversed(jobs), JobLimits())
+    jobs = make_jobs(load_sources(["bundled"]), AXES)
+    chunks = make_chunks(jobs, 6)
+    assert sorted(job.number for chunk in chunks for job in chunk) == [*range(len(jobs))]
+    costs = [job.cost for chunk in chunks for job in chunk]
+    assert costs == sorted(costs, reverse=True)
+    assert 20 < len(chunks) < len(jobs) / 2
+    assert all(sum(job.cost for job in chunk) <= MAX_CHUNK_SECONDS for chunk in chunks)
 
 
 def test_hypothesis_draws_the_same_scenarios_for_the_same_seed() -> None:
@@ -220,11 +199,11 @@ def test_hypothesis_draws_the_same_scenarios_for_the_same_seed() -> None:
 # ---- result rows ---------------------------------------------------------------------------------
 
 
-def test_sweep_result_rows_match_individual_model_checks(folder: SweepFolder) -> None:
-    jobs = {job.number: job for job in small_jobs()}
+def test_sweep_result_rows_match_individual_model_checks(folder: LocalStore) -> None:
+    jobs = {job.number: job for job in small_plan().jobs}
     seen = Counter[str]()
     for row in stable_rows(folder)["jobs"]:
-        config = jobs[row["number"]].config
+        config = jobs[row["number"]].payload.config
         if row["seed"] is not None or config is None or not row["complete"]:
             continue
         result = check(scenario_system(config), reduce=False)
@@ -249,7 +228,7 @@ def test_sweep_result_rows_match_individual_model_checks(folder: SweepFolder) ->
 
 
 def test_sweep_jobs_over_the_state_limit_get_one_random_search_per_seed(
-    folder: SweepFolder,
+    folder: LocalStore,
 ) -> None:
     explored = {row["number"]: row for row in stable_rows(folder)["jobs"] if row["seed"] is None}
     searched = [row for row in stable_rows(folder)["jobs"] if row["seed"] is not None]
@@ -267,7 +246,7 @@ def test_sweep_jobs_over_the_state_limit_get_one_random_search_per_seed(
     assert all(explored[number]["states"] >= LIMITS.max_states for number in unfinished)
 
 
-def test_sweep_stores_a_replayable_trace_for_each_violation(folder: SweepFolder) -> None:
+def test_sweep_stores_a_replayable_trace_for_each_violation(folder: LocalStore) -> None:
     tables = stable_rows(folder)
     expected = Counter(
         {row["job"]: row["violations"] for row in tables["jobs"] if row["violations"]}
@@ -280,7 +259,7 @@ def test_sweep_stores_a_replayable_trace_for_each_violation(folder: SweepFolder)
 
 
 @pytest.mark.integration
-def test_sweep_result_rows_list_covered_pseudocode_lines(folder: SweepFolder) -> None:
+def test_sweep_result_rows_list_covered_pseudocode_lines(folder: LocalStore) -> None:
     for row in stable_rows(folder)["jobs"]:
         assert bool(row["lines"]) == (row["states"] is not None)
     lines = {
@@ -294,7 +273,7 @@ def test_sweep_result_rows_list_covered_pseudocode_lines(folder: SweepFolder) ->
     )
 
 
-def test_sweep_records_an_invalid_scenario_file_as_an_error_row(folder: SweepFolder) -> None:
+def test_sweep_records_an_invalid_scenario_file_as_an_error_row(folder: LocalStore) -> None:
     (row,) = (row for row in stable_rows(folder)["jobs"] if row["place"] == "bad.toml")
     assert (row["outcome"], row["error"], row["protocol"]) == (
         "error",
@@ -307,14 +286,15 @@ def test_sweep_records_an_invalid_scenario_file_as_an_error_row(folder: SweepFol
 def test_sweep_records_an_internal_error_as_an_error_row(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    from roamcheck.checker.pubsub.sweep import worker
+    from roamcheck.checker.sweeps import rows
 
     def broken(*_: object, **__: object) -> None:
         raise AssertionError("injected bug")
 
-    monkeypatch.setattr(worker, "check_system", broken)
-    result = execute_job(small_jobs()[0], LIMITS)
-    assert (result.job["outcome"], result.job["error"]) == (
+    monkeypatch.setattr(rows, "check_system", broken)
+    plan = small_plan()
+    row = plan.execute(next(iter(plan.jobs)))
+    assert (row["outcome"], row["error"]) == (
         "error",
         "roamcheck failed: AssertionError: injected bug",
     )
@@ -323,74 +303,39 @@ def test_sweep_records_an_internal_error_as_an_error_row(
 # ---- the output folder ---------------------------------------------------------------------------
 
 
-def test_folder_of_a_different_sweep_is_rejected(folder: SweepFolder) -> None:
+def test_folder_of_a_different_sweep_is_rejected(folder: LocalStore) -> None:
     with pytest.raises(
         FileError, match=r"holds another sweep \(its test is 1, here it is 2\); name another folder"
     ):
-        folder.prepare({"test": 2}, small_jobs(), True)
+        replace(small_plan(), asked={"test": 2}).prepare(folder, True)
     with pytest.raises(
         FileError,
         match=r"holds another sweep \(its checksum of the scenarios is",
     ):
-        folder.prepare({"test": 1}, small_jobs()[1:], True)
+        small_plan(("figure-1b",)).prepare(folder, True)
     with pytest.raises(FileError, match=r"holds this sweep already; pass --resume"):
-        folder.prepare({"test": 1}, small_jobs(), False)
-
-
-def test_sweep_rejects_an_unrelated_non_empty_output_folder(tmp_path: Path) -> None:
-    (tmp_path / "letter.txt").write_text("dear")
-    with pytest.raises(FileError, match=r"not empty and not a sweep folder"):
-        SweepFolder(tmp_path).prepare({}, [], False)
-    assert [path.name for path in tmp_path.iterdir()] == ["letter.txt"]
-
-
-def failing_at(count: int, error: BaseException) -> Callable[[Job, JobLimits], JobResult]:
-    remaining = [count]
-
-    def execute(job: Job, limits: JobLimits) -> JobResult:
-        remaining[0] -= 1
-        if not remaining[0]:
-            raise error
-        return execute_job(job, limits)
-
-    return execute
+        small_plan().prepare(folder, False)
 
 
 @pytest.mark.parametrize(
     "error", [KeyboardInterrupt(), OSError(errno.ENOSPC, "No space left on device"), MemoryError()]
 )
 @pytest.mark.integration
-def test_resumed_sweep_skips_finished_job_chunks(
-    error: BaseException, folder: SweepFolder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(planning, "MAX_CHUNK_JOBS", 2)
+def test_resumed_sweep_skips_finished_jobs(error, folder, tmp_path) -> None:
+    plan, executed = small_plan(), []
+
+    def execute(job):
+        executed.append(job.key)
+        if len(executed) == 8:
+            raise error
+        return plan.execute(job)
+
     with pytest.raises(type(error)):
-        sweep_into(tmp_path / "out", small_jobs(), execute=failing_at(8, error))
-    finished = [row["job"] for row in SweepFolder(tmp_path / "out").rows("jobs")]
-    assert len(finished) == 6, "three chunks of two jobs; the interrupted chunk leaves no rows"
-    executed: list[str] = []
-
-    def record_and_execute(job: Job, limits: JobLimits) -> JobResult:
-        executed.append(job.name(limits))
-        return execute_job(job, limits)
-
-    resumed = sweep_into(tmp_path / "out", small_jobs(), execute=record_and_execute, resume=True)
-    assert not {*finished} & {*executed}
-    assert stable_rows(resumed) == stable_rows(folder)
-
-
-@pytest.mark.integration
-def test_resumed_sweep_removes_violations_of_unrecorded_jobs(
-    folder: SweepFolder, tmp_path: Path
-) -> None:
-    damaged = sweep_into(tmp_path / "out", small_jobs())
-    name = next(path.stem for path in sorted((damaged.path / "violations").iterdir()))
-    (damaged.path / "jobs" / f"{name}.parquet").unlink()
-    (damaged.path / "jobs" / f".{name}.parquet.4711").write_text("half")
-    damaged.remove_partial_files()
-    assert not (damaged.path / "violations" / f"{name}.parquet").exists()
-    assert not list(damaged.path.glob("jobs/.*"))
-    assert stable_rows(sweep_into(damaged.path, small_jobs(), resume=True)) == stable_rows(folder)
+        sweep_into(tmp_path, replace(plan, execute=execute))
+    assert [row["job"] for row in stable_rows(tmp_path)["jobs"]] == executed[:7]
+    sweep_into(tmp_path, replace(plan, execute=execute), resume=True)
+    assert not {*executed[:7]} & {*executed[7:]}
+    assert stable_rows(tmp_path) == stable_rows(folder)
 
 
 # ---- the command ---------------------------------------------------------------------------------
@@ -471,7 +416,7 @@ def test_sweep_accepts_enumerated_and_generated_scenarios(cli: RunCli, tmp_path:
     assert code in (0, 1, 3)
     total = json.loads(stdout)
     assert 0 < total["questions"] <= 6
-    drawn = {row["scenario"] for row in SweepFolder(tmp_path / "some").rows("jobs")}
+    drawn = {row["scenario"] for row in LocalStore(tmp_path / "some").rows()}
     assert {name.rpartition("-")[0] for name in drawn} == {"generated"}
 
 
@@ -525,7 +470,7 @@ def test_corrupt_sweep_result_file_is_reported_and_recomputed_once_deleted(
 ) -> None:
     args = ("sweep", *SWEEP_ARGS, "--out", "out", "--master", "none", "--resume")
     assert cli(*args)[0] == 1
-    before = stable_rows(SweepFolder(tmp_path / "out"))
+    before = stable_rows(LocalStore(tmp_path / "out"))
     damaged = sorted((tmp_path / "out" / "jobs").iterdir())[0]
     damaged.write_bytes(damaged.read_bytes()[:-9])
     code, _, stderr = cli(*args)
@@ -533,7 +478,7 @@ def test_corrupt_sweep_result_file_is_reported_and_recomputed_once_deleted(
     assert f"{damaged.name}: not a valid Parquet file" in stderr
     damaged.unlink()
     assert cli(*args)[0] == 1
-    assert stable_rows(SweepFolder(tmp_path / "out")) == before
+    assert stable_rows(LocalStore(tmp_path / "out")) == before
 
 
 @pytest.mark.integration
@@ -576,73 +521,25 @@ def test_killed_sweep_loses_only_unfinished_job_chunks(tmp_path: Path) -> None:
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
     )
-    folder, deadline = SweepFolder(tmp_path / "out"), time.monotonic() + 300
-    while (
-        len(folder.finished_chunks()) < 3 and process.poll() is None and time.monotonic() < deadline
-    ):
+    folder, deadline = LocalStore(tmp_path / "out"), time.monotonic() + 300
+    while len(folder.files()) < 2 and process.poll() is None and time.monotonic() < deadline:
         time.sleep(0.02)
     process.send_signal(signal.SIGKILL)
     process.wait()
-    finished = folder.finished_chunks()
+    finished = folder.files()
     assert finished
-    stamps = {
-        name: (folder.path / "jobs" / f"{name}.parquet").stat().st_mtime_ns for name in finished
-    }
+    stamps = {name: name.stat().st_mtime_ns for name in finished}
     assert run_subprocess(*args, "--resume", cwd=tmp_path).returncode == 1
-    assert {
-        name: (folder.path / "jobs" / f"{name}.parquet").stat().st_mtime_ns for name in finished
-    } == stamps
-    job_rows = folder.rows("jobs", ["number", "seed"])
+    assert {name: name.stat().st_mtime_ns for name in finished} == stamps
+    job_rows = stable_rows(folder)["jobs"]
     assert [row["number"] for row in job_rows] == list(range(len(job_rows)))
     assert len(job_rows) == len(
         list(make_jobs(load_sources(["bundled"]), Axes(properties=("delivered",))))
     )
 
 
-def test_sweep_report_needs_neither_java_nor_spark(
-    folder: SweepFolder, cli: RunCli, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.delenv("JAVA_HOME", raising=False)
-    monkeypatch.setenv("PATH", "")
-    monkeypatch.setitem(sys.modules, "pyspark", None)  # an import of it fails
-    args = ("report", str(folder.path), "--master", "none", "--traces", "traces")
-    code, stdout, stderr = cli(*args)
-    assert code == 0, stderr
-    assert "violated of explored jobs (shortest)" in stdout
-    code, stdout, _ = cli(*args, "--json", "-")
-    report = json.loads(stdout)
-    causes = {row["cause"] for row in folder.rows("violations")}
-    assert {row["cause"] for row in report["causes"]} == causes
-    assert len(list((tmp_path / "traces").iterdir())) == len(causes)
-
-
-def verdict_row(protocol: str, readings: str, radio: str, violated: int) -> dict[str, Any]:
-    """Return a row like those in the "verdicts" section of a summary."""
-    config = {"protocol": protocol, "readings": readings, "radio": radio, "property": "delivered"}
-    counts = {"jobs": 7, "not_applicable": 1, "undecided": 2, "violated": violated, "shortest": 9}
-    return {**config, **counts, "world": "real", "client_links": "queued"}
-
-
-def test_sweep_report_of_one_protocol_has_a_column_per_configuration(
-    capsys: pytest.CaptureFixture[str],
-) -> None:
-    configs = [("printed", "reliable"), ("printed", "silent:1"), ("amended", "reliable")]
-    rows = [verdict_row("modular", *config, number) for number, config in enumerate(configs, 1)]
-    print_verdicts(rows)
-    title, _, *table = capsys.readouterr().out.strip().splitlines()
-    assert title == "protocol modular, world real, client-links=queued:"
-    assert [re.split("  +", line.strip()) for line in table] == [
-        ["property", "printed reliable", "printed silent:1", "amended reliable"],
-        ["delivered", "1 of 6 (9), 2?", "2 of 6 (9), 2?", "3 of 6 (9), 2?"],
-    ]
-    print_verdicts([*rows, verdict_row("phoenix", "printed", "reliable", 4)])
-    stdout = capsys.readouterr().out
-    assert stdout.count("violated of explored jobs") == len(configs)
-    assert "readings printed, radio=reliable, world real, client-links=queued:" in stdout
-
-
 def test_sweep_and_check_build_the_same_configuration_for_selected_properties() -> None:
     (job,) = make_jobs(load_sources(["child-above-parent"]), Axes(properties=("delivered",)))
-    assert job.config == ideal_config(
+    assert job.payload.config == ideal_config(
         load_scenario("child-above-parent"), properties=("delivered",), world="real"
     )

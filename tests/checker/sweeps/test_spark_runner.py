@@ -1,0 +1,170 @@
+"""Sweeps on Spark in local mode, including task failures."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from roamcheck import EngineSetupError, sweep
+from roamcheck.checker.spark.failures import SparkJobError
+from roamcheck.checker.sweeps import spark_runner
+from roamcheck.checker.sweeps.pipeline import sweep_session
+from roamcheck.checker.sweeps.sharing import FolderMark
+from roamcheck.checker.sweeps.storage import LocalStore
+from support.commands import roamcheck
+from support.sweeps import small_plan, stable, stable_rows, sweep_into
+
+SCENARIO = ("child-above-parent",)
+pytestmark = pytest.mark.xdist_group("spark")  # the tests share one slow-starting session
+
+
+@pytest.fixture(scope="module")
+def session() -> Iterator[Any]:
+    with sweep_session("local[2]") as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
+def baseline(tmp_path_factory: pytest.TempPathFactory) -> LocalStore:
+    """The folder of a small sweep that ran without Spark."""
+    return sweep_into(tmp_path_factory.mktemp("plain") / "out", small_plan(SCENARIO))
+
+
+def test_sweep_gives_the_same_results_on_spark_and_in_process(
+    session: Any, baseline: LocalStore, tmp_path: Path
+) -> None:
+    assert stable_rows(sweep_into(tmp_path / "out", small_plan(SCENARIO), session)) == stable_rows(
+        baseline
+    )
+
+
+@pytest.mark.skipif(not Path("/proc/self/cmdline").exists(), reason="processes are found in /proc")
+@pytest.mark.integration
+def test_spark_python_workers_start_with_engine_preloaded(session: Any) -> None:
+    def inspect_worker(_: Any) -> Iterator[tuple[str, bool, int]]:
+        import gc
+        from pathlib import Path
+
+        from roamcheck.checker.engines.compiled.warmup import load
+
+        loaded = load.cache_info().currsize == 1
+        yield Path(f"/proc/{os.getppid()}/cmdline").read_text(), loaded, gc.get_freeze_count()
+
+    result = session.sparkContext.parallelize(range(2), 2).mapPartitions(inspect_worker).collect()
+    assert all(
+        "roamcheck.checker.spark.daemon" in parent and loaded and frozen > 90_000
+        for parent, loaded, frozen in result
+    ), result
+
+
+@pytest.mark.integration
+def test_failed_task_and_killed_python_worker_are_retried(session, baseline, tmp_path) -> None:
+    plan = small_plan(SCENARIO)
+
+    def execute(job):  # nested, so that it is pickled by value
+        marker = tmp_path / f"failed-{job.number}"
+        if job.number in (2, 3) and not marker.exists():
+            marker.touch()
+            if job.number == 2:
+                raise OSError("once")
+            os.kill(os.getpid(), 9)
+        return plan.execute(job)
+
+    sweep_into(tmp_path, replace(plan, execute=execute), session)
+    assert stable_rows(tmp_path) == stable_rows(baseline)
+    assert len([*tmp_path.glob("failed-*")]) == 2
+
+
+@pytest.mark.integration
+def test_aborted_spark_job_keeps_its_finished_tasks_and_resumes(
+    session, baseline, tmp_path
+) -> None:
+    plan = small_plan(SCENARIO)
+
+    def execute(job):
+        if job.payload.config is None:  # the cheapest job, which runs last
+            raise OSError(28, "No space left on device")
+        return plan.execute(job)
+
+    with pytest.raises(SparkJobError, match=r"^OSError: \[Errno 28\] No space left on device$"):
+        sweep_into(tmp_path, replace(plan, execute=execute), session)
+    assert 0 < len(stable_rows(tmp_path)["jobs"]) < len(plan.jobs)
+    assert stable_rows(sweep_into(tmp_path, plan, resume=True)) == stable_rows(baseline)
+
+
+@pytest.mark.integration
+def test_rows_are_fetched_if_an_executor_has_another_folder(
+    session, baseline, tmp_path, monkeypatch
+) -> None:
+    monkeypatch.setattr(LocalStore, "mark", lambda _: FolderMark(str(tmp_path), (0,)))
+    store = sweep_into(tmp_path, small_plan(SCENARIO), session)
+    assert not store.is_shared
+    assert stable_rows(store) == stable_rows(baseline)
+    assert stable(row.asDict(True) for row in store.frame().collect()) == stable(baseline.rows())
+
+
+@pytest.mark.integration
+def test_rows_that_spark_loses_are_an_error(session, tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(LocalStore, "write", lambda *_: None)
+    with pytest.raises(SparkJobError, match="the results of 9 jobs did not arrive"):
+        sweep_into(tmp_path, small_plan(SCENARIO), session)
+
+
+@pytest.mark.integration
+def test_plain_path_is_local_whatever_the_default_file_system(
+    session, tmp_path, monkeypatch
+) -> None:
+    monkeypatch.setattr(spark_runner, "MIN_WAVE_JOBS", 1)
+    monkeypatch.setattr(spark_runner, "WAVE_JOBS_PER_SLOT", 0)
+    out = tmp_path / "a [1] {b} 100%20#?"
+    session.conf.set("fs.defaultFS", "madeup:///")
+    try:
+        frame = sweep("figure-1b", params={"readings": ["printed", "amended"]}, out=out)
+        assert sorted(row.readings for row in frame.collect()) == ["amended", "printed"]
+    finally:
+        session.conf.unset("fs.defaultFS")
+    assert [*tmp_path.iterdir()] == [out]
+
+
+@pytest.mark.integration
+def test_command_refuses_an_unsupported_scheme_and_keeps_the_session(session, tmp_path) -> None:
+    result = roamcheck("sweep", "figure-1b", "--out", "madeup:///out", cwd=tmp_path)
+    assert (result.returncode, result.stderr.count("\n")) == (2, 1)
+    assert "the scheme madeup is not supported" in result.stderr
+    assert not [*tmp_path.iterdir()]
+    assert session.range(3).count() == 3
+
+
+@pytest.mark.parametrize(
+    ("site_code", "message"),
+    [
+        (
+            (
+                "import sys\nfrom collections import namedtuple\nsys.version_info = namedtuple('V',"
+                " 'major minor micro releaselevel serial')(3, 10, 13, 'final', 0)\n"
+            ),
+            r"the executors have Python 3\.10, the driver \d\.\d+: set PYSPARK_PYTHON",
+        ),
+        (
+            (
+                "from importlib import metadata\nreal = metadata.version\nmetadata.version = lambda"
+                " name: '0.1' if name == 'numpy' else real(name)\n"
+            ),
+            r"versions differ: an executor has numpy 0\.1, the driver \d",
+        ),
+    ],
+)
+@pytest.mark.integration
+def test_spark_executor_version_mismatch_is_reported(
+    session: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, site_code: str, message: str
+) -> None:
+    (tmp_path / "sitecustomize.py").write_text(site_code)
+    monkeypatch.setitem(session.sparkContext.environment, "PYTHONPATH", str(tmp_path))
+    with pytest.raises(EngineSetupError, match=message):
+        sweep_into(tmp_path / "out", small_plan(SCENARIO), session)
+    assert not LocalStore(tmp_path / "out").files()

@@ -118,7 +118,7 @@ def ship(target: loader.Target, params: Iterable[Mapping[str, object]] = ()) -> 
     target = os.fspath(target) if isinstance(target, os.PathLike) else target
     if isinstance(target, System):
         return ship_system(target)
-    if not loader.is_python(target):
+    if not loader.takes_params(target):
         scenario = loader.read_scenario(target)
         file = target if isinstance(target, str) else None
         return ShippedScenario(json_digest(as_data(scenario)), scenario, file)

@@ -107,7 +107,7 @@ FORMS = [
                 **LOSSY,
             }
         },
-        network={"refused": "cost"},
+        network={"refused": "cost", "needs": {"--engine spark": SPARK}},
     ),
     Form(
         f"check {ENUMERATE}",

@@ -39,14 +39,25 @@ from roamcheck.checker.sweeps.storage import Store, open_store
 ROOT = Path(__file__).resolve().parent.parent
 RESULTS = ROOT / "benchmarks" / "results" / "sweeps.json"
 TABLE = RESULTS.with_name("sweep_table.json")
-MODEL = """
+TYPICAL = """
 from two_phase_commit import two_phase_commit
 
-def repeated(workers=1, repetition=0):
-    return two_phase_commit(workers)
+def repeated(repetition=0):
+    return two_phase_commit(5)
 """
-TRIVIAL, TYPICAL = 1, 5  # the number of workers in the protocol
-STATES = {TRIVIAL: 12, TYPICAL: 8_832}
+TRIVIAL = """
+from dataclasses import dataclass
+from roamcheck import Network
+
+@dataclass(frozen=True)
+class Idle:
+    def receive(self, sender, message):
+        return self
+
+def repeated(repetition=0):
+    return Network({"a": Idle()}, [], [])
+"""
+STATES = {TRIVIAL: 1, TYPICAL: 8_832}
 POLL_SECONDS = 0.1
 
 
@@ -57,14 +68,14 @@ class Run(NamedTuple):
     peaks: dict[str, float]  # megabytes, by kind of process
 
 
-def run_sweep(master: str, jobs: int, workers: int, *, sample_memory: bool = False) -> Run:
+def run_sweep(master: str, jobs: int, model: str, *, sample_memory: bool = False) -> Run:
     """Run `roamcheck sweep`, and exit unless each job found the expected number of states."""
     command = [sys.executable, "-m", "roamcheck", "sweep", "repeated.py:repeated", "--out=out"]
-    command += [f"--master={master}", f"--set=workers={workers}", f"--set=repetition=1..{jobs}"]
+    command += [f"--master={master}", f"--set=repetition=1..{jobs}"]
     peaks: dict[str, float] = {}
     with TemporaryDirectory() as scratch:
         shutil.copy(ROOT / "examples" / "two_phase_commit.py", scratch)
-        Path(scratch, "repeated.py").write_text(MODEL, encoding="utf-8")
+        Path(scratch, "repeated.py").write_text(model, encoding="utf-8")
         start = time.perf_counter()
         with subprocess.Popen(command, cwd=scratch, stdout=subprocess.DEVNULL) as process:
             while sample_memory and process.poll() is None:
@@ -76,9 +87,9 @@ def run_sweep(master: str, jobs: int, workers: int, *, sample_memory: bool = Fal
             sys.exit(f"{master}: the sweep exited with code {process.returncode}")
         rows = open_store(Path(scratch, "out"), None).rows(["states"])
         counts = Counter(row["states"] for row in rows)
-    if counts != {STATES[workers]: jobs}:
-        sys.exit(f"{master}: expected {jobs} jobs of {STATES[workers]} states, got {counts}")
-    print(f"{master}: {jobs:,} jobs of {STATES[workers]:,} states in {seconds:.1f} s", flush=True)
+    if counts != {STATES[model]: jobs}:
+        sys.exit(f"{master}: expected {jobs} jobs of {STATES[model]} states, got {counts}")
+    print(f"{master}: {jobs:,} jobs of {STATES[model]:,} states in {seconds:.1f} s", flush=True)
     return Run(round(seconds, 2), peaks)
 
 
@@ -162,7 +173,7 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--jobs", type=int, default=120, metavar="N", help="per throughput run")
+    parser.add_argument("--jobs", type=int, default=100, metavar="N", help="per throughput run")
     parser.add_argument("--rounds", type=int, default=1, metavar="N", help="timed Spark runs")
     parser.add_argument("--memory-jobs", type=int, nargs=2, default=(2_000, 20_000), metavar="N")
     parser.add_argument("--cores", type=int, default=2, metavar="N", help="use local[N]")

@@ -10,6 +10,7 @@ import json
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from math import isfinite
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any
@@ -148,7 +149,7 @@ def read_grid_lines(folder: Path) -> Iterator[tuple[str, Row]]:
     for number, line in content_lines(read_text(str(folder / LINES), MAX_GRID_BYTES)):
         place = f"{folder / LINES}:{number}"
         if (record := parse_object(line)) is None:
-            LOG.warning("note: %s: skipped an incomplete line", place)
+            LOG.warning("note: %s: skipped a line that is not a JSON object", place)
         else:
             yield place, record
 
@@ -162,7 +163,9 @@ def _grid_manifest(store: Store) -> Manifest:
     lines = content_lines(read_text(str(store.path / LINES), MAX_GRID_BYTES))
     first = next(filter(None, (parse_object(line) for _, line in lines)), None)
     if first is None:
-        raise FileError(f"{store.path / LINES}: holds no results; repeat the sweep")
+        raise FileError(
+            f"{store.path / LINES}: holds no results; expected one JSON object per line"
+        )
     if "also" in first:
         return {"kind": "evaluation"}
     asked = read_manifest(store.path / LEGACY_MANIFEST, formats.GRID) or {}
@@ -182,6 +185,8 @@ def _convert_grid(folder: Path) -> pa.Table:
 def _grid_row(number: int, record: Row) -> Row:
     params = {name: str(value) for name, value in record["set"].items()}
     properties = {} if "error" in record else record["properties"]
+    if not isfinite(seconds := float(record.get("seconds", 0))):
+        raise ValueError(f"expected a finite number of seconds, got {seconds}")
     copied = ("network", "world", "complete", "bounded", "states", "error")
     return {name: record.get(name) for name in copied} | {
         "job": signature(number, params),
@@ -193,7 +198,7 @@ def _grid_row(number: int, record: Row) -> Row:
         "engine": "tabled",
         "outcome": "error" if "error" in record else _grid_outcome(record),
         "verdicts": [{**result, "property": name} for name, result in properties.items()],
-        "seconds": float(record.get("seconds", 0)),
+        "seconds": seconds,
     }
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection
 from math import sqrt
 from typing import Any
 
@@ -31,7 +31,7 @@ SCENARIO_SECTIONS = {
 
 def summarize(
     store: Store,
-    printed_lines: Callable[[str], Sequence[str]],
+    printed_lines: Callable[[str], Collection[str]],
     on_progress: Callable[[str], None] = lambda _: None,
 ) -> dict[str, Any]:
     """Return every section of the report. A cause holds the text of its shortest trace.
@@ -82,7 +82,7 @@ def with_rate(row: Row) -> Row:
     return {**row, "rate": rate, "low": low, "high": high}
 
 
-def coverage(covered: list[Row], printed_lines: Callable[[str], Sequence[str]]) -> list[Row]:
+def coverage(covered: list[Row], printed_lines: Callable[[str], Collection[str]]) -> list[Row]:
     """Return, per protocol, how many pseudocode lines were covered and which were not."""
     by_protocol: dict[str, set[str]] = {}
     for row in covered:

@@ -219,7 +219,8 @@ class TestStandalone(AnyDeployment):
         started = write_sleeper("n < 2 or (started / 'killed').exists()")
 
         def kill_after_two_jobs(progress):
-            is_due = "2 of 3 tasks" in progress and (started / "2").exists()
+            stored = len([*Path("o/jobs").glob("*.parquet")])
+            is_due = stored == 2 and ", 1 running" in progress and (started / "2").exists()
             if is_due and not (started / "killed").exists():
                 (executor,) = standalone.executors()
                 os.kill(executor, signal.SIGKILL)

@@ -129,10 +129,13 @@ def test_interrupted_sweep_keeps_finished_job_chunks(baseline: Path, tmp_path: P
 
 
 def test_sweep_runs_under_spark_submit_from_a_wheel(
-    standalone: StandaloneCluster, baseline: Path, tmp_path: Path
+    standalone: StandaloneCluster, tmp_path: Path
 ) -> None:
     """The installed roamcheck is hidden, so driver and executors must import the wheel."""
     import pyspark
+
+    args = ("sweep", "figure-1b", str(ROOT / "model/scenarios/child-above-parent.toml"))
+    wait_for_exit(start_command(*args, "--out", "plain", "--master", "none", cwd=tmp_path))
 
     process = subprocess.run(
         [
@@ -182,7 +185,7 @@ def test_sweep_runs_under_spark_submit_from_a_wheel(
             "--conf",
             f"spark.executorEnv.PYTHONPATH={tmp_path / 'site'}",
             str(tmp_path / "run.py"),
-            *SWEEP_ARGS,
+            *args,
             "--out",
             str(tmp_path / "out"),
         ],
@@ -195,7 +198,7 @@ def test_sweep_runs_under_spark_submit_from_a_wheel(
     )
     assert f"{wheel.name}/roamcheck/__init__.py" in process.stdout, process.stderr[-3000:]
     assert process.returncode == 1, process.stderr[-3000:]
-    assert stable_rows(tmp_path / "out") == stable_rows(baseline)
+    assert stable_rows(tmp_path / "out") == stable_rows(tmp_path / "plain")
 
 
 HIDE_EDITABLE_INSTALL = """

@@ -154,7 +154,8 @@ def test_network_keeps_assigned_globals_and_class_identity(file, execute, monkey
 def test_classes_keep_their_slots_and_qualified_names(execute):
     write_model(
         "import typing\nclass Wire:\n    class Ping(typing.NamedTuple): n: int\n"
-        "@dataclass(frozen=True, slots=True)\nclass Box(typing.Generic[typing.AnyStr]): item: tuple",
+        "@dataclass(frozen=True, slots=True)\n"
+        "class Box(typing.Generic[typing.AnyStr]): item: tuple",
         "STEP = Box(Wire.Ping(7)).item.n"
         " * (Wire.Ping.__qualname__ == 'Wire.Ping' and not Wire.Ping.__dictoffset__)",
     )

@@ -1,0 +1,44 @@
+"""Find the globals, attributes and modules that a function's bytecode names."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dis import EXTENDED_ARG, get_instructions, opmap
+from types import CodeType
+
+LOAD_GLOBAL = opmap["LOAD_GLOBAL"]
+OTHER_GLOBAL_OPCODES = {opmap[name] for name in ("STORE_GLOBAL", "DELETE_GLOBAL", "LOAD_NAME")}
+
+
+def nested_code(code: CodeType) -> Iterator[CodeType]:
+    """Yield `code` and the code of the functions and comprehensions inside it."""
+    yield code
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from nested_code(constant)
+
+
+def global_names(code: CodeType) -> Iterator[str]:
+    """Yield the globals that `code` reads or writes. Avoids `dis`, which is slow on libraries."""
+    prefix = 0
+    for opcode, argument in zip(code.co_code[::2], code.co_code[1::2], strict=True):
+        if opcode == LOAD_GLOBAL:
+            yield code.co_names[(prefix | argument) >> 1]
+        elif opcode in OTHER_GLOBAL_OPCODES:
+            yield code.co_names[prefix | argument]
+        prefix = (prefix | argument) << 8 if opcode == EXTENDED_ARG else 0
+
+
+def imports(code: CodeType) -> Iterator[tuple[str, tuple[str, ...], int]]:
+    """Yield the module, the imported members and the relative level of each import statement."""
+    if opmap["IMPORT_NAME"] not in code.co_code[::2]:
+        return
+    steps = [step for step in get_instructions(code) if step.opcode != EXTENDED_ARG]
+    for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
+        if step.opname == "IMPORT_NAME":
+            yield step.argval, members.argval or (), level.argval
+
+
+def argument_count(code: CodeType, offset: int) -> int:
+    """Return the number of arguments of the call at `offset`, or 0 if it is not known."""
+    return code.co_code[offset + 1] if code.co_code[offset] == opmap["CALL"] else 0

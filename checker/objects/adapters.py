@@ -1,0 +1,313 @@
+"""Reads and rebuilds the state that types written in C keep outside their attributes.
+
+Only methods of the C base class are called: a Python subclass's own `__reduce__`, `__iter__` or
+`__init__` may leave state out or have side effects.
+"""
+
+from __future__ import annotations
+
+import _multibytecodec
+import _random
+import copyreg
+import gc
+import io
+import re
+import threading
+import types
+import warnings
+from array import array
+from collections import OrderedDict, defaultdict, deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from itertools import chain
+from struct import Struct, calcsize
+from typing import Any
+
+from .forms import MAPPING, NATIVE, OBJECT, OPAQUE, SEQUENCE, SET, UnsupportedState
+
+FRAMES: dict[type, str] = {
+    types.GeneratorType: "gi_frame",
+    types.CoroutineType: "cr_frame",
+    types.AsyncGeneratorType: "ag_frame",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Adapter:
+    """How to read the content of a type, and how to put it back.
+
+    An object is either created by `build(kind, *content)`, or created empty and passed to
+    `fill(value, content)`, which may be repeated. One of style OPAQUE cannot be rebuilt.
+    """
+
+    style: str
+    read: Callable[[Any], Iterable[Any]] | None = None
+    build: Callable[..., Any] | None = None
+    fill: Callable[[Any, Sequence[Any]], object] | None = None
+    needs_trial: bool = False  # only a round trip shows whether `build` is faithful
+
+
+def mapping_adapter(base: Any) -> Adapter:
+    def read(value: Any) -> Iterable[Any]:
+        factory = value.default_factory if base is defaultdict else None
+        return (factory, *chain.from_iterable(base.items(value)))
+
+    def fill(value: Any, content: Sequence[Any]) -> None:
+        base.clear(value)
+        items = zip(content[1::2], content[2::2], strict=True)
+        if base is OrderedDict:
+            for key, item in items:
+                base.__setitem__(value, key, item)
+        else:
+            dict.update(value, items)
+        if base is defaultdict:
+            base.default_factory.__set__(value, content[0])
+
+    return Adapter(MAPPING, read, fill=fill)
+
+
+def construct(base: Any, kind: type, *arguments: Any) -> Any:
+    """Create an instance of `kind` with the constructor of its base class."""
+    value = base.__new__(kind, *arguments)
+    if base.__init__ is not object.__init__:
+        base.__init__(value, *arguments)
+    return value
+
+
+def constructor_adapter(base: type, read: Callable[[Any], Iterable[Any]]) -> Adapter:
+    return Adapter(NATIVE, read, partial(construct, base))
+
+
+def getstate_adapter(base: Any, *attributes: str) -> Adapter:
+    """Adapt a type with `getstate` and `setstate`, whose constructor takes `attributes`."""
+
+    def build(kind: type, state: Any, *arguments: Any) -> Any:
+        value = base.__new__(kind, *arguments)
+        base.setstate(value, state)
+        return value
+
+    return Adapter(
+        NATIVE, lambda v: (base.getstate(v), *(getattr(v, name) for name in attributes)), build
+    )
+
+
+def stream_adapter(base: Any) -> Adapter:
+    def build(kind: type, *state: Any) -> Any:
+        stream = construct(base, kind)
+        if state:
+            base.__setstate__(stream, (*state, None))
+        else:
+            base.close(stream)
+        return stream
+
+    return Adapter(NATIVE, lambda v: () if v.closed else base.__getstate__(v)[:-1], build)
+
+
+def view_adapter(method: Callable[[Any], Any]) -> Adapter:
+    return Adapter(NATIVE, gc.get_referents, lambda _, mapping: method(mapping))
+
+
+def read_lock(lock: Any) -> tuple[()]:
+    if repr(lock).startswith("<locked"):
+        raise UnsupportedState("a lock that is still held when the handler ends")
+    return ()
+
+
+def fill_cell(cell: Any, content: Sequence[Any]) -> None:
+    if content:
+        cell.cell_contents = content[0]
+
+
+def read_function(function: Any) -> Iterable[Any]:
+    """Return the content of a closure, except its `FunctionCode`, which comes first."""
+    names = function.__name__, function.__qualname__
+    return *names, function.__defaults__, function.__kwdefaults__, function.__closure__
+
+
+def build_function(_: type, source: Any, name: str, qualname: str, *variables: Any) -> Any:
+    defaults, keywords, closure = variables
+    function = types.FunctionType(source.code, source.namespace, name, defaults, closure)
+    function.__qualname__, function.__kwdefaults__ = qualname, keywords
+    return function
+
+
+def build_partial(kind: Any, *state: Any) -> Any:
+    value = partial.__new__(kind, len)
+    vars(partial)["__setstate__"](value, (*state, None))
+    return value
+
+
+def read_builtin_method(method: Any) -> Iterable[Any]:
+    """Return the receiver, the name, and the defining class if a subclass may override it."""
+    receiver, name = method.__self__, method.__name__
+    for owner in type(receiver).__mro__:
+        member = vars(owner).get(name)
+        is_native = isinstance(member, types.MethodDescriptorType | types.WrapperDescriptorType)
+        if is_native and vars(owner)[name].__get__(receiver) == method:
+            return receiver, name, owner
+    return receiver, name, None
+
+
+def build_builtin_method(_: type, receiver: Any, name: str, owner: type | None) -> Any:
+    return getattr(receiver, name) if owner is None else vars(owner)[name].__get__(receiver)
+
+
+def buffer_offset(view: Any, whole: Any) -> int:
+    """Return the position in bytes at which a view starts in the buffer of `whole`."""
+    import numpy as np  # Python itself does not reveal the address
+
+    start, origin = (np.asarray(memoryview(v)).ctypes.data for v in (view, whole))
+    return start - origin if view.nbytes else 0
+
+
+def read_memoryview(view: memoryview) -> Iterable[Any]:
+    try:
+        whole = view.obj
+    except ValueError:  # released
+        return ()
+    return whole, buffer_offset(view, whole), view.format, view.shape, view.strides, view.readonly
+
+
+def build_memoryview(_: type, *content: Any) -> memoryview:
+    if not content:
+        with memoryview(b"") as released:
+            return released
+    whole, offset, code, shape, strides, is_readonly = content
+    view, size = memoryview(whole).cast("B"), calcsize(code)
+    if len(shape) == 1:
+        view = view[offset % size :]
+        view = view[: len(view) - len(view) % size].cast(code)
+        view = view[offset // size :: strides[0] // size][: shape[0]]
+    else:
+        view = view[offset : offset + shape[0] * strides[0]].cast(code, shape)
+    return view.toreadonly() if is_readonly else view
+
+
+def read_generator(generator: Any) -> Iterable[Any]:
+    """Return the position, and the function, variables and evaluation stack."""
+    frame = getattr(generator, FRAMES[type(generator)])
+    if frame is None:
+        return ()
+    skipped = {id(part): part for part in (frame, frame.f_code, frame.f_locals)}
+    return frame.f_lasti, *(p for p in gc.get_referents(generator) if id(p) not in skipped)
+
+
+def read_table_iterator(iterator: Any) -> Iterable[Any]:
+    """Return the dict or set of an iterator, and the remaining items."""
+    tables = [p for p in gc.get_referents(iterator) if isinstance(p, dict | set | frozenset)]
+    try:
+        return *tables, tuple(iterator.__reduce__()[1][0])
+    except RuntimeError:  # the table has changed size
+        return *tables, None
+
+
+def read_reduced(base: Any, value: Any) -> Iterable[Any]:
+    """Return the constructor, arguments, state and items with which pickle would store a value."""
+    parts: Any
+    if base in copyreg.dispatch_table:
+        parts = copyreg.dispatch_table[base](value)
+    elif base.__module__ == "itertools":
+        with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+            parts = base.__reduce__(value)
+    elif base.__reduce_ex__ is object.__reduce_ex__ and base.__reduce__ is not object.__reduce__:
+        parts = base.__reduce__(value)
+    elif base.__reduce_ex__ is not object.__reduce_ex__ or not overrides_pickling(value, base):
+        parts = base.__reduce_ex__(value, 4)
+    else:
+        raise TypeError("only the subclass can be pickled")
+    if isinstance(parts, str) or parts[5:]:
+        raise TypeError("pickled by name or with a custom setter")
+    constructor, arguments, state, items, pairs = (*parts, None, None, None)[:5]
+    content = constructor, arguments, state, tuple(items or ()), tuple(pairs or ())
+    if base.__name__ == "ndarray" and not isinstance(value.base, bytes | None):
+        return *content, value.base, buffer_offset(value, value.base), value.strides
+    return content
+
+
+def overrides_pickling(value: Any, base: type) -> bool:
+    hooks = ("__reduce__", "__getstate__", "__getnewargs__", "__getnewargs_ex__")
+    return any(getattr(type(value), hook, None) is not getattr(base, hook, None) for hook in hooks)
+
+
+def build_reduced(base: Any, kind: type, *content: Any) -> Any:
+    constructor, arguments, state, items, pairs = content
+    value = construct(base, kind, *arguments) if constructor is kind else constructor(*arguments)
+    if state is not None and hasattr(base, "__setstate__"):
+        base.__setstate__(value, state)
+    for item in items:
+        base.append(value, item)
+    for key, item in pairs:
+        base.__setitem__(value, key, item)
+    return value
+
+
+def pickle_adapter(base: type, needs_trial: bool) -> Adapter:
+    read, build = partial(read_reduced, base), partial(build_reduced, base)
+    return Adapter(NATIVE, read, build, needs_trial=needs_trial)
+
+
+def table_adapters() -> Iterator[tuple[type, Adapter]]:
+    """Yield the adapters of the views and iterators of dicts and sets."""
+    iterator = Adapter(OPAQUE, read_table_iterator)
+    yield type(iter(set[int]())), iterator
+    for base in (dict, OrderedDict):
+        for method in (getattr(base, name) for name in ("keys", "values", "items")):
+            view = method(base())
+            yield type(view), view_adapter(method)
+            yield type(iter(view)), iterator
+            yield type(reversed(view)), iterator
+
+
+PLAIN = Adapter(OBJECT)
+BUILTIN_METHOD = Adapter(NATIVE, read_builtin_method, build_builtin_method)
+CODECS = _multibytecodec.MultibyteIncrementalDecoder, _multibytecodec.MultibyteIncrementalEncoder
+SCALARS: tuple[Any, ...] = (int, float, complex, str, bytes)
+ADAPTERS: dict[type, Adapter] = {
+    list: Adapter(
+        SEQUENCE,
+        lambda value: (None, *list.__iter__(value)),
+        fill=lambda value, content: list.__init__(value, content[1:]),
+    ),
+    deque: Adapter(
+        SEQUENCE,
+        lambda value: (value.maxlen, *deque.__iter__(value)),
+        fill=lambda value, content: deque.__init__(value, content[1:], content[0]),
+    ),
+    tuple: Adapter(
+        SEQUENCE,
+        lambda value: (None, *tuple.__iter__(value)),
+        lambda kind, _, *items: tuple.__new__(kind, items),
+    ),
+    set: Adapter(SET, set.__iter__, fill=set.__init__),
+    frozenset: Adapter(
+        SET, frozenset.__iter__, lambda kind, *items: frozenset.__new__(kind, items)
+    ),
+    **{base: mapping_adapter(base) for base in (dict, defaultdict, OrderedDict)},
+    **dict(table_adapters()),
+    types.MappingProxyType: view_adapter(types.MappingProxyType),
+    **{base: constructor_adapter(base, base.__getnewargs__) for base in SCALARS},
+    bytearray: constructor_adapter(bytearray, lambda value: (bytes(memoryview(value)),)),
+    array: constructor_adapter(array, lambda value: (value.typecode, array.tobytes(value))),
+    Struct: constructor_adapter(Struct, lambda value: (value.format,)),
+    slice: constructor_adapter(slice, lambda value: (value.start, value.stop, value.step)),
+    memoryview: Adapter(NATIVE, read_memoryview, build_memoryview, needs_trial=True),
+    **{base: stream_adapter(base) for base in (io.BytesIO, io.StringIO)},
+    **{base: getstate_adapter(base, "errors") for base in CODECS},
+    _random.Random: getstate_adapter(_random.Random),
+    type(threading.Lock()): Adapter(NATIVE, read_lock, lambda _: threading.Lock()),
+    type(threading.RLock()): constructor_adapter(type(threading.RLock()), read_lock),
+    BaseExceptionGroup: constructor_adapter(
+        BaseExceptionGroup, lambda e: (e.message, e.exceptions)
+    ),
+    types.CellType: Adapter(NATIVE, gc.get_referents, fill=fill_cell),
+    types.FunctionType: Adapter(NATIVE, read_function, build_function),
+    types.MethodType: constructor_adapter(types.MethodType, lambda m: (m.__func__, m.__self__)),
+    types.BuiltinMethodType: BUILTIN_METHOD,
+    types.MethodWrapperType: BUILTIN_METHOD,
+    partial: Adapter(NATIVE, lambda p: (p.func, p.args, p.keywords), build_partial),
+    **dict.fromkeys(FRAMES, Adapter(OPAQUE, read_generator)),
+    types.TracebackType: Adapter(OPAQUE, lambda t: (t.tb_frame.f_code.co_qualname, t.tb_next)),
+    re.Pattern: Adapter(NATIVE, lambda p: (p.pattern, p.flags), lambda _, *p: re.compile(*p)),
+    re.Match: Adapter(OPAQUE, lambda m: (m.re, m.string, m.pos, m.endpos, m.regs, m.lastindex)),
+}

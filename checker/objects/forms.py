@@ -1,0 +1,80 @@
+"""The *form* of an object graph: nested tuples of str, int, bytes and None.
+
+Equal forms mean equal types, values and sharing. A form is `(root, record 0, record 1, ...)`.
+Objects refer to each other by record number, so a long linked list is not deeply nested.
+The root, and each part of a record, is one of these terms:
+
+    None, a str, an int or bytes            itself
+    (BOOL, 0 or 1), (FLOAT, eight bytes)
+    (TUPLE, terms)
+    (LINK, number)                          the object that this record describes
+    (REFERENCE, name)                       a class, function or constant; see `References`
+    (ENUM, class name, member name or flags)
+    a record                                an object without identity
+
+A record is `(style, class name, content, attribute names, attribute values)`. The content is the
+state of the built-in base class, such as a list's items. The name of a slot starts with a dot.
+If the object's `__dict__` is itself shared, it is the single attribute `OWN_DICT`.
+"""
+
+from __future__ import annotations
+
+import marshal
+from collections.abc import Iterable, Iterator
+from hashlib import blake2b
+from struct import Struct
+from types import NoneType
+from typing import Any, TypeAlias
+
+Form: TypeAlias = tuple[Any, ...]
+Record: TypeAlias = tuple[Any, ...]
+Term: TypeAlias = Any
+
+ATOMS = frozenset({NoneType, str, int, bytes})
+BOOL, FLOAT, TUPLE, LINK, REFERENCE, ENUM = "bool", "float", "()", "@", "ref", "enum"
+# The styles of records. The content of a SEQUENCE starts with its maximum length, and that of a
+# MAPPING with its default factory, after which keys and values alternate.
+OBJECT, SEQUENCE, MAPPING, SET, NATIVE, OPAQUE = "object", "seq", "map", "set", "native", "opaque"
+RECORD_LENGTH = 5
+OWN_DICT = ".__dict__"
+DOUBLE = Struct(">d")
+
+
+class UnsupportedState(Exception):
+    """An object cannot be frozen or rebuilt. `path` leads to it from the root, as in `.x['z']`."""
+
+    def __init__(self, reason: str, path: str = "") -> None:
+        super().__init__(reason)
+        self.path = path
+
+
+def form_bytes(form: Term) -> bytes:
+    """Return an encoding that only equal forms share."""
+    return marshal.dumps(form, 2)  # later versions depend on reference counts and interning
+
+
+def digest(form: Term) -> str:
+    """Return a 128-bit hash in hexadecimal."""
+    return blake2b(form_bytes(form), digest_size=16).hexdigest()
+
+
+def subterms(terms: Iterable[Term]) -> Iterator[Term]:
+    """Yield the tagged terms in `terms` at any depth, without following links."""
+    queue = [*terms]
+    for term in queue:  # the queue grows during the loop
+        if type(term) is tuple:
+            yield term
+            if term[0] == TUPLE:
+                queue += term[1]
+            elif len(term) == RECORD_LENGTH:
+                queue += term[2] + term[4]
+
+
+def links(term: Term) -> list[int]:
+    """Return the numbers of the records to which a term refers directly."""
+    return [part[1] for part in subterms([term]) if part[0] == LINK]
+
+
+def referenced_names(form: Form) -> set[str]:
+    """Return the names that `References` must know to thaw a form."""
+    return {term[1] for term in subterms(form) if term[0] not in (BOOL, FLOAT, TUPLE, LINK)}

@@ -1,0 +1,233 @@
+"""Formats forms much as Python prints values, without addresses or the user's `__repr__`."""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from collections.abc import Iterator
+from contextlib import suppress
+from types import BuiltinMethodType, CellType, FunctionType, MethodType, MethodWrapperType
+
+from .class_layout import PYTHON_VALUE_MODULES, class_layout, package
+from .forms import (
+    BOOL,
+    DOUBLE,
+    ENUM,
+    FLOAT,
+    LINK,
+    MAPPING,
+    NATIVE,
+    OBJECT,
+    OPAQUE,
+    RECORD_LENGTH,
+    REFERENCE,
+    SEQUENCE,
+    SET,
+    TUPLE,
+    Form,
+    Record,
+    Term,
+    UnsupportedState,
+    digest,
+    links,
+    subterms,
+)
+from .references import References
+from .thawing import thaw
+
+MAX_DEPTH = 24  # deeper parts are elided
+MAX_OBJECTS = 2_000  # in one text
+MAX_DECIMAL_BITS = 2_000
+QUALIFIER = re.compile(r"^[\w.?]+:|[\w.<>]*<locals>\.")
+PRINTABLE_MODULES = ("datetime", "decimal", "re", "array", *PYTHON_VALUE_MODULES)
+BRACKETS = {list: "[{}]", dict: "{{{}}}", set: "{{{}}}", tuple: "({})"}
+
+
+def format_form(form: Form, references: References) -> str:
+    """Return a frozen value as one line."""
+    return FormPrinter(form, references).format(form[0])
+
+
+def paths(form: Form, references: References) -> dict[str, str]:
+    """Return the text of each innermost part by its path, such as `streams[1].state`.
+
+    An object with parts is listed under its shortest path, to which its aliases refer.
+    """
+    printer = FormPrinter(form, references)
+    for path, term in printer.walk():
+        if is_link(term) and printer.is_expanded(term):
+            printer.homes[term[1]] = path
+    return {path.removeprefix("."): text for path, text in printer.leaves("", form[0], 0)}
+
+
+def path_to(record: Record, form: Form, references: References) -> str:
+    """Return the shortest path to a record of `form`, such as `.x['z']`."""
+    printer = FormPrinter(form, references)
+    return next((path for path, term in printer.walk(True) if printer.follow(term) is record), "")
+
+
+def is_link(term: Term) -> bool:
+    return type(term) is tuple and term[0] == LINK
+
+
+def is_record(term: Term) -> bool:
+    return type(term) is tuple and len(term) == RECORD_LENGTH
+
+
+def short_name(name: str) -> str:
+    return printable(QUALIFIER.sub("", name))
+
+
+def printable(text: str) -> str:
+    return text if text.isprintable() else repr(text)
+
+
+class FormPrinter:
+    def __init__(self, form: Form, references: References) -> None:
+        self.form, self.references = form, references
+        self.homes: dict[int, str] = {}  # by record number: the path under which it is listed
+        self.ancestors: list[Record] = []
+        self.remaining = MAX_OBJECTS
+
+    def follow(self, term: Term) -> Term:
+        return self.form[term[1] + 1] if is_link(term) else term
+
+    def walk(self, is_exhaustive: bool = False) -> Iterator[tuple[str, Term]]:
+        """Yield each part once, with its path, in breadth-first order."""
+        queue, seen = deque([("", self.form[0], 0)]), set()
+        while queue:
+            path, term, depth = queue.popleft()
+            if is_link(term):
+                if term in seen:
+                    continue
+                seen.add(term)
+            yield path, term
+            if is_exhaustive or (depth < MAX_DEPTH and self.is_expanded(term)):
+                queue += [(path + label, part, depth + 1) for label, part in self.children(term)]
+            if is_exhaustive and is_record(record := self.follow(term)):
+                queue += [(path, part, depth + 1) for part in record[2] if type(part) is tuple]
+
+    def leaves(self, path: str, term: Term, depth: int) -> Iterator[tuple[str, str]]:
+        record = self.follow(term)
+        if is_link(term) and self.homes.get(term[1], path) != path:
+            yield path, self.format(term)
+        elif depth < MAX_DEPTH and self.is_expanded(term):
+            if record[0] == OPAQUE:
+                yield path, self.format(record)
+            elif record[0] == OBJECT and path:
+                yield path, f"{short_name(record[1])}(…)"
+            for label, part in self.children(term):
+                yield from self.leaves(path + label, part, depth + 1)
+        elif path or not is_record(record) or record[0] != OBJECT:
+            yield path, self.format(record)
+
+    def is_expanded(self, term: Term) -> bool:
+        """Return whether a value is listed part by part, and not as one text."""
+        term = self.follow(term)
+        if type(term) is not tuple:
+            return False
+        if term[0] in (TUPLE, SEQUENCE):
+            parts = map(self.follow, subterms(term[1] if term[0] == TUPLE else term[2]))
+            return any(part[0] in (OBJECT, OPAQUE) and self.is_expanded(part) for part in parts)
+        if term[0] == OBJECT:
+            layout = class_layout(self.references.resolve(term[1]))
+            is_value = layout.is_frozen or issubclass(layout.kind, BaseException)
+            return bool(term[3]) and (not is_value or term is self.follow(self.form[0]))
+        return term[0] in (MAPPING, OPAQUE) and bool(term[2][1:] or term[3])
+
+    def children(self, term: Term) -> list[tuple[str, Term]]:
+        term = self.follow(term)
+        if not is_record(term):
+            items = term[1] if type(term) is tuple and term[0] == TUPLE else ()
+            return [(f"[{index}]", item) for index, item in enumerate(items)]
+        style, _, content, _, _ = term
+        parts = dict(self.children((TUPLE, content[1:]))) if style == SEQUENCE else {}
+        if style == MAPPING:
+            printer = FormPrinter(self.form, self.references)  # labels do not depend on `homes`
+            for key, item in zip(content[1::2], content[2::2], strict=True):
+                label = f"[{printer.format(key)}]"
+                parts[f"{label}#{len(parts) + 1}" if label in parts else label] = item
+        return [*parts.items(), *((f".{name}", part) for name, part in self.fields(term).items())]
+
+    def fields(self, record: Record) -> dict[str, Term]:
+        """Return a record's attributes; those of a dataclass with slots in declaration order."""
+        names = [printable(name.removeprefix(".")) for name in record[3]]
+        stored = dict(zip(names, record[4], strict=True))
+        declared = getattr(self.references.resolve(record[1]), "__match_args__", ())
+        return {name: stored[name] for name in declared if name in stored} | stored
+
+    def format(self, term: Term) -> str:
+        self.remaining = MAX_OBJECTS
+        return self.text(term)
+
+    def text(self, term: Term) -> str:
+        if type(term) is not tuple:
+            is_huge = type(term) is int and term.bit_length() > MAX_DECIMAL_BITS
+            return hex(term) if is_huge else repr(term)
+        tag = term[0]
+        if tag in (BOOL, FLOAT):
+            return repr(bool(term[1]) if tag == BOOL else DOUBLE.unpack(term[1])[0])
+        if tag == REFERENCE:
+            return short_name(term[1])
+        if tag == ENUM:
+            member = thaw((term,), self.references)._name_
+            return short_name(term[1]) + (f".{printable(member)}" if member else f"({term[2]})")
+        if tag == LINK and term[1] in self.homes:
+            return f"<self{self.homes[term[1]]}>"
+        return self.nested_text(self.follow(term))
+
+    def nested_text(self, term: Term) -> str:
+        self.remaining -= 1
+        is_cycle = any(term is ancestor for ancestor in self.ancestors)
+        if is_cycle or self.remaining < 0 or len(self.ancestors) >= MAX_DEPTH:
+            return "…"
+        self.ancestors.append(term)
+        if term[0] == TUPLE:
+            text = f"({', '.join(map(self.text, term[1]))}{',' * (len(term[1]) == 1)})"
+        else:
+            text = self.special_text(term) or self.record_text(term)
+        self.ancestors.pop()
+        return text
+
+    def special_text(self, record: Record) -> str | None:
+        """Format functions, generators and standard values. Return None for anything else."""
+        style, name, content, _, _ = record
+        kind = self.references.resolve(name)
+        if style == OPAQUE:
+            has_position = content and type(content[0]) is int
+            return f"<{short_name(name)}{f' at instruction {content[0]}' if has_position else ''}>"
+        if kind is FunctionType:
+            variables = ", ".join(map(self.text, content[-1][1])) if content[-1] else ""
+            return f"<function {short_name(content[2])}{variables and ' with '}{variables}>"
+        if kind is CellType and content:
+            return self.text(content[0])
+        if kind is MethodType:
+            return f"<method {self.text(content[0])} of {self.text(content[1])}>"
+        if kind in (BuiltinMethodType, MethodWrapperType):
+            return f"<method {content[1]} of {self.text(content[0])}>"
+        if package(kind) == "random":
+            return f"<{short_name(name)} in state {digest(content)[:8]}>"
+        is_printable = package(kind) in PRINTABLE_MODULES or kind in (range, complex)
+        if style == NATIVE and is_printable and not links(record):
+            with suppress(UnsupportedState):
+                return repr(thaw((record,), self.references))
+        return None
+
+    def record_text(self, record: Record) -> str:
+        style, name, content, _, _ = record
+        kind, fields = self.references.resolve(name), self.fields(record)
+        if issubclass(kind, BaseException):
+            fields.pop("__suppress_context__", None)
+            arguments = fields.pop("args", (TUPLE, ()))
+            content = arguments[1] if arguments[0] == TUPLE else (arguments,)
+        items = [*map(self.text, content[style in (SEQUENCE, MAPPING) :])]
+        if style == MAPPING:
+            items = [f"{key}: {item}" for key, item in zip(items[::2], items[1::2], strict=True)]
+        if kind in BRACKETS and (items or kind is not set):
+            return BRACKETS[kind].format(", ".join(items))
+        if style == SEQUENCE and len(getattr(kind, "_fields", ())) == len(items):
+            items = [f"{kind._fields[index]}={item}" for index, item in enumerate(items)]
+        elif items and style in (SEQUENCE, MAPPING, SET):
+            items = [BRACKETS[list if style == SEQUENCE else set].format(", ".join(items))]
+        items += [f"{field}={self.text(part)}" for field, part in fields.items()]
+        return f"{short_name(name)}({', '.join(items)})"

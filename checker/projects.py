@@ -20,6 +20,7 @@ from hashlib import sha256
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 from types import ModuleType
+from zipimport import zipimporter
 
 import roamcheck
 from roamcheck.spec.errors import ModelError
@@ -67,7 +68,7 @@ class Project:
     @classmethod
     def from_module(cls, name: str) -> Project | None:
         """Return the project of a dotted module name, or None if there is no such module."""
-        importlib.invalidate_caches()
+        forget_directory_listings()
         spec = find_module(name, [os.getcwd(), *sys.path])
         if spec is None or not (spec.origin or "").endswith(".py"):
             return None
@@ -118,7 +119,7 @@ class Project:
 
     def import_model(self) -> ModuleType:
         """Import the model file and record its sources. Raises whatever the file raises."""
-        importlib.invalidate_caches()
+        forget_directory_listings()
         linecache.checkcache()
         files = self.find_sources()
         # A neighbouring file may be imported dynamically, so another file must not stand in for it.
@@ -182,6 +183,14 @@ class Project:
                     files[name] = Path(origin)
                     queue.append(name)
         return files
+
+
+def forget_directory_listings() -> None:
+    """Make imports see new files, without reading archives again: a Spark worker has large ones."""
+    finders = sys.path_importer_cache
+    archives = {p: finders.pop(p) for p, f in [*finders.items()] if isinstance(f, zipimporter)}
+    importlib.invalidate_caches()
+    finders.update(archives)
 
 
 def top_level(name: str) -> str:

@@ -190,7 +190,12 @@ def read_generator(generator: Any) -> Iterable[Any]:
     if frame is None:
         return ()
     skipped = {id(part): part for part in (frame, frame.f_code, frame.f_locals)}
-    return frame.f_lasti, *(p for p in gc.get_referents(generator) if id(p) not in skipped)
+    parts = [part for part in gc.get_referents(generator) if id(part) not in skipped]
+    # The exception being handled comes last. It changes from absent to None when any callee, even
+    # a profile hook, catches one. The position fixes the stack's depth, so nothing is lost.
+    while parts[-1] is None:
+        parts.pop()
+    return frame.f_lasti, *parts
 
 
 def read_table_iterator(iterator: Any) -> Iterable[Any]:

@@ -7,14 +7,16 @@ from dataclasses import replace
 from functools import partial
 
 from roamcheck.model.interface import Model
-from roamcheck.spec.errors import RebuildModel, ReplayMismatch
+from roamcheck.spec.errors import RebuildModel, ReplayMismatch, RoamcheckError
 from roamcheck.spec.violation import Violation
 
 from .engines import dispatch
 from .engines.dispatch import Observer
-from .failures import NO_EXCEPTION, is_handler_failure, original, summarize
+from .engines.growth import with_growth_note
+from .failure_results import combine, stopped_by
+from .failures import NO_EXCEPTION, is_handler_failure, summarize
 from .options import EngineOptions
-from .result import PropertyResult, Result, StepFailure
+from .result import PropertyResult, Result
 from .stats import Stats
 from .system import System
 from .traces.replay import build_trace
@@ -39,14 +41,55 @@ def check_system(
     engine: str = "tabled",
     options: EngineOptions | None = None,
     progress: Observer | None = None,
+    *,
+    choose_merging: bool = True,
 ) -> Result:
-    """Explore the system's state space and return a verdict for each selected property."""
+    """Explore the system's state space and return a verdict for each selected property.
+
+    With `choose_merging=False`, dict orders of class nodes are merged only if the system already
+    does so, as one that replays a trace may.
+    """
     options = options or EngineOptions()
     options.validate(engine)
     if system.why_not_applicable() is not None:
         return make_result(system, engine, None, {}, Stats())
     if options.max_states is None and options.max_memory is None:
         options = replace(options, max_states=system.default_max_states)
+    can_restart = engine != "spark" and options.checkpoint is None
+    if choose_merging:
+        system = system.for_exhaustive_search(can_restart)
+    result = check_once(system, engine, options, progress)
+    if can_restart and result.failure is not None and not options.first:
+        note = f"{NO_EXCEPTION} is violated; Ctrl-C or --first reports it without searching further"
+        return check_past_failures(result, options, with_growth_note(progress, lambda: note))
+    return result
+
+
+def check_past_failures(result: Result, options: EngineOptions, progress: Observer) -> Result:
+    """Search again without the steps that raise, until no further place raises.
+
+    Whatever ends a later search, the traces found so far are kept.
+    """
+    latest = result
+    try:
+        while latest.failure is not None and not latest.stats.interrupted:
+            last = latest.failure.trace.steps[-1]
+            if last.error is None or last.action == "start":  # then there is no initial state
+                break
+            if (system := latest.system.excluding_failure(last.error)) is None:
+                break
+            latest = check_once(system, result.engine, options, progress)
+            result.system.branching(system.branching())
+            result = combine(result, latest)
+    except (KeyboardInterrupt, MemoryError, RoamcheckError) as cause:
+        return stopped_by(result, cause)
+    return result
+
+
+def check_once(
+    system: System, engine: str, options: EngineOptions, progress: Observer | None
+) -> Result:
+    """Run one search, which ends at the first exception in a handler."""
     dispatch.prepare_checkpoint(system, engine, options)
     with dispatch.engine_resources(system, engine, options) as resources:
         return system.with_model(
@@ -73,13 +116,14 @@ def check_model(
                 repeated = dispatch.explore(
                     system, replace(model, properties=()), engine, unreduced, progress
                 )
+                exploration = replace(exploration, interrupted=repeated.interrupted)
                 if (shorter := failure_of(model, repeated)) is not None:
                     failure = shorter
                     shortest.add(NO_EXCEPTION)
             stopped = Unknown("the search stopped at an exception")
             verdicts = {n: stopped if isinstance(v, Unknown) else v for n, v in verdicts.items()}
             verdicts[NO_EXCEPTION] = Violated(failure)
-        stats = Stats.from_exploration(exploration, model.constraint_name)
+        stats = Stats.from_exploration(exploration, model.describe_bounds())
         return make_result(system, engine, model, verdicts, stats, shortest, exploration)
     except RebuildModel:
         dispatch.discard_checkpoint(options)  # its step indices belong to the old model
@@ -115,7 +159,7 @@ def make_result(
     exploration: Exploration | None = None,
 ) -> Result:
     """Return the result for an engine's verdicts. A trace that fails to replay is not reported."""
-    properties, disagreements, failure = {}, [], None
+    properties, disagreements = {}, []
     seed = None if stats.sampling is None else stats.sampling.seed
     declared = () if model is None else model.properties
     unmatched = {p.name: p.vacuity_note for p in declared if not p.predicates and not p.premise}
@@ -131,8 +175,6 @@ def make_result(
                 disagreements.append(f"{name}: {verdict.why}")
             else:
                 verdict = Reachable(path) if trace.is_witness else verdict
-                if trace.steps and (error := trace.steps[-1].error) is not None:
-                    failure = StepFailure(original(error), trace)
         required = system.is_required(name) or name in system.selected
         properties[name] = PropertyResult(
             verdict,
@@ -142,4 +184,4 @@ def make_result(
             bounded=stats.bounded and isinstance(verdict, Holds | Unreachable),
         )
     warnings = tuple(system.warnings(model, exploration))
-    return Result(system, engine, properties, stats, model, failure, warnings, tuple(disagreements))
+    return Result(system, engine, properties, stats, model, warnings, tuple(disagreements))

@@ -12,7 +12,7 @@ from roamcheck.model.interface import Model
 from roamcheck.spec.errors import UsageError
 
 from .exit_code import ExitCode
-from .failures import NO_EXCEPTION, format_error
+from .failures import NO_EXCEPTION, format_error, original
 from .html import html_details, html_table
 from .stats import Stats
 from .system import System
@@ -71,7 +71,15 @@ class PropertyResult:
     shortest: bool = False  # True only if the engine guarantees it
     required: bool = True  # whether it affects the exit code
     discovery: Discovery | None = None
-    bounded: bool = False  # the verdict covers only the states that satisfy `within`
+    bounded: bool = False  # the verdict covers only the states inside `Stats.bounds`
+    excludes_exceptions: bool = False  # it covers no execution beyond a step that raises
+
+    @property
+    def failure(self) -> StepFailure | None:
+        """The exception in which the trace ends, if any."""
+        if self.trace and self.trace.steps and (error := self.trace.steps[-1].error) is not None:
+            return StepFailure(original(error), self.trace)
+        return None
 
     @property
     def status(self) -> str:
@@ -108,6 +116,8 @@ class PropertyResult:
         reason = f"but {self.reason}" if self.ok and self.reason else self.reason
         if self.failed and self.trace is not None:
             reason = str(self.trace.displayed_violation or "")
+        if self.excludes_exceptions:
+            reason = "; ".join(filter(None, (reason, "excludes executions that raise")))
         return (
             display_status(self.status) + " (bounded)" * self.bounded,
             length,
@@ -134,6 +144,10 @@ class PropertyResult:
             "required": self.required,
             "bounded": self.bounded,
         }
+        if self.failure is not None:
+            record["exception"] = str(self.failure)
+        if self.excludes_exceptions:
+            record["excludes_exceptions"] = True
         if self.ok and self.reason:
             record["vacuous"] = True
         if isinstance(self.verdict, HoldsWithin):
@@ -172,7 +186,6 @@ class Result:
     properties: Mapping[str, PropertyResult]
     stats: Stats = field(default_factory=Stats)
     model: Model | None = None  # None if the scenario does not apply to the protocol
-    failure: StepFailure | None = None
     warnings: tuple[str, ...] = ()
     disagreements: tuple[str, ...] = ()  # counterexamples of an engine that failed to replay
 
@@ -200,6 +213,16 @@ class Result:
     @property
     def traces(self) -> dict[str, Trace]:
         return {name: prop.trace for name, prop in self.properties.items() if prop.trace}
+
+    @property
+    def failures(self) -> tuple[StepFailure, ...]:
+        """An exception and its trace for each place that was found to raise."""
+        return tuple(prop.failure for prop in self.properties.values() if prop.failure)
+
+    @property
+    def failure(self) -> StepFailure | None:
+        """The first of `failures`, if there is one."""
+        return next(iter(self.failures), None)
 
     @property
     def exit_code(self) -> ExitCode:
@@ -264,7 +287,8 @@ class Result:
             if p.required and p.status != "not-applicable"
         ]
         if self.failure is not None:  # the exception is why the others are undecided
-            chosen = [NO_EXCEPTION, *(name for name in chosen if not self[name].undecided)]
+            raising = (name for name in self if self[name].failure)
+            chosen = [*raising, *(name for name in chosen if not self[name].undecided)]
         return list(dict.fromkeys(chosen or self.system.selected or [NO_EXCEPTION]))
 
     def why_not_holds(self, name: str) -> str | None:

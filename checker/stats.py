@@ -25,7 +25,7 @@ class Stats:
     seconds: float = 0.0
     reductions: tuple[str, ...] = ()
     collision_bound: float = 0.0  # on the probability that two states shared a fingerprint
-    constraint: str | None = None  # the name of the state constraint, if it pruned anything
+    bounds: str | None = None  # what pruned steps, if anything did, such as "within=small"
     examples: int = 0  # executions of a sampling search
     sampling: SamplingOptions | None = None  # None for an exhaustive search
     transitions_by_action: Mapping[str, int] = field(default_factory=dict, repr=False)
@@ -33,7 +33,7 @@ class Stats:
     growth: Growth | None = field(default=None, repr=False)
 
     @classmethod
-    def from_exploration(cls, exploration: Exploration, constraint: str) -> Stats:
+    def from_exploration(cls, exploration: Exploration, bounds: str) -> Stats:
         counts = exploration.counts
         return cls(
             states=counts.states,
@@ -48,15 +48,20 @@ class Stats:
             reductions=exploration.reductions,
             collision_bound=exploration.collision_bound,
             transitions_by_action=exploration.steps_by_action,
-            constraint=constraint if exploration.bounded else None,
+            bounds=bounds if exploration.bounded else None,
             unfired=exploration.unfired,
             growth=exploration.growth,
         )
 
     @property
     def bounded(self) -> bool:
-        """Whether the model's state constraint (`within`) pruned anything."""
-        return self.constraint is not None
+        """Whether a state constraint, such as `within`, pruned anything."""
+        return self.bounds is not None
+
+    @property
+    def constraint(self) -> str | None:
+        """The name of the `within` function, followed by any other bounds."""
+        return self.bounds and self.bounds.removeprefix("within=")
 
     def extent(self) -> str:
         """Return the counts as a phrase."""
@@ -81,7 +86,7 @@ class Stats:
             comparison = f"fingerprints collide with probability < {self.collision_bound:.0e}"
         lines = [f"{self.extent()}; {comparison}; {self.seconds:.2f} s"]
         if self.bounded:
-            lines.append(f"bounded by within={self.constraint}: states beyond it were not explored")
+            lines.append(f"bounded by {self.bounds}: states beyond it were not explored")
         if self.reductions:
             lines.append(
                 f"{', '.join(self.reductions)} reduction skipped states that cannot change a"

@@ -95,6 +95,7 @@ class Unreachable:
 
 Verdict = Holds | HoldsWithin | Violated | Unknown | NotApplicable | Reachable | Unreachable
 Shown, Never = Reachable, Unreachable  # former names, which the pytest fixture exposed
+NO_FAIR_EXECUTION = Unknown("every fair execution leaves the `within` constraint")
 # A simulation was cut off before quiescence. No trace can demonstrate this violation.
 NOT_QUIESCENT = Violation("it has not come to rest", describes_failure=True)
 
@@ -166,7 +167,7 @@ def decide_verdicts(
             if not counts.states:
                 return Unknown("no initial state satisfies the `within` constraint")
             if prop.kind in LIVENESS_KINDS and not has_fair_execution:
-                return Unknown("every fair execution leaves the `within` constraint")
+                return NO_FAIR_EXECUTION
             if prop.kind is PropertyKind.QUIESCENT and not counts.quiescent:
                 return Unknown("not checked: no state is quiescent")
             if prop.name in vacuous:

@@ -30,9 +30,13 @@ class ReplayMismatch(RoamcheckError):
 class HandlerError(Exception):
     """Internal: a node's handler raised `error`. The checker turns this into a counterexample."""
 
-    def __init__(self, call: str, error: BaseException) -> None:
-        super().__init__(call, error)
-        self.call, self.error = call, error
+    def __init__(self, call: object, error: BaseException) -> None:
+        super().__init__(str(call), error)
+        self.call, self.error = str(call), error
+        self.source = call  # a HandlerCall where known, from which traces take the input
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return type(self), self.args  # another process may be unable to load the input
 
     def __str__(self) -> str:
         return f"{self.call} raised {type(self.error).__name__}: {self.error}"

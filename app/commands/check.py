@@ -290,7 +290,10 @@ def check_target(
 
 def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None:
     """Say why a search ended early, unless a violation ended it."""
-    has_cause = result.failure or (options.first and result.exit_code is ExitCode.VIOLATED)
+    is_past_failures = any(prop.excludes_exceptions for prop in result.properties.values())
+    has_cause = (result.failure and not is_past_failures) or (
+        options.first and result.exit_code is ExitCode.VIOLATED
+    )
     if result.stats.stopped is not None and not has_cause:
         why = result.stats.stopped.removeprefix("the search did not finish").lstrip(": ")
         hint = "; --resume continues from the last level" if checkpoint_file(options) else ""

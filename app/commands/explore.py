@@ -8,7 +8,7 @@ from threading import Event, Thread
 
 import click
 
-from roamcheck.app import api, report
+from roamcheck.app import report
 from roamcheck.app.options import (
     common_options,
     load_target,
@@ -17,6 +17,8 @@ from roamcheck.app.options import (
     set_option,
 )
 from roamcheck.checker import loader
+from roamcheck.checker.check import check_system
+from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.spec.errors import (
     UsageError,
@@ -77,7 +79,8 @@ def explore(
         digests = file_digests(system.source_files())
         limit = MAX_STATES if system.default_max_states is None else MAX_STATES_IF_UNBOUNDED
         with report.progress(system.name) as progress:
-            result = api.check(system, max_states=limit, reduce=False, progress=progress)
+            options = EngineOptions(limit, reduce=False)
+            result = check_system(system, options=options, progress=progress, choose_merging=False)
     click.get_current_context().with_resource(system.imports())
     try:
         server, address = serve(result, port, trace, digests)

@@ -11,7 +11,6 @@ from typing import Any, NamedTuple
 from roamcheck.app import report
 from roamcheck.app.options import refuse, refuse_target, warn_unused
 from roamcheck.checker.exit_code import ExitCode, worst
-from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.filenames import safe_stem
 from roamcheck.checker.files import FileError, exists, require_writable_folder
 from roamcheck.checker.loader import takes_params
@@ -21,7 +20,6 @@ from roamcheck.checker.traces.trace import Trace
 from roamcheck.spec.errors import RoamcheckError
 
 DEFAULT_FOLDER = "roamcheck-traces"
-TRACES_SHOWN = {"none": 0, "shortest": 1, "all": None}
 
 
 class SavedTrace(NamedTuple):
@@ -131,9 +129,10 @@ class Reporter:
             report.paragraphs(f"{result.system.world}: {line}" for line in result.footer())
 
     def print_traces(self, result: Result) -> None:
-        """Print the most relevant trace, or all of them."""
+        """Print the most relevant trace and every exception's, or as many as `--tell` says."""
         traces, model = result.traces, result.system.required_target
-        for name in sorted(traces, key=partial(trace_priority, result))[: TRACES_SHOWN[self.tell]]:
+        count = {"none": 0, "shortest": len(result.failures) or 1, "all": None}[self.tell]
+        for name in sorted(traces, key=partial(trace_priority, result))[:count]:
             report.prose(f"\n{name}: {result[name].caption()}\n{traces[name]}")
             for saved in self.saved:
                 if model is not None and saved.trace is traces[name]:
@@ -144,7 +143,7 @@ class Reporter:
 def trace_priority(result: Result, name: str) -> tuple[int, ...]:
     """Return a sort key: an exception first, then required violations, each shortest first."""
     prop = result[name]
-    return name != NO_EXCEPTION, prop.ok, not prop.required, result.traces[name].length
+    return prop.failure is None, prop.ok, not prop.required, result.traces[name].length
 
 
 def save_traces(result: Result, folder: TraceFolder | None, infix: str = "") -> dict[str, Path]:

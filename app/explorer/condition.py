@@ -11,13 +11,17 @@ from __future__ import annotations
 import ast
 import operator
 import re
+from collections import deque
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from enum import Enum
+from types import ModuleType
 from typing import Any
 
 from roamcheck.spec.errors import (
     UsageError,
 )
+from roamcheck.spec.identity import attributes
 
 from .labels import named_fields
 
@@ -31,6 +35,8 @@ COMPARISONS: Mapping[type[ast.cmpop], Callable[[Any, Any], Any]] = {
     ast.In: lambda item, container: item in container,
     ast.NotIn: lambda item, container: item not in container,
 }
+SEQUENCES = (tuple, str, list, deque, bytes, bytearray)
+SIZED = (*SEQUENCES, frozenset, set, dict)
 MAX_LENGTH = 500  # characters
 STRING_LITERAL = r"""(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')"""
 
@@ -39,11 +45,26 @@ class ConditionError(UsageError):
     """An invalid condition, with a one-line reason."""
 
 
+class MissingValue(ConditionError):
+    """A key, list item or object that this state lacks, and another may have."""
+
+
+def readable_fields(record: object) -> dict[str, object]:
+    """Return the stored attributes, or an enum's name and value. Properties are not called."""
+    if isinstance(record, Enum):
+        return {"name": record.name, "value": record.value}
+    if isinstance(record, type | ModuleType):
+        return {}
+    return named_fields(record) | attributes(record)
+
+
 def example_condition(nodes: Mapping[str, Any]) -> str:
     """Return a sample condition over these nodes, or "" if none has a suitable field."""
     for name, node in nodes.items():
-        for field, value in reversed(named_fields(node).items()):
-            if isinstance(value, tuple | frozenset):
+        for field, value in reversed(readable_fields(node).items()):
+            if field.startswith("_"):
+                continue
+            if isinstance(value, tuple | frozenset | list | set | dict):
                 return f"len({name}.{field}) > 1"
             if isinstance(value, Enum):
                 return f"{name}.{field}.name == {value.name!r}"
@@ -79,21 +100,29 @@ def parse(text: str, nodes: Mapping[str, Any]) -> Callable[[Mapping[str, Any]], 
         tree = parse_expression(text.strip(), nodes)
     except (SyntaxError, ValueError, RecursionError, MemoryError):
         raise ConditionError(f"{text.strip()!r} is not a valid Python expression") from None
-    evaluate(tree, nodes)
+    is_true(tree, nodes)
 
     def holds(current_nodes: Mapping[str, Any]) -> bool:
         try:
-            return bool(evaluate(tree, current_nodes))
+            return is_true(tree, current_nodes)
         except ConditionError:  # a field has another type or length in this state
             return False
 
     return holds
 
 
+def is_true(tree: ast.expr, nodes: Mapping[str, Any]) -> bool:
+    """Return the truth of an expression; false if it reads a value that the state lacks."""
+    try:
+        return bool(evaluate(tree, nodes))
+    except MissingValue:
+        return False
+
+
 def evaluate(tree: ast.expr, nodes: Mapping[str, Any]) -> Any:
     """Return the value of an expression. Raises ConditionError."""
     match tree:
-        case ast.Constant(result) if isinstance(result, str | int | float | None):
+        case ast.Constant(result) if isinstance(result, str | bytes | int | float | None):
             return result
         case ast.Name(name) if name in nodes:
             return nodes[name]
@@ -106,19 +135,19 @@ def evaluate(tree: ast.expr, nodes: Mapping[str, Any]) -> Any:
         case ast.Subscript(operand, index):
             return get_item(evaluate(operand, nodes), evaluate(index, nodes))
         case ast.UnaryOp(ast.Not(), operand):
-            return not evaluate(operand, nodes)
+            return not is_true(operand, nodes)
         case ast.UnaryOp(ast.USub(), ast.Constant(int(number))):
             return -number
         case ast.BoolOp(ast.And(), parts):
-            return all(evaluate(part, nodes) for part in parts)
+            return all(is_true(part, nodes) for part in parts)
         case ast.BoolOp(ast.Or(), parts):
-            return any(evaluate(part, nodes) for part in parts)
+            return any(is_true(part, nodes) for part in parts)
         case ast.Compare(first, comparisons, others):
             return evaluate_comparison(first, comparisons, others, nodes)
         case ast.Call(ast.Name("len"), [operand], []):
             result = evaluate(operand, nodes)
-            if not isinstance(result, tuple | frozenset | str):
-                raise ConditionError(f"len() needs a tuple, set or string, got {result!r}")
+            if not isinstance(result, SIZED):
+                raise ConditionError(f"len() needs a container or string, got {result!r}")
             return len(result)
     raise ConditionError(
         f"{ast.unparse(tree)!r} is not supported; use only names, fields, comparisons, and, or,"
@@ -136,21 +165,25 @@ def evaluate_comparison(
         if type(comparison) not in COMPARISONS:
             raise ConditionError("`is` is not supported; use == or !=")
         try:
-            if not COMPARISONS[type(comparison)](left, right):
+            if not COMPARISONS[type(comparison)](as_tuples(left), as_tuples(right)):
                 return False
-        except TypeError:
+        except (TypeError, ValueError, RecursionError):
             raise ConditionError(f"cannot compare {left!r} with {right!r}") from None
         left = right
     return True
 
 
+def as_tuples(value: object) -> object:
+    """Convert lists to tuples, so that either kind of literal matches either kind of sequence."""
+    if isinstance(value, list | deque) or type(value) is tuple:
+        return tuple(map(as_tuples, value))
+    return value
+
+
 def get_field(record: object, name: str) -> object:
-    """Return a declared field, or an enum's name or value. Other attributes are not accessible."""
-    known = (
-        {"name": record.name, "value": record.value}
-        if isinstance(record, Enum)
-        else named_fields(record)
-    )
+    if record is None:
+        raise MissingValue(name)
+    known = readable_fields(record)
     if name not in known:
         hint = f"choose from {', '.join(known)}" if known else "the value has no fields"
         raise ConditionError(f"unknown field {name!r}; {hint}")
@@ -158,10 +191,17 @@ def get_field(record: object, name: str) -> object:
 
 
 def get_item(sequence: object, index: object) -> object:
-    if not isinstance(sequence, tuple | str) or not isinstance(index, int):
+    if isinstance(sequence, dict):
+        with suppress(TypeError):  # an unhashable key
+            if index in sequence:  # indexing a defaultdict would add the key
+                return dict.__getitem__(sequence, index)
+    if isinstance(sequence, dict | None):
+        raise MissingValue(index)
+    if not isinstance(sequence, SEQUENCES) or not isinstance(index, int):
         raise ConditionError(
-            f"expected a tuple or string with an integer index, got {sequence!r}[{index!r}]"
+            f"expected a dict, or a sequence with an integer index, got {sequence!r}[{index!r}]"
         )
     if not -len(sequence) <= index < len(sequence):
-        raise ConditionError(f"index {index} is out of range for {len(sequence)} items")
+        error = ConditionError if isinstance(sequence, tuple | str) else MissingValue
+        raise error(f"index {index} is out of range for {len(sequence)} items")
     return sequence[index]

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import lru_cache
 from html import escape
 from threading import Lock
 from typing import Any
@@ -29,10 +30,21 @@ from roamcheck.checker.traces.replay import (
     why_disabled,
     with_violation,
 )
-from roamcheck.checker.traces.trace import Trace, TraceStep
+from roamcheck.checker.traces.trace import Trace, TraceStep, live_node
 from roamcheck.checker.verdict import Violated
-from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, State, StepKind
-from roamcheck.spec.errors import RebuildModel, ReplayMismatch, UsageError
+from roamcheck.model.interface import (
+    Disabled,
+    Model,
+    Predicate,
+    Property,
+    PropertyKind,
+    State,
+    Step,
+    StepContext,
+    StepKind,
+)
+from roamcheck.spec.errors import HandlerError, RebuildModel, ReplayMismatch, UsageError
+from roamcheck.spec.snapshot import Snapshot
 from roamcheck.spec.violation import Violation
 
 from . import page
@@ -44,6 +56,19 @@ from .view import Row, TraceView
 LOOKAHEAD_BUDGET = 200_000  # transitions tried per next step, so that pages load quickly
 MAX_SEARCH_STATES = 200_000  # when searching for a condition
 MAX_NEXT_STEPS = 40
+MAX_RESTORED_NODES = 4_096
+
+
+def disabled_if_raising(step: Step) -> Step:
+    """Return a step that is disabled wherever this one raises, so that a search can go on."""
+
+    def act(context: StepContext) -> Disabled | None:
+        try:
+            return step.act(context)
+        except HandlerError:
+            return Disabled("no handler raises")
+
+    return replace(step, act=act)
 
 
 class Explorer:
@@ -59,7 +84,11 @@ class Explorer:
         # Addresses name steps by these numbers, which survive a rebuild of the model.
         self.step_ids: dict[Hashable, int] = {}
         self.digests = digests or {}  # of the model's files when it was loaded
-        self.load(result.model)
+        self.restore = lru_cache(MAX_RESTORED_NODES)(live_node)  # conditions only read them
+        if result.failure is None:
+            self.load(result.model)
+        else:  # the result's model may exclude the steps that raise
+            self.system.with_model(self.load)
 
     def load(self, model: Model) -> None:
         """Use this build of the model from now on."""
@@ -177,7 +206,9 @@ class Explorer:
             yield step
 
     def nodes(self, state: State) -> dict[str, Any]:
-        return self.system.presenter.nodes(self.model, state)
+        """Return the node objects by name, for conditions to read."""
+        nodes = self.system.presenter.nodes(self.model, state).items()
+        return {name: self.restore(n) if isinstance(n, Snapshot) else n for name, n in nodes}
 
     def outlook_label(self, state: State, selected: str) -> str:
         """Return a mark such as "can fail" for a state, or "" if the look-ahead is inconclusive."""
@@ -322,6 +353,8 @@ class Explorer:
         all_slots = tuple(range(len(self.model.layout.slots)))
         goal = Property("found", PropertyKind.EVERY_STATE, (Predicate(all_slots, check),))
         model = replace(self.model, initial_states=(state,), properties=(goal,))
+        if any(isinstance(getattr(value, "node", None), Snapshot) for value in state):
+            model = replace(model, steps=tuple(map(disabled_if_raising, model.steps)))
         explored = auto.explore(model, max_states=MAX_SEARCH_STATES, first=True)
         failure = failure_of(model, explored)  # may raise RebuildModel
         verdict = explored.verdicts["found"]

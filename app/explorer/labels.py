@@ -8,10 +8,13 @@ from collections.abc import Sequence
 from dataclasses import fields, is_dataclass
 
 from roamcheck.checker.traces.changes import display_value
+from roamcheck.checker.traces.export import is_plain_data
+from roamcheck.spec.snapshot import Packet, Snapshot
 
 from .view import Table, truncate
 
 MAX_LABEL = 34  # characters on an arrow
+MAX_CELL = 400  # characters of one value of a class node
 MAX_NAME = 18  # characters in an arrow's shortest label
 
 
@@ -30,11 +33,13 @@ def shorten_enums(text: str) -> str:
 
 
 def compact(value: object) -> str:
-    """Format a value, without quotes around the strings in tuples and sets."""
+    """Format a value, without quotes around the strings in containers."""
     if type(value) is tuple:
         return f"({', '.join(map(compact, value))})"
-    if isinstance(value, frozenset):
+    if isinstance(value, frozenset | set):
         return f"{{{', '.join(sorted(map(compact, value)))}}}"
+    if isinstance(value, Packet):
+        return re.sub(r"(?<!\w)'([^\W\d]\w*)'", r"\1", str(value))
     return shorten_enums(display_value(value)) or "''"
 
 
@@ -42,12 +47,25 @@ def field_table(value: object) -> Table:
     """Return a row for each field of a value, with a line for each item of a collection."""
 
     def lines(content: object) -> list[str]:
-        if isinstance(content, frozenset):
+        if isinstance(content, frozenset | set):
             return sorted(map(compact, content))
         return [*map(compact, content)] if type(content) is tuple else [compact(content)]
 
-    contents = named_fields(value) or {"": value}
+    if isinstance(value, Snapshot):
+        return [(path, [truncate(text, MAX_CELL)]) for path, text in value.paths().items()]
+    contents = named_fields(as_data(value)) or {"": value}
     return [(name, lines(content)) for name, content in contents.items()]
+
+
+def as_data(message: object) -> object:
+    """Unpack a mutable message if it is a dataclass or NamedTuple of plain data."""
+    data = message.unpack() if isinstance(message, Packet) else None
+    return data if named_fields(data) and is_plain_data(data) else message
+
+
+def text_labels(text: str) -> tuple[str, ...]:
+    """Return the long and the short label of a message without fields."""
+    return truncate(text, MAX_LABEL), truncate(text, MAX_NAME)
 
 
 def message_labels(messages: Sequence[object]) -> list[tuple[str, ...]]:
@@ -55,6 +73,7 @@ def message_labels(messages: Sequence[object]) -> list[tuple[str, ...]]:
 
     Shorter labels omit whole fields, starting with those that vary least among these messages.
     """
+    messages = [*map(as_data, messages)]
     texts = [{name: compact(value) for name, value in named_fields(m).items()} for m in messages]
     variants: dict[tuple[type, str], set[str]] = defaultdict(set)
     for message, field_texts in zip(messages, texts, strict=True):
@@ -64,8 +83,7 @@ def message_labels(messages: Sequence[object]) -> list[tuple[str, ...]]:
     def alternatives(message: object, field_texts: dict[str, str]) -> tuple[str, ...]:
         if not field_texts:
             items = message if type(message) is tuple and message else (message,)
-            label = " ".join(map(compact, items))
-            return truncate(label, MAX_LABEL), truncate(label, MAX_NAME)
+            return text_labels(" ".join(map(compact, items)))
         kind, labels = type(message), []
         ranked = sorted(field_texts, key=lambda name: -len(variants[kind, name]))
         for count in range(len(ranked), 0, -1):

@@ -13,7 +13,7 @@ from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.model.interface import Model, State
 from roamcheck.spec.node import NodeState, method_of
 
-from .labels import compact, field_table, message_labels, shorten_enums
+from .labels import compact, field_table, message_labels, shorten_enums, text_labels
 from .view import (
     INITIAL_ROW,
     Arrow,
@@ -96,8 +96,8 @@ def build_row(step: TraceStep) -> Row:
     arguments = step.arguments
     source, target = arguments.get("from"), arguments.get("to")
     headline = str(step)
-    if type(step.message) is tuple:
-        headline = headline.replace(display_value(step.message), compact(step.message))
+    if type(step.consumed) is tuple:
+        headline = headline.replace(display_value(step.consumed), compact(step.consumed))
     headline = shorten_enums(headline)
     # The arrow already shows the sender.
     brief = headline.replace(f" from {source} to {target}", "").replace(f" from {source}", "")
@@ -113,7 +113,8 @@ def build_row(step: TraceStep) -> Row:
         headline=truncate(headline, 300),
         brief=truncate(brief, 120),
         actor=None if step.action == "lose" else actor,
-        is_local=step.error is not None or step.action not in (*fates.DELIVERIES, "return", "lose"),
+        is_local=(step.error is not None and step.consumed is None)
+        or step.action not in (*fates.DELIVERIES, "return", "lose"),
         changes=tuple(truncate(shorten_enums(change), 400) for change in changes),
         badge=badge_text(step),
     )
@@ -127,7 +128,9 @@ def badge_text(step: TraceStep) -> str:
         case "tell", {"message": message}:
             return f"input {truncate(message.partition('(')[0] or message, 16)}"
         case (("timeout" | "timeout too early"), _):
-            return f"timer {compact(step.message)}"
+            return f"timer {compact(step.consumed)}"
+        case "act", _:
+            return message_labels([step.consumed])[0][-1]
         case "notice", {"of": peer}:
             return f"link to {peer} down"
         case "walk", {"leaves": _, "joins": peer}:
@@ -137,6 +140,8 @@ def badge_text(step: TraceStep) -> str:
 
 def build_arrow(message: fates.TrackedMessage, labels: tuple[str, ...]) -> Arrow:
     payload = message.payload
+    if text := message.description:
+        return Arrow(message, text_labels(text), truncate(text, 300), field_table(payload))
     return Arrow(message, labels, truncate(compact(payload), 300), field_table(payload))
 
 

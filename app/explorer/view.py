@@ -128,13 +128,13 @@ def half_open_ends(model: Model, state: State, nodes: Sequence[str]) -> tuple[tu
 def extend_to_next_steps(messages: Sequence[TrackedMessage], steps: Sequence[TraceStep]) -> None:
     """End each message in flight at the first of the explorer's next steps that consumes it."""
     for step in steps:
-        if step.message is None or step.action not in (*DELIVERIES, "lose"):
+        if step.consumed is None or step.action not in (*DELIVERIES, "lose"):
             continue
         channel = step.arguments["from"], step.arguments["to"]
         is_lost = step.action == "lose" or is_delivery_to_crashed_node(step.step, step.before)
         for message in messages:
             is_pending = message.ended_at is None and (message.sender, message.receiver) == channel
-            if is_pending and is_same(message.payload, step.message):
+            if is_pending and is_same(message.payload, step.consumed):
                 message.ended_at, message.fate = step.number, LOST if is_lost else DELIVERED
                 break
 

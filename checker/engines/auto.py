@@ -58,7 +58,8 @@ def explore(
                 observe, lambda: fastest_growing(search) if search else growth
             )
         result = search.explore(observe)
-        growth = fastest_growing(search) if may_diverge and not result.complete else ""
+        if may_diverge and not result.complete and result.failed is None:
+            growth = fastest_growing(search)
         if (
             result.interrupted
             or not search.hit_state_limit

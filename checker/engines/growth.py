@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import fields, is_dataclass
-from itertools import islice
+from itertools import islice, pairwise
 from time import monotonic
 from typing import Any
 
+from roamcheck.checker.traces.paths import prefixes
 from roamcheck.checker.verdict import Progress
 from roamcheck.model.compiler.budget import NetworkBudget
+from roamcheck.spec.snapshot import Snapshot
 
 from .memo_tables import MemoTables
 
 LOG = logging.getLogger("roamcheck")
 SECONDS_BEFORE_NOTE = 10
 MAX_VALUE_WIDTH = 60
+MAX_SNAPSHOTS = 100  # sampled per class node, because listing its paths is slow
 
 
 def fastest_growing(tables: MemoTables) -> str:
@@ -25,23 +28,42 @@ def fastest_growing(tables: MemoTables) -> str:
     best, description = (-1, -1), ""
     for spec, interned in zip(tables.model.layout.slots, tables.value_ids, strict=True):
         parts: dict[str, dict[Any, int]] = {}
+        snapshots: dict[int, Snapshot] = {}
         for value_id in interned.values():
             value = tables.values[value_id]
-            if is_dataclass(node := getattr(value, "node", None)):
+            if isinstance(node := getattr(value, "node", None), Snapshot):
+                snapshots[value_id] = node
+            elif is_dataclass(node):
                 for field in filter(lambda field: field.compare, fields(node)):
                     values = parts.setdefault(f"field {field.name} of {spec.name}", {})
                     values.setdefault(getattr(node, field.name), value_id)
             elif not isinstance(value, NetworkBudget):
                 parts.setdefault(spec.name, {})[value] = value_id
+        stride = len(snapshots) // MAX_SNAPSHOTS + 1
+        for value_id, snapshot in islice(snapshots.items(), 0, None, stride):
+            for path, text in observed_parts(snapshot):
+                parts.setdefault(f"{path} of {spec.name}", {}).setdefault(text, value_id)
         for name, values in parts.items():
-            growth = sum(value_id > recent for value_id in values.values()), len(values)
+            growth = stride * sum(value_id > recent for value_id in values.values()), len(values)
             if growth > best:
                 examples = ", ".join(abbreviate(str(value)) for value in islice(values, 3))
                 best, description = (
                     growth,
-                    f"{name} has had {len(values):,} values, such as {examples}",
+                    f"{name} has had {'at least ' * (stride > 1)}{len(values):,} values,"
+                    f" such as {examples}",
                 )
     return description
+
+
+def observed_parts(node: Snapshot) -> Iterator[tuple[str, str]]:
+    """Yield the value at each attribute path, then the keys of each container."""
+    keys: dict[str, dict[str, None]] = {}
+    for path, text in node.paths().items():
+        yield f"attribute {path}", text
+        for parent, child in pairwise(prefixes(path)):
+            keys.setdefault(parent, {})[child.removeprefix(parent)] = None
+    for path, children in keys.items():
+        yield f"attribute {path}", f"entries {' '.join(children)}"
 
 
 def abbreviate(text: str) -> str:

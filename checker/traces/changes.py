@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, fields, is_dataclass
 from typing import Any
 
@@ -12,8 +12,10 @@ from roamcheck.model.interface import Value
 from roamcheck.spec.identity import identity, index_of, is_same, node_identity
 from roamcheck.spec.messages import KINDS, describe
 from roamcheck.spec.node import NodeState
+from roamcheck.spec.snapshot import Snapshot
 
 from .display import display_change
+from .paths import diff_paths
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,18 +35,18 @@ def display_value(value: Any) -> str:
     return describe(value) if type(value) in KINDS else stable_str(value)
 
 
-def diff_queue(old: tuple[Any, ...], new: tuple[Any, ...]) -> Iterator[str]:
+def diff_queue(old: Any, new: Any, show: Callable[[Any], str] = display_value) -> Iterator[str]:
     """Yield the items removed from the head of a FIFO queue, then those appended to it."""
     kept = next(
         k for k in range(min(len(old), len(new)), -1, -1) if is_same(old[len(old) - k :], new[:k])
     )
     for message in old[: len(old) - kept]:
-        yield f"− {display_value(message)}"
+        yield f"− {show(message)}"
     for message in new[kept:]:
-        yield f"+ {display_value(message)}"
+        yield f"+ {show(message)}"
 
 
-def diff_multiset(old: Any, new: Any) -> Iterator[str]:
+def diff_multiset(old: Any, new: Any, show: Callable[[Any], str] = display_value) -> Iterator[str]:
     """Yield the items removed from and added to an unordered collection."""
     removed, added = [*old], []
     for message in new:
@@ -52,8 +54,8 @@ def diff_multiset(old: Any, new: Any) -> Iterator[str]:
             del removed[index_of(removed, message)]
         else:
             added.append(message)
-    yield from (f"− {display_value(message)}" for message in removed)
-    yield from (f"+ {display_value(message)}" for message in added)
+    yield from (f"− {show(message)}" for message in removed)
+    yield from (f"+ {show(message)}" for message in added)
 
 
 def diff_values(old: Value, new: Value) -> Iterator[str]:
@@ -66,6 +68,8 @@ def diff_values(old: Value, new: Value) -> Iterator[str]:
             yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
             yield from ("it is down",) if old.up and not new.up else ()
             yield from ("it is up again",) if new.up and not old.up else ()
+        case Snapshot(), Snapshot():
+            yield from diff_paths(old.paths(), new.paths())
         case NetworkBudget(), NetworkBudget():
             return
         case frozenset(), frozenset():

@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import re
+from collections import deque
 from dataclasses import fields, is_dataclass
+from enum import Enum
 from typing import Any
 
 from roamcheck.checker.failures import INDENT
 from roamcheck.checker.jsonlines import encode_line
 from roamcheck.checker.text import escape_controls
 from roamcheck.model.interface import State
+from roamcheck.spec.identity import attributes
 from roamcheck.spec.messages import KINDS
+from roamcheck.spec.snapshot import Packet, Snapshot
 
 from . import fates
-from .changes import display_value
 from .fates import DROPPED, FATE_TEXTS, RETURNED
+from .paths import prefixes
 from .trace import Presenter, Trace, TraceStep
 
 ACTOR_ARGUMENTS = (
@@ -70,7 +74,7 @@ def step_records(trace: Trace) -> list[dict[str, Any]]:
     return [
         {
             **step_record(
-                trace.system.presenter, step.number, step.action, step.arguments, step.message
+                trace.system.presenter, step.number, step.action, step.arguments, step.consumed
             ),
             "changes": [
                 {"slot": change.slot, "what": change.description} for change in step.changes
@@ -87,9 +91,11 @@ def step_record(
     """Return the JSON keys of a step that are known without executing it."""
     actor = next((arguments[key] for key in ACTOR_ARGUMENTS if key in arguments), None)
     ends = arguments["link"].split("–") if "link" in arguments else (actor, arguments.get("to"))
+    record = {"step": number, "kind": action, "from": ends[0], "to": ends[1], "message": None}
     if message is not None:
-        message = presenter.message_record(message)
-    record = {"step": number, "kind": action, "from": ends[0], "to": ends[1], "message": message}
+        record["message"] = presenter.message_record(message)
+        if "from" in arguments and (description := presenter.description(message)):
+            record["description"] = description
     return {**record, "do": action, **arguments}
 
 
@@ -121,7 +127,9 @@ def mermaid(trace: Trace) -> str:
                 else MERMAID_ARROWS.get(step.action)
             )
             link = f"{source}{arrow}{target}" if arrow else f"{target}--x{source}"  # a return
-            lines.append(f"{link}: {step.number}. {escape_mermaid(display_value(payload))}")
+            lines.append(
+                f"{link}: {step.number}. {escape_mermaid(presenter.format_message(payload))}"
+            )
         else:
             over = ",".join(ids[name] for name in actors(step)) or everyone
             lines.append(f"Note over {over}: {step.number}. {escape_mermaid(str(step))}")
@@ -129,7 +137,7 @@ def mermaid(trace: Trace) -> str:
             returns_at_once = message.fate == RETURNED and message.returned_at == message.ended_at
             if message.ended_at == step.number and (message.fate == DROPPED or returns_at_once):
                 text = escape_mermaid(
-                    f"{display_value(message.payload)} {FATE_TEXTS[message.fate]}"
+                    f"{presenter.format_message(message.payload)} {FATE_TEXTS[message.fate]}"
                 )
                 lines.append(f"{ids[message.sender]}-x{ids[message.receiver]}: {text}")
     if trace.loop_start is not None:
@@ -201,7 +209,13 @@ def itf_value(value: Any, presenter: Presenter) -> Any:
         return ""  # ITF has no null, and None usually stands for a missing name
     if isinstance(value, int):
         return {"#bigint": str(int(value))}
-    if isinstance(value, frozenset):
+    if isinstance(value, Snapshot):
+        return itf_node(value, presenter)
+    if isinstance(value, Packet):
+        return itf_value(data, presenter) if is_plain_data(data := value.unpack()) else str(value)
+    if isinstance(value, dict):
+        return {"#map": [itf_value(entry, presenter) for entry in value.items()]}
+    if isinstance(value, frozenset | set):
         return {"#set": [itf_value(item, presenter) for item in sorted(value, key=repr)]}
     if type(value) in KINDS:
         return {
@@ -217,7 +231,31 @@ def itf_value(value: Any, presenter: Presenter) -> Any:
             or itf_value(getattr(value, field.name), presenter)
             for field in fields(value)
         }
-    if isinstance(value, tuple):
+    if isinstance(value, tuple | list | deque):
         items = [itf_value(item, presenter) for item in value]
         return {"#tup": items} if hasattr(value, "_fields") else items
     return str(value)
+
+
+def itf_node(node: Snapshot, presenter: Presenter) -> dict[str, Any]:
+    """Return a class node as a record: plain data by attribute, and the rest as text by path."""
+    values = attributes(node.restore())
+    plain = {name: itf_value(v, presenter) for name, v in values.items() if is_plain_data(v)}
+    return dict(
+        (name, plain[name]) if (name := prefixes(path)[0]) in plain else (path, text)
+        for path, text in node.paths().items()
+    )
+
+
+def is_plain_data(value: Any, ancestors: tuple[int, ...] = ()) -> bool:
+    """Return whether a value consists of scalars, containers and dataclasses, without a cycle."""
+    if isinstance(value, dict):
+        parts = [*value, *value.values()]
+    elif isinstance(value, tuple | list | deque | set | frozenset):
+        parts = [*value]
+    elif is_dataclass(type(value)):
+        parts = [getattr(value, field.name, ...) for field in fields(value)]
+    else:
+        return isinstance(value, str | bytes | int | float | Enum | None)
+    inside = (*ancestors, id(value))
+    return id(value) not in ancestors and all(is_plain_data(part, inside) for part in parts)

@@ -42,6 +42,7 @@ class TrackedMessage:
     ended_at: int | None = None
     fate: str = IN_FLIGHT
     returned_at: int | None = None  # the step in which the sender got it back
+    description: str | None = None  # from `Network(describe=...)`
 
     @property
     def content(self) -> Any:
@@ -59,7 +60,10 @@ class ExecutedStep(Protocol):
     def step(self) -> Step: ...
 
     @property
-    def message(self) -> Any: ...
+    def consumed(self) -> Any: ...
+
+    @property
+    def error(self) -> Exception | None: ...
 
     @property
     def before(self) -> State:
@@ -82,6 +86,7 @@ def send_records(messages: Sequence[TrackedMessage], step: int) -> list[dict[str
             "fate": message.fate.replace(" ", "-"),
             "ended": message.ended_at,
             "back": message.returned_at,
+            **({"description": message.description} if message.description else {}),
         }
         for message in messages
         if message.sent_at == step
@@ -113,6 +118,8 @@ def track_messages(
             send(channel, payload, 0)
     for executed in steps:
         consumed = consume_message(executed, in_flight)
+        if executed.error is not None:  # the channels are unchanged
+            break
         for slot, channel in channels_by_key.items():
             before, after = (
                 slot_messages(executed.before[slot]),
@@ -193,10 +200,10 @@ def consume_message(
 ) -> TrackedMessage | None:
     """Remove and return the message that the step delivers or loses, and record its fate."""
     arguments = dict(executed.step.arguments)
-    if executed.message is None or executed.step.action not in (*DELIVERIES, "lose"):
+    if executed.consumed is None or executed.step.action not in (*DELIVERIES, "lose"):
         return None
     channel = arguments["from"], arguments["to"]
-    message = next((m for m in in_flight[channel] if is_same(m.payload, executed.message)), None)
+    message = next((m for m in in_flight[channel] if is_same(m.payload, executed.consumed)), None)
     if message is not None:
         in_flight[channel] = [other for other in in_flight[channel] if other is not message]
         message.ended_at = executed.number

@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
+import sys
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext, redirect_stdout
+from dataclasses import dataclass
 from typing import Any
 
-from roamcheck.checker.failures import INDENT
+from roamcheck.checker.failures import INDENT, summarize
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.validation import BUDGETS
 from roamcheck.model.interface import Model, State, Step, Value, extend, step_input
+from roamcheck.spec.errors import HandlerError
 from roamcheck.spec.identity import index_of, is_same
 from roamcheck.spec.node import NodeState
+from roamcheck.spec.outcomes import HandlerCall
+from roamcheck.spec.snapshot import Snapshot, unpack
 
 from . import fates
-from .changes import Change, diff_multiset, diff_values, display_value
+from .changes import Change, diff_multiset, diff_queue, diff_values, display_value
 from .trace import Presenter, Trace, TraceStep
 
 HIDDEN_SLOTS = ("fallen ", "back ", "(left)")  # bookkeeping that the headlines already cover
@@ -23,18 +30,57 @@ HEADLINES = {  # by action; the other placeholders are the step's arguments
     "notice": "{node} detects that its link to {of} is down",
     "timeout": "{node}: timer {consumed} fires",
     "timeout too early": "{node}: timer {consumed} fires early, while a message is in flight",
+    "act": "{node} performs action {consumed}",
     "relink": "{node} changes its links",
     "tell": "{to} receives input {message}",
     "crash": "{who} crashes",
     "restart": "{who} restarts",
     "lose": "{consumed} from {from} to {to} is lost",
 }
+EVENTS = {  # by action: the handler whose last argument the step consumes
+    **dict.fromkeys(fates.DELIVERIES, "receive"),
+    **dict.fromkeys(("timeout", "timeout too early"), "timeout"),
+    "act": "act",
+}
 
 
+def node_lines(node: Any) -> list[str]:
+    """Format a node in full; a class node gets a line for each attribute path."""
+    if isinstance(node, Snapshot):
+        return [f"{path} = {text}" for path, text in node.paths().items()]
+    return [display_value(node)]
+
+
+@dataclass(frozen=True)
 class NodePresenter(Presenter):
+    describe: Callable[[Any], object] | None = None  # the user's text for a message
+    imports: Callable[[], AbstractContextManager[object]] = nullcontext  # to call user code in
+
     def nodes(self, model: Model, state: State) -> dict[str, Any]:
         slots = zip(model.layout.slots, state, strict=True)
         return {spec.name: value.node for spec, value in slots if isinstance(value, NodeState)}
+
+    def description(self, message: Any) -> str | None:
+        if self.describe is None:
+            return None
+        try:
+            with self.imports(), redirect_stdout(sys.stderr):
+                text = self.describe(unpack(message))
+                return None if text is None else str(text)
+        except (Exception, SystemExit) as error:  # must not cost the user a counterexample
+            return f"{display_value(message)} (describe raised {summarize(error)})"
+
+    def failed_input(self, step: Step, before: State, error: Exception) -> Any:
+        if not isinstance(error, HandlerError) or not isinstance(call := error.source, HandlerCall):
+            return None
+        arguments = dict(step.arguments)
+        node = arguments.get("to") or arguments.get("node")
+        if (call.name, call.event) != (node, EVENTS.get(step.action)):
+            return None  # a monitor or a synchronous receiver raised
+        if call.event == "receive" and call.arguments[0] != arguments["from"]:
+            return None
+        has_classes = any(isinstance(v, NodeState) and isinstance(v.node, Snapshot) for v in before)
+        return call.arguments[-1] if has_classes or self.describe or step.action == "act" else None
 
     def message(self, step: Step, before: State) -> Any:
         """Return the message or timer that an enabled step consumes, or None."""
@@ -44,11 +90,8 @@ class NodePresenter(Presenter):
         return context.head if fairness_key is None or fairness_key[2] is None else fairness_key[2]
 
     def headline(self, step: TraceStep) -> str:
-        message, arguments, consumed_slot = (
-            display_value(step.message),
-            step.arguments,
-            step.step.footprint.takes,
-        )
+        arguments, consumed_slot = step.arguments, step.step.footprint.takes
+        message = (self.format_message if "from" in arguments else display_value)(step.consumed)
         if step.step.fairness_class is None:  # a hand-written transition system
             source = "" if consumed_slot is None else step.model.layout.slots[consumed_slot].name
             return f"{step.step}{source and f' receives {message} from {source}'}"
@@ -69,17 +112,23 @@ class NodePresenter(Presenter):
         changes, consumed_slot, arguments = [], step.step.footprint.takes, step.arguments
         is_unordered = consumed_slot is None and step.action == "deliver"
         source_channel = f"{arguments.get('from')}→{arguments.get('to')}" if is_unordered else None
+        channels, _ = fates.channel_slots(step.model, step.before)
         for slot, spec in enumerate(step.model.layout.slots):
             old, new = step.before[slot], step.after[slot]
             # The headline already names the message that the step consumes.
             if slot == consumed_slot and isinstance(old, tuple):
                 old = old[1:]
             elif spec.name == source_channel and isinstance(old, tuple) and not is_same(old, new):
-                position = index_of(old, step.message)
+                position = index_of(old, step.consumed)
                 old = old[:position] + old[position + 1 :]
             if not is_same(old, new) and not spec.name.startswith(HIDDEN_SLOTS):
-                is_multiset = isinstance(old, tuple) and spec.append is not extend
-                texts = diff_multiset(old, new) if is_multiset else diff_values(old, new)
+                show = self.format_message if slot in channels else display_value
+                if isinstance(old, tuple) and spec.append is not extend:
+                    texts = diff_multiset(old, new, show)
+                elif slot in channels and self.describe:
+                    texts = diff_queue(old, new, show)
+                else:
+                    texts = diff_values(old, new)
                 changes += [Change(spec.name.strip("()"), text) for text in texts]
         return changes
 
@@ -87,18 +136,23 @@ class NodePresenter(Presenter):
         """Format one state variable in full: a node, the remaining budget or a channel."""
         if isinstance(value, NodeState):
             links = f"links: {', '.join(sorted(value.links))}"
-            return [display_value(value.node), links, *([] if value.up else ["crashed"])]
+            return [*node_lines(value.node), links, *([] if value.up else ["crashed"])]
         if isinstance(value, NetworkBudget):
             budgets = [f"{name}={getattr(value, name)}" for name in BUDGETS]
             return [
                 f"remaining: moves={len(value.moves)}, {', '.join(budgets).replace('inf', 'ALL')}"
             ]
-        return [*map(display_value, value)] if type(value) is tuple else [display_value(value)]
+        return (
+            [*map(self.format_message, value)] if type(value) is tuple else [display_value(value)]
+        )
 
     def messages(self, trace: Trace) -> list[fates.TrackedMessage]:
         initial = trace.vectors[0]
         is_returnable = fates.sender_handles_returns(self.nodes(trace.model, initial))
-        return fates.track_messages(trace.model, initial, trace.steps, is_returnable)
+        messages = fates.track_messages(trace.model, initial, trace.steps, is_returnable)
+        for message in messages:
+            message.description = self.description(message.payload)
+        return messages
 
     def explain(self, trace: Trace) -> str:
         count = len(trace.model.initial_states)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -10,6 +11,8 @@ from roamcheck.checker.system import System
 from roamcheck.checker.verdict import Counterexample
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.spec.errors import ReplayMismatch
+from roamcheck.spec.node import NodeState
+from roamcheck.spec.snapshot import Snapshot
 from roamcheck.spec.violation import Violation
 
 from .display import display_violation
@@ -38,7 +41,8 @@ def execute_step(
     except Exception as error:
         if not is_handler_failure(model, error):
             raise
-        return TraceStep(presenter, model, number, index, None, state, state, error)
+        consumed = presenter.failed_input(step, state, error)
+        return TraceStep(presenter, model, number, index, consumed, state, state, error)
     if isinstance(after, Disabled):
         return after
     return TraceStep(presenter, model, number, index, presenter.message(step, state), state, after)
@@ -228,6 +232,47 @@ def why_disabled(model: Model, step: Step, state: State) -> str | None:
 
 def path_in(model: Model, trace: Trace) -> Execution:
     """Return the trace's path in another build of its model, where indices may differ."""
+    if merged_nodes(model.initial_states[0]) != merged_nodes(trace.vectors[0]):
+        with suppress(StopIteration):
+            return path_by_content(model, trace)
     indices = {(s.action, s.arguments): i for i, s in enumerate(model.steps)}
     steps = tuple(indices[step.action, step.step.arguments] for step in trace.steps)
     return Execution(steps, trace.initial_index)
+
+
+def merged_nodes(state: State) -> list[bool]:
+    """Return for each class node whether its dict orders are merged."""
+    nodes = (value.node for value in state if isinstance(value, NodeState))
+    return [node.is_merged for node in nodes if isinstance(node, Snapshot)]
+
+
+def path_by_content(model: Model, trace: Trace) -> Execution:
+    """Find the trace in a model that merges other dict orders, and so numbers outcomes differently.
+
+    Raises StopIteration if some state has no counterpart with the same attribute paths.
+    """
+
+    def content(state: State) -> list[object]:
+        return [
+            (v.node.paths(), v.links, v.up)
+            if isinstance(v, NodeState) and isinstance(v.node, Snapshot)
+            else v
+            for v in state
+        ]
+
+    def effect(step: TraceStep) -> tuple[object, ...]:
+        return str(step), step.error and summarize(step.error), content(step.after)
+
+    start, indices = content(trace.vectors[0]), []
+    initial, state = next((i, s) for i, s in enumerate(model.initial_states) if content(s) == start)
+    for recorded in trace.steps:
+        candidates = (
+            execute_step(recorded.presenter, model, recorded.number, index, state)
+            for index, step in enumerate(model.steps)
+            if step.action == recorded.action
+        )
+        expected = effect(recorded)
+        taken = next(s for s in candidates if isinstance(s, TraceStep) and effect(s) == expected)
+        indices.append(taken.index)
+        state = taken.after
+    return Execution(tuple(indices), initial)

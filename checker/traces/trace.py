@@ -23,6 +23,7 @@ from roamcheck.model.encoding import to_data
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.spec.errors import HandlerError
 from roamcheck.spec.messages import KINDS
+from roamcheck.spec.snapshot import Snapshot, unpack
 from roamcheck.spec.violation import Violation
 
 from .changes import Change, display_value
@@ -34,6 +35,11 @@ CYCLE_FAILURES = {
     PropertyKind.EVENTUALLY_ALWAYS: "it is false in a cycle that can repeat forever",
     PropertyKind.LEADS_TO: "the goal is never reached in a cycle that can repeat forever",
 }
+
+
+def live_node(node: Any) -> Any:
+    """Return a fresh object for the snapshot of a class node, and a frozen node as it is."""
+    return node.restore() if isinstance(node, Snapshot) else node
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,10 +58,15 @@ class TraceStep:
     model: Model = field(compare=False)
     number: int  # from 1
     index: int  # in model.steps
-    message: Any  # the message or timer that the step consumes, or None
+    consumed: Any  # `message` as states store it: a Packet if it is mutable
     before: State
     after: State
     error: Exception | None = None
+
+    @property
+    def message(self) -> Any:
+        """The message, timer or application action that the step consumes, or None."""
+        return unpack(self.consumed)
 
     @property
     def step(self) -> Step:
@@ -80,8 +91,10 @@ class TraceStep:
     def __str__(self) -> str:
         if self.error is None:
             return self.presenter.headline(self)
-        call = self.error.call if isinstance(self.error, HandlerError) else self.step
-        return f"{call} raises {summarize(self.error).partition(':')[0]}"
+        raises = f"raises {summarize(self.error).partition(':')[0]}"
+        if self.consumed is not None:
+            return f"{self.presenter.headline(self)}, which {raises}"
+        return f"{self.error.call if isinstance(self.error, HandlerError) else self.step} {raises}"
 
     def __repr__(self) -> str:
         return f"<step {self.number}: {self}>"
@@ -114,16 +127,18 @@ class Trace:
 
     @builtins.property
     def states(self) -> tuple[StateView, ...]:
-        """The initial state, then the state after each step."""
+        """The initial state, then the state after each step. Mutable objects are fresh copies."""
         links, _ = channel_slots(self.model, self.vectors[0])
-        vectors: list[Any] = self.vectors
-        return tuple(
-            StateView(
-                self.system.presenter.nodes(self.model, state),
-                tuple((*link, message) for slot, link in links.items() for message in state[slot]),
+
+        def view(state: Any) -> StateView:
+            nodes = self.system.presenter.nodes(self.model, state)
+            return StateView(
+                {name: live_node(node) for name, node in nodes.items()},
+                tuple((*link, unpack(m)) for slot, link in links.items() for m in state[slot]),
             )
-            for state in vectors
-        )
+
+        with self.system.imports():
+            return tuple(map(view, self.vectors))
 
     @builtins.property
     def is_witness(self) -> bool:
@@ -206,7 +221,7 @@ class Presenter(ABC):
 
     @abstractmethod
     def nodes(self, model: Model, state: State) -> dict[str, Any]:
-        """Return the node objects in `state` by name."""
+        """Return the nodes in `state` by name; a class node is a Snapshot."""
 
     @abstractmethod
     def message(self, step: Step, before: State) -> Any:
@@ -228,13 +243,25 @@ class Presenter(ABC):
     def messages(self, trace: Trace) -> list[TrackedMessage]:
         """Return every message of the trace with its fate, in the order of sending."""
 
+    def failed_input(self, step: Step, before: State, error: Exception) -> Any:
+        """Return what a step that raises consumes, or None to show the handler's call instead."""
+        return None
+
+    def description(self, message: Any) -> str | None:
+        """Return the user's own text for a message, if there is one."""
+        return None
+
+    def format_message(self, message: Any) -> str:
+        """Return a message as traces show it."""
+        return self.description(message) or display_value(message)
+
     def participants(self, trace: Trace) -> list[str]:
         """Return the lifelines of a sequence diagram."""
         return [*self.nodes(trace.model, trace.vectors[0])]
 
     def transmitted(self, step: TraceStep) -> Any:
         """Return the message that the step takes off a link, or None."""
-        return step.message if {"from", "to"} <= step.arguments.keys() else None
+        return step.consumed if {"from", "to"} <= step.arguments.keys() else None
 
     def message_record(self, message: Any) -> Any:
         """Return a consumed message as `replay --json` prints it."""

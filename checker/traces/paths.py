@@ -1,0 +1,62 @@
+"""Describe class nodes by attribute path, such as `h2.streams[1].state`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from itertools import takewhile
+
+MAX_VALUE = 120  # characters of one value in a change
+MAX_PARTS = 4  # an added or removed object with more values than this is summarized
+TOKEN = re.compile(r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|[][.]""")
+EMPTY = re.compile(r"\w*\(?(\[\]|\{\}|\(\))\)?")
+
+
+def prefixes(path: str) -> list[str]:
+    """Return the path of each enclosing value, then the path itself: `a`, `a[1]`, `a[1].b`."""
+    enclosing, depth = [], 0
+    for token in TOKEN.finditer(path):
+        if token[0] in ("[", ".") and not depth and token.start():
+            enclosing.append(path[: token.start()])
+        depth += (token[0] == "[") - (token[0] == "]")
+    return [*enclosing, path]
+
+
+def diff_paths(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:
+    """Yield the differences between two states of a class node, each given as text by path."""
+    if old == new:
+        yield "changes only in the order, sharing or types of its values"
+    for path, text in new.items():
+        if old.get(path, text) != text:
+            yield f"{path} {format_replacement(old[path], text)}"
+    yield from (f"− {line}" for line in missing_parts(old, new))
+    yield from (f"+ {line}" for line in missing_parts(new, old))
+
+
+def missing_parts(paths: Mapping[str, str], other: Mapping[str, str]) -> Iterator[str]:
+    """Yield the values that `other` lacks. A large object takes one line."""
+    containers = {prefix for path in other for prefix in prefixes(path)[:-1]}
+    containers |= {path for path, text in other.items() if EMPTY.fullmatch(text)}
+    groups: dict[str, list[str]] = {}
+    for path, text in paths.items():
+        if path not in other and not (path in containers and EMPTY.fullmatch(text)):
+            root = next((prefix for prefix in prefixes(path) if prefix not in containers), path)
+            groups.setdefault(root, []).append(path)
+    for root, members in groups.items():
+        if len(members) > MAX_PARTS:
+            yield f"{root} = {paths.get(root, '{…}')}"
+        else:
+            yield from (f"{path} = {excerpt(paths[path])}" for path in members)
+
+
+def format_replacement(old: str, new: str) -> str:
+    """Return "old → new". Long values are cut to the place where they begin to differ."""
+    is_long = max(len(old), len(new)) > MAX_VALUE
+    common = sum(takewhile(bool, map(str.__eq__, old, new)))
+    start = max(0, common - MAX_VALUE // 4) if is_long else 0
+    return f"{excerpt(old, start)} → {excerpt(new, start)}"
+
+
+def excerpt(text: str, start: int = 0) -> str:
+    end = start + MAX_VALUE
+    return "…" * (start > 0) + text[start:end] + "…" * (end < len(text))

@@ -1,0 +1,246 @@
+"""How results, traces, exports and the explorer show class nodes."""
+
+import json
+from dataclasses import dataclass, replace
+
+import pytest
+
+from roamcheck import ModelError, Network, Node, Tell, check, load, replay, search
+from roamcheck.app.explorer.condition import ConditionError
+from roamcheck.app.explorer.explorer import Explorer
+from roamcheck.checker import check as pipeline
+from roamcheck.checker.traces import export
+from roamcheck.checker.traces.paths import diff_paths, prefixes
+from roamcheck.checker.traces.replay import Execution, build_trace, path_in
+from support.commands import roamcheck as command
+
+SOURCE = """
+from collections import defaultdict
+from roamcheck import Network, Node
+
+class Client(Node):
+    def __init__(self):
+        self.todo = ["tea", "none", "huge"]
+    def actions(self):
+        return [{"buy": item} for item in self.todo]
+    def act(self, action):
+        self.todo.remove(action["buy"])
+        self.send("store", {"item": action["buy"]})
+
+class Ledger:
+    __slots__ = ("sold",)
+    def __init__(self):
+        self.sold = defaultdict(list)
+
+class Store(Node):
+    def __init__(self):
+        self.ledger, self.counts = Ledger(), {"tea": 0}
+    def receive(self, sender, order):
+        assert order["item"] != "huge", "too large"
+        self.counts[order["item"]] += 1
+        self.ledger.sold[sender].append(order["item"])
+
+def small(node: Store):
+    return node.counts["tea"] < 2
+
+def unsold(node: Store):
+    return not node.counts["tea"]
+
+def shop():
+    nodes = {"client": Client(), "store": Store()}
+    return Network(nodes, always=[small, unsold], describe=lambda m: "<ORDER> " + m.pop("item"))
+"""
+PLACES = ["no_exception", "no_exception-2"]
+
+
+@pytest.fixture(scope="module")
+def model(tmp_path_factory):
+    path = tmp_path_factory.mktemp("shop") / "shop.py"
+    path.write_text(SOURCE)
+    return path
+
+
+@pytest.fixture(scope="module")
+def result(model):
+    return check(model)
+
+
+@pytest.mark.parametrize("engine", ["tabled", "reference"])
+def test_each_place_that_raises_is_saved_listed_and_replays(model, tmp_path, engine):
+    run = command("check", model, "--engine", engine, "--json", "out.json", cwd=tmp_path)
+    assert run.returncode == 1
+    assert "excludes executions that raise" in run.stdout
+    assert "store receives <ORDER> none from client, which raises KeyError" in run.stdout
+    assert "store receives <ORDER> huge from client, which raises AssertionError" in run.stdout
+    properties = json.loads((tmp_path / "out.json").read_text())["properties"]
+    assert [name for name in properties if "exception" in properties[name]] == PLACES
+    assert properties["small"]["verdict"] == "holds"
+    assert properties["small"]["excludes_exceptions"]
+    for name in (*PLACES, "unsold"):
+        trace = replay(tmp_path / properties[name]["trace"], model)
+        assert (str(trace.violation), trace.warnings) == (properties[name]["why"], ())
+
+
+def test_first_stops_at_one_exception(model):
+    result = check(model, properties="small", first=True)
+    assert (len(result.failures), result["small"].status) == (1, "unknown")
+
+
+@pytest.mark.integration
+def test_checkpoint_keeps_the_exception(model, tmp_path):
+    for resume in (False, True):
+        result = check(model, checkpoint=tmp_path, resume=resume)
+        assert (len(result.failures), result["small"].status) == (1, "unknown")
+
+
+def test_limit_keeps_the_exceptions_and_proves_nothing(model):
+    result = check(model, max_depth=2)
+    assert (len(result.failures), result["small"].status) == (2, "holds-within")
+
+
+@pytest.mark.parametrize(("cause", "code"), [(KeyboardInterrupt(), 130), (ModelError("bad"), 1)])
+def test_stopping_a_later_search_keeps_the_exceptions(model, monkeypatch, cause, code):
+    searches = [pipeline.check_once] * 2
+
+    def fail_third(*arguments):
+        if not searches:
+            raise cause
+        return searches.pop()(*arguments)
+
+    monkeypatch.setattr(pipeline, "check_once", fail_third)
+    result = check(model)
+    assert (len(result.failures), result.exit_code, result["small"].status) == (2, code, "unknown")
+    assert any("failed: bad" in warning for warning in result.warnings) == (code == 1)
+
+
+def test_fixture_fails_with_every_exception(roamcheck, model):
+    with pytest.raises(pytest.fail.Exception) as failure:
+        roamcheck(model).runs(["act(client, 2)"]).violated("unsold", within=2).holds("small")
+    assert "KeyError" in str(failure.value)
+    assert "too large" in str(failure.value)
+
+
+def test_sampled_traces_replay(model, tmp_path):
+    traces = search(model, strategy="random", examples=30).traces
+    for name in ("unsold", "no_exception"):
+        traces[name].save(tmp_path / "t.jsonl")
+        assert replay(tmp_path / "t.jsonl", model).length == 2
+
+
+def test_steps_show_actions_paths_and_descriptions(result):
+    text = str(result["unsold"].trace)
+    assert "client performs action {'buy': 'tea'}" in text
+    assert "client→store: + <ORDER> tea" in text
+    assert "store: counts['tea'] 0 → 1" in text
+    assert "counts['tea'] = 1" in export.format_step(result["unsold"].trace, 2)
+
+
+def test_trace_gives_fresh_nodes_and_messages(result):
+    trace = result["unsold"].trace
+    trace.states[-1].nodes["store"].counts.clear()
+    trace.steps[1].message.clear()
+    assert trace.states[-1].nodes["store"].counts == {"tea": 1}
+    assert [step.message for step in trace.steps] == [{"buy": "tea"}, {"item": "tea"}]
+    assert trace.states[1].in_flight == (("client", "store", {"item": "tea"}),)
+
+
+@pytest.mark.parametrize("form", ["html", "svg", "mermaid", "shiviz"])
+def test_exports_describe_messages(result, model, tmp_path, form):
+    result.failure.trace.save(tmp_path / "t.jsonl")
+    run = command("replay", tmp_path / "t.jsonl", "--model", model, "--to", form)
+    assert run.returncode == 0
+    assert "ORDER" in run.stdout
+    assert ("<ORDER>" in run.stdout) == (form == "shiviz")
+
+
+def test_itf_and_json_keep_the_data(result):
+    trace = result["unsold"].trace
+    states = json.loads(export.itf(trace))["states"]
+    assert states[1]["client→store"] == [{"#map": [["item", "tea"]]}]
+    assert states[2]["store"]["node"]["counts"] == {"#map": [["tea", {"#bigint": "1"}]]}
+    assert any(path.startswith("ledger.sold") for path in states[2]["store"]["node"])
+    record = export.step_records(trace)[1]
+    assert (record["message"], record["description"]) == ("{'item': 'tea'}", "<ORDER> tea")
+
+
+@dataclass(frozen=True)
+class Relay:
+    def receive(self, sender, message):
+        assert sender is None
+        return self, [("b", message)]
+
+
+@pytest.mark.parametrize(
+    ("describe", "shown"),
+    [(str.upper, "HI from"), (print, "hi from"), (int, "hi (describe raised ValueError")],
+)
+def test_describe_only_changes_the_display_of_frozen_nodes(describe, shown, capsys):
+    network = Network({"a": Relay(), "b": Relay()}, moves=[Tell("a", "hi")])
+    trace = check(replace(network, describe=describe)).failure.trace
+    assert f"b receives {shown}" in str(trace)
+    assert trace.dumps() == check(network).failure.trace.dumps()
+    assert not capsys.readouterr().out
+
+
+def test_explorer_shows_each_exception_and_searches_past_them(model):
+    explorer = Explorer(pipeline.check_system(load(model), choose_merging=False), "token")
+    for name in PLACES:
+        assert "which raises" in explorer.page(explorer.counterexamples[name], name)
+    for condition, length in {
+        'store.ledger.sold["client"] == ["tea"]': 2,
+        'store.ledger.sold["client"][0] == "tea" and not client.todo': 4,
+        'store.counts["milk"] > 0 or len(client.todo) == 2': 1,
+    }.items():
+        assert len(explorer.find(Execution(), condition).steps) == length
+    with pytest.raises(ConditionError, match="unknown field"):
+        explorer.find(Execution(), "store.__class__")
+
+
+class Hoarder(Node):
+    def __init__(self):
+        self.flag, self.seen = False, {}
+
+    def actions(self):
+        return ["add"]
+
+    def act(self, action):
+        self.flag = not self.flag
+        self.seen[len(self.seen)] = True
+
+
+def test_growth_diagnosis_names_a_growing_container():
+    stopped = check(Network({"a": Hoarder()}), max_states=20).stats.stopped
+    assert "attribute seen of a has had" in stopped
+
+
+def test_path_prefixes_skip_punctuation_in_keys():
+    assert prefixes("a['].'][E.X].b") == ["a", "a['].']", "a['].'][E.X]", "a['].'][E.X].b"]
+
+
+def test_large_changes_are_summarized():
+    added = {f"streams[1].{name}": "0" for name in "abcde"}
+    assert [*diff_paths({"streams": "{}"}, added)] == ["+ streams[1] = {…}"]
+    (line,) = diff_paths({"data": "x" * 999 + "old"}, {"data": "x" * 999 + "new"})
+    assert line == f"data …{'x' * 30}old → …{'x' * 30}new"
+
+
+class Chooser(Node):
+    def __init__(self):
+        self.picks = {}
+
+    def actions(self):
+        return [key for key in "ba" if key not in self.picks]
+
+    def act(self, key):
+        self.picks[key] = self.choose(range(5))
+
+
+def unlucky(node: Chooser):
+    return node.picks != {"a": 1, "b": 3}
+
+
+def test_path_survives_a_rebuild_that_keeps_dict_order():
+    system = load(Network({"a": Chooser()}, always=[unlucky]))
+    trace = check(system)["unlucky"].trace
+    rebuilt = system.with_model(lambda m: build_trace(system, m, path_in(m, trace), engine=""))
+    assert rebuilt.states[-1].nodes["a"].picks == {"a": 1, "b": 3}

@@ -262,6 +262,8 @@ def load_recording(path: str, target: Target | None = None) -> tuple[System, Rec
     if "world" not in recording.inputs and not isinstance(target, System):
         variants += [system.assuming(world=world) for world in WORLDS if world != system.world]
     variants += [variant.with_relinks() for variant in variants]
+    kept = recording.inputs.get("keeps_dict_order")
+    variants = [variant.keeping_dict_order(kept) for variant in variants]
     for variant in variants:
         variant.branching(
             {EXPLICIT if recording.inputs.get("explicit_duplicates") else PERSISTENT: 1}

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator, Mapping, Sequence
+import os
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from itertools import islice
-from typing import Any, ClassVar, NoReturn, Self
+from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self
 
 from roamcheck.checker.liveness.properties import (
     LIVENESS,
 )
 from roamcheck.model import formats
+from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, Bounds
 from roamcheck.model.compiler.execution import DiallingDetected
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -24,10 +26,12 @@ from roamcheck.model.compiler.properties import (
     partially_applied_properties,
 )
 from roamcheck.model.compiler.steps import BranchLimitExceeded
-from roamcheck.model.interface import Layout, Model, Step, StepContext, StepKind
+from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContext, StepKind
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.runtime.log import NodeConfig, log_codec
 from roamcheck.spec.errors import HandlerError, ModelError, RoamcheckError, UsageError
+from roamcheck.spec.snapshot import Snapshot
+from roamcheck.spec.violation import Violation
 
 from .failures import NO_EXCEPTION, format_error
 from .projects import Project
@@ -35,8 +39,11 @@ from .system import System, T, json_digest
 from .traces import network_format
 from .traces.presenter import NodePresenter
 from .traces.trace import Trace
-from .verdict import Exploration, Holds
+from .verdict import Exploration, Holds, path_of
 from .watchdog import watch_user_code
+
+if TYPE_CHECKING:
+    from .objects.lowering import Lowering
 
 LOG_MANIFEST = "network.json"
 UNNAMED = "network"
@@ -59,9 +66,12 @@ class NetworkSystem(System):
     project: Project | None = None  # None: the network was passed as an object
     overrides_losses: bool = False
     import_context: Project | None = None  # for the lazy imports of an object on a Spark executor
+    merges_dicts: bool = False  # see `objects/merging.py`
+    excluded_failures: tuple[str, ...] = ()  # steps that raise at these places are pruned
     # What the searches so far have learned; every `replace` starts afresh.
     branch_limits: dict[str, int] = field(default_factory=dict, init=False, compare=False)
     compilers: list[NetworkCompiler] = field(default_factory=list, init=False, compare=False)
+    lowerings: list[Lowering] = field(default_factory=list, init=False, compare=False)
 
     default_max_states: ClassVar[int] = 5_000_000  # a network's state space may be infinite
 
@@ -76,12 +86,26 @@ class NetworkSystem(System):
     def assumptions(self) -> dict[str, Any]:
         return {name: json_value(getattr(self.network, name)) for name in ASSUMPTIONS}
 
+    def unchecked_assumptions(self) -> dict[str, list[str]]:
+        """Return the names in `stubs`, `ignore` and `harmless`, which are taken on trust."""
+        kinds = {blueprint.kind for blueprint in self.network.blueprints()}
+        declared: dict[str, list[Any]] = {
+            "stubs": [kind.stubs for kind in kinds],
+            "ignore": [kind.ignore for kind in kinds],
+            "harmless": [self.network.harmless],
+        }
+        names = {
+            key: {str(name) for group in groups if isinstance(group, Iterable) for name in group}
+            for key, groups in declared.items()
+        }
+        return {key: sorted(values) for key, values in names.items() if values}
+
     def settings(self) -> dict[str, Any]:
         return {
             "network": self.name,
             "set": dict(self.params),
             "world": self.world,
-            "assumptions": self.assumptions(),
+            "assumptions": self.assumptions() | self.unchecked_assumptions(),
         }
 
     def sources(self) -> Mapping[str, str] | None:
@@ -98,7 +122,11 @@ class NetworkSystem(System):
             return ", ".join(f"{name}={value}" for name, value in values.items())
 
         call = f"{self.name}({listed(self.params)})" if self.params else self.name
-        return [call, f"world {self.world}; {listed(self.assumptions())}"]
+        unchecked = [
+            f"unchecked assumption, {key}: {', '.join(names)}"
+            for key, names in self.unchecked_assumptions().items()
+        ]
+        return [call, f"world {self.world}; {listed(self.assumptions())}", *unchecked]
 
     # ---- checking --------------------------------------------------------------------------------
 
@@ -119,14 +147,16 @@ class NetworkSystem(System):
     def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
         reactions: dict[Any, Any] = {}  # a rebuilt model need not call the handlers again
         with self.imports():
+            for lowering in self.lowerings:
+                lowering.nodes.guards.rebase()
             while True:
                 try:
-                    compiler = NetworkCompiler(
-                        self.network, self.branching(), RELINKS in self.branch_limits
-                    )
-                    compiler.reactions = reactions
-                    self.compilers[:] = [compiler]
-                    return use(self.restricted(compile_model(compiler, self.name)), compiler)
+                    compiler = self.new_compiler(reactions)
+                    model = compile_model(compiler, self.name, self.excluded_failures)
+                    result = use(self.restricted(model), compiler)
+                    for lowering in self.lowerings:
+                        lowering.verify()
+                    return result
                 except BranchLimitExceeded as exceeded:
                     needed, key = exceeded.args
                     self.branching({key: max(needed, 2 * self.branch_limits.get(key, 1))})
@@ -136,6 +166,37 @@ class NetworkSystem(System):
                     raise
                 except (Exception, SystemExit) as error:  # in a property or a move
                     raise ModelError(format_error(error)) from error
+
+    def new_compiler(self, reactions: dict[Any, Any]) -> NetworkCompiler:
+        """Return a compiler for the current branch limits. It reuses earlier handler calls."""
+        limits, has_dialling = self.branching(), RELINKS in self.branch_limits
+        if self.network.blueprints():
+            from .objects.lowering import ClassNodes, Lowering  # not loaded for frozen nodes
+
+            known = [lowering.nodes for lowering in self.lowerings]
+            nodes = known[0] if known else ClassNodes(self.network, self.merges_dicts)
+            lowering = Lowering(nodes, limits, self.excluded_failures)
+            self.lowerings[:] = [lowering]
+            compiler = NetworkCompiler(lowering.network, limits, has_dialling, lowering.views)
+        else:
+            compiler = NetworkCompiler(self.network, limits, has_dialling)
+            compiler.reactions = reactions
+        self.compilers[:] = [compiler]
+        return compiler
+
+    def for_exhaustive_search(self, is_local: bool = True) -> Self:
+        if not self.network.blueprints():
+            return self
+        return replace(self, merges_dicts=is_local, excluded_failures=())
+
+    def excluding_failure(self, error: BaseException) -> Self | None:
+        place = getattr(error, "place", None) if isinstance(error, HandlerError) else None
+        if place is None or place in self.excluded_failures:
+            return None
+        system = replace(self, excluded_failures=(*self.excluded_failures, place))
+        system.branching(self.branch_limits)
+        system.lowerings[:] = self.lowerings
+        return system
 
     def restricted(self, model: Model) -> Model:
         """Return the model with the selected properties only."""
@@ -161,6 +222,10 @@ class NetworkSystem(System):
             yield from coverage_warnings(model, exploration)
         for compiler in self.compilers:
             yield from compiler.handler_warnings()
+        for lowering in self.lowerings:
+            yield from lowering.cost_notes()
+            if not verdicts or not all(map(path_of, verdicts.values())):
+                yield from lowering.warnings()
         for compiler in self.compilers if holding else ():
             for name, scope in partially_applied_properties(compiler):
                 if name in holding:
@@ -176,7 +241,7 @@ class NetworkSystem(System):
 
     @property
     def presenter(self) -> NodePresenter:
-        return NodePresenter()
+        return NodePresenter(self.network.describe, self.imports)
 
     @property
     def database_name(self) -> str:
@@ -189,7 +254,7 @@ class NetworkSystem(System):
         return self.file or "FILE.py"
 
     def encode(self, trace: Trace) -> str:
-        inputs = {
+        inputs: dict[str, Any] = {
             "network": self.name,
             "set": dict(self.params),
             "world": self.world,
@@ -198,7 +263,21 @@ class NetworkSystem(System):
             "explicit_duplicates": not any(step.needs_effect for step in trace.model.steps),
             "model_digest": self.digest(),
         }
+        if self.network.blueprints():
+            inputs["hash_seed"] = os.environ.get("PYTHONHASHSEED", "random")
+        if self.merges_dicts:
+            inputs["keeps_dict_order"] = sorted(kept_orders(trace))
         return network_format.dumps(trace, inputs)
+
+    def keeping_dict_order(self, classes: Iterable[str] | None) -> Self:
+        """Return a copy that merges the states of all other class nodes; None: of no node."""
+        if not self.network.blueprints():
+            return self
+        from .objects.merging import KEEPS_ORDER
+
+        system = self.for_exhaustive_search(classes is not None)
+        system.branching(self.branching() | {KEEPS_ORDER + name: 1 for name in classes or ()})
+        return system
 
     # ---- running over sockets, and validating logs -----------------------------------------------
 
@@ -219,7 +298,7 @@ class NetworkSystem(System):
         if [*self.network.at_once]:
             raise UsageError("at_once links cannot run over sockets; remove them, or use `check`")
 
-        def configure(_: Model, layout: NodeLayout) -> dict[str, NodeConfig]:
+        def configure(layout: NodeLayout) -> dict[str, NodeConfig]:
             assert isinstance(layout, NetworkCompiler)
             states = [
                 dict(zip(layout.names, state, strict=True)) for state in layout.initial_states()
@@ -227,7 +306,15 @@ class NetworkSystem(System):
             config = NodeConfig(layout, states, log_codec(layout), format_error=format_error)
             return {node: config for node in layout.nodes if node not in layout.monitors}
 
-        return self.with_relinks().with_layout(configure)
+        if not self.network.blueprints():
+            return self.with_relinks().with_layout(lambda _, layout: configure(layout))
+        from .objects.running import live_layout
+
+        with self.imports():
+            try:
+                return configure(live_layout(self.network))
+            except HandlerError as error:  # in the `start` of a frozen node
+                raise ModelError(format_error(error)) from error
 
     def with_relinks(self) -> Self:
         """Return a copy that is compiled for nodes that open or close links."""
@@ -253,6 +340,12 @@ class NetworkSystem(System):
                 yield f"{name} = {json_value(value)}", self.assuming(**{name: value})
 
 
+def kept_orders(trace: Trace) -> set[str]:
+    """Return the names of the node classes whose dict order is part of the trace's states."""
+    nodes = (getattr(value, "node", None) for value in trace.vectors[0])
+    return {n.kind.__name__ for n in nodes if isinstance(n, Snapshot) and not n.is_merged}
+
+
 def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
     """Yield the moves that never happen, and the properties that hold vacuously or only in part."""
     unfired = set(exploration.unfired)
@@ -270,23 +363,41 @@ def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
         if isinstance(verdict, Holds) and verdict.but is not None:
             yield f"{prop.name} holds vacuously: {verdict.but}"
         if isinstance(verdict, Holds) and exploration.bounded and prop.kind in LIVENESS:
-            constraint = f"within={model.constraint_name}"
-            yield f"{prop.name}: executions that leave {constraint} were not checked"
+            yield f"{prop.name}: executions that leave {model.describe_bounds()} were not checked"
 
 
 def json_value(value: object) -> object:
     return "ALL" if value == ALL else value
 
 
-def compile_model(compiler: NetworkCompiler, name: str) -> Model:
+def compile_bounds(compiler: NetworkCompiler, excluded_failures: Sequence[str]) -> Bounds:
+    """Return the network's state constraints."""
+
+    def has_not_failed(values: tuple[Any, ...]) -> Violation | None:
+        node = values[0].node
+        return OUTSIDE_CONSTRAINT if isinstance(node, Snapshot) and node.has_failed else None
+
+    bounds = Bounds()
+    if excluded_failures:
+        slots = range(len(compiler.nodes))
+        bounds.add(NO_EXCEPTION, [Predicate((slot,), has_not_failed) for slot in slots])
+    if constraint := compile_constraint(compiler):
+        bounds.add(f"within={function_label(compiler.net.within)}", constraint)
+    return bounds
+
+
+def compile_model(
+    compiler: NetworkCompiler, name: str, excluded_failures: Sequence[str] = ()
+) -> Model:
     """Return the network's transition system with its properties. Raises ModelError."""
-    properties, constraint = tuple(compile_properties(compiler)), compile_constraint(compiler)
+    properties = tuple(compile_properties(compiler))
+    bounds = compile_bounds(compiler, excluded_failures)
     try:
         return replace(
             compiler.model(name),
             properties=properties,
-            constraints=constraint,
-            constraint_name=function_label(compiler.net.within) if constraint else "",
+            constraints=tuple(bounds.predicates),
+            describe_bounds=bounds.describe,
         )
     except HandlerError as error:
         failure = error

@@ -114,6 +114,17 @@ class System(ABC):
         """Raise the branch limits to `at_least` and return them. Step indices depend on them."""
         return {}
 
+    def for_exhaustive_search(self, is_local: bool = True) -> Self:
+        """Return the system for a search. `is_local`: one process sees all of it, without resuming.
+
+        Only then can the states of class nodes that differ in dict order be merged.
+        """
+        return self
+
+    def excluding_failure(self, error: BaseException) -> Self | None:
+        """Return a system that prunes the steps that raise where `error` did, if it can."""
+        return None
+
     def why_not_applicable(self) -> str | None:
         """Return why there is no model to check, or None."""
         return None

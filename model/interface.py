@@ -275,7 +275,8 @@ class Model:
     constraints: tuple[Predicate, ...] = ()  # states that violate one are not expanded
     # Describes a bound that is built into the model; verdicts hold only up to it.
     bound: str | None = None
-    constraint_name: str = "within"
+    # Names the constraints that have pruned a state, such as "within=small".
+    describe_bounds: Callable[[], str] = field(default=lambda: "within", compare=False, repr=False)
 
     @property
     def declares_quiescence(self) -> bool:

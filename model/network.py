@@ -16,6 +16,8 @@ from dataclasses import dataclass, fields
 from math import inf
 from typing import Any, TypeAlias
 
+from roamcheck.spec.class_node import Blueprint
+
 from .iterables import materialize
 
 ALL = inf  # an unlimited budget for losses, duplicates, early or at_most
@@ -176,7 +178,19 @@ class Network:
     rests: bool = False  # termination: every fair execution ends once the moves are over
     sometimes: Iterable[Property] = ()  # reachability
     leads_to: Iterable[tuple[Property, Property]] = ()
+    harmless: Iterable[str] = ()  # globals that class nodes may change, such as "lib.CACHE"
+    describe: Callable[[Any], str] | None = None  # formats a message for traces
 
     def __post_init__(self) -> None:
-        for name in ("nodes", "links", "at_once", *NETWORK_LISTS):
+        for name in ("nodes", "links", "at_once", "harmless", *NETWORK_LISTS):
             object.__setattr__(self, name, materialize(getattr(self, name), name, depth=2))
+
+    def initial_nodes(self) -> list[Mapping[str, Any]]:
+        """Return the nodes of each initial state. Invalid entries are left to validation."""
+        entries = self.nodes if isinstance(self.nodes, list | tuple) else [self.nodes]
+        return [nodes for nodes in entries if isinstance(nodes, Mapping)]
+
+    def blueprints(self) -> list[Blueprint]:
+        """Return the class nodes of all initial states."""
+        nodes = (node for nodes in self.initial_nodes() for node in nodes.values())
+        return [node for node in nodes if isinstance(node, Blueprint)]

@@ -11,7 +11,7 @@ from functools import partial
 from inspect import signature
 from typing import Any, Final
 
-from .errors import HandlerError, ModelError, RoamcheckError
+from .errors import HandlerError, ModelError, RebuildModel, RoamcheckError
 from .identity import SET, identity, is_copy, node_identity
 from .mutation import MutationGuard
 from .outcomes import (
@@ -39,9 +39,11 @@ PARAMETERS: Final = {  # of each handler, after self
     "arrived": "sender, to, message",
 }
 METHODS: Final = tuple(PARAMETERS)
+ACTION_PARAMETERS: Final = {"actions": "", "act": "action"}  # handlers only as a pair
+QUERIES: Final = ("timers", "actions")  # these only read the node
 REQUIRED_HANDLERS: Final = ("receive", "timeout", "noted")  # must exist if their event occurs
-MAY_DEFER: Final = ("receive", "timeout")  # only these may return LATER
-MAY_BRANCH: Final = ("start", "receive", "timeout")  # these may have several outcomes
+MAY_DEFER: Final = ("receive", "timeout", "act")  # only these may return LATER
+MAY_BRANCH: Final = ("start", "receive", "timeout", "act")  # these may have several outcomes
 
 
 def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> list[Outcome]:
@@ -154,11 +156,16 @@ def handler_error(
     """Return the error to raise for a failed call: a wrong signature is misuse, not a bug."""
     name = str(where).partition("(")[0].rpartition(".")[2]
     is_bounce_loop = isinstance(error, RecursionError) and name == "returned"
-    if isinstance(error, RoamcheckError | MemoryError) or is_bounce_loop:
+    if (
+        isinstance(error, RoamcheckError | MemoryError | HandlerError | RebuildModel)
+        or is_bounce_loop
+    ):
         return error
     try:
         signature(handler).bind(*arguments)
     except TypeError:
-        expected = ", ".join(filter(None, ("self", PARAMETERS.get(name, "..."))))
+        expected = ", ".join(
+            filter(None, ("self", (PARAMETERS | ACTION_PARAMETERS).get(name, "...")))
+        )
         return ModelError(f"{where}: wrong signature; expected def {name}({expected})")
-    return HandlerError(str(where), error)
+    return HandlerError(where, error)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from difflib import get_close_matches
 from functools import lru_cache
 from inspect import getsource
@@ -28,11 +28,16 @@ def _cached_missing_returns(key: tuple[type, object]) -> tuple[str, ...]:
     return tuple(missing_returns(key[0]))
 
 
-def misspelled_handlers(kind: type) -> Iterator[str]:
+def misspelled_handlers(kind: type, exempt: Container[str] = ()) -> Iterator[str]:
     """Yield an error for each unused method, also inherited, whose name resembles a handler's."""
     members = {name: value for base in kind.__mro__[-2::-1] for name, value in vars(base).items()}
     for name, value in members.items():
-        if callable(value) and name not in METHODS and not name.startswith("__"):
+        if (
+            callable(value)
+            and name not in METHODS
+            and name not in exempt
+            and not name.startswith("__")
+        ):
             similar = get_close_matches(name, METHODS, 1, 0.8)
             stem = name.lower().removeprefix("on").removeprefix("handle").strip("_")
             missing = [
@@ -84,6 +89,13 @@ def looks_like_handler(node: Any, name: str) -> bool:
     first = value[0] if type(value) is tuple and len(value) == 2 else value
     is_timers = name == "timers" and isinstance(value, dict)
     return is_timers or callable(value) or type(first) in (type(node), GeneratorType)
+
+
+@lru_cache(256)
+def has_actions(kind: type) -> bool:
+    """Return whether a frozen node's `actions` and `act` are handlers, and not its own helpers."""
+    are_defined = all(callable(getattr(kind, name, None)) for name in ("actions", "act"))
+    return are_defined and not calls_method(kind, "act")
 
 
 def calls_method(kind: type, name: str) -> bool:

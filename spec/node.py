@@ -1,6 +1,7 @@
 """The node interface, shared by the checker, the simulator and the server.
 
-A node is an immutable value with pure event handlers, all of them optional:
+A node is a subclass of `Node` (`class_node.py`), or an immutable value with pure event handlers.
+All handlers are optional:
 
     @dataclass(frozen=True)
     class Broker:
@@ -16,6 +17,8 @@ A node is an immutable value with pure event handlers, all of them optional:
     receive(sender, message)      a message arrived; `sender` is None if it came from Tell
     timers()                      return the active timers as {name: seconds}
     timeout(name)                 a timer fired; it restarts if `timers` still lists it
+    actions()                     return what the application may do now; it need not do anything
+    act(action)                   the application does one of those things
     link_up(other)                `other` opened a link to this node
     opened(other, instead_of)     this node opened a link; `instead_of` is its old peer or None
     open_failed(other)            Open(other) failed, because `other` is down
@@ -26,9 +29,9 @@ A node is an immutable value with pure event handlers, all of them optional:
     sent(sender, to, message)     monitors only: observe every send; monitors cannot send
     arrived(sender, to, message)  monitors only: observe every delivery
 
-A handler returns the next node, or (node, sends). None consumes the event without a change. LATER
-defers the event, which on a FIFO channel also blocks the messages behind it. A nondeterministic
-handler yields its alternatives.
+A pure handler returns the next node, or (node, sends). None consumes the event without a change.
+LATER defers the event, which on a FIFO channel also blocks the messages behind it. A
+nondeterministic handler yields its alternatives.
 
 `sends` lists (to, message) pairs, where `to` may be the node itself, and `Note`, `Open` and `Close`
 requests. A message to a former neighbour is passed to `returned`, or lost without that handler.
@@ -41,21 +44,24 @@ from dataclasses import dataclass, replace
 from operator import methodcaller
 from typing import Any, TypeAlias, TypeVar
 
+from .class_node import has_handler
 from .errors import ModelError
-from .handlers import MAY_DEFER, REQUIRED_HANDLERS, handler_outcomes
+from .handlers import ACTION_PARAMETERS, MAY_DEFER, REQUIRED_HANDLERS, handler_outcomes
 from .handlers import METHODS as METHODS
-from .identity import SET, encoders, identity, node_identity, serialized_as
-from .lint import missing_returns, misspelled_handlers
+from .identity import SET, canonical, distinct, encoders, identity, node_identity, serialized_as
+from .lint import has_actions, missing_returns, misspelled_handlers
 from .mutation import MutationGuard
 from .outcomes import LATER as LATER
 from .outcomes import (
     REQUESTS,
     HandlerCall,
+    Outcome,
     collect_alternatives,
     find_unhashable,
     format_outcomes,
     parse_outcomes,
     require_hashable,
+    take_bounded,
     validate_sends,
 )
 from .outcomes import Later as Later
@@ -64,6 +70,7 @@ from .sends import Close as Close
 from .sends import Note as Note
 from .sends import Open as Open
 from .set_order import call_order_free
+from .snapshot import Digested, Snapshot, node_class, unpack
 
 N = TypeVar("N")
 Sends: TypeAlias = Iterable[tuple[str, Any] | Note | Open | Close]
@@ -112,13 +119,13 @@ class NodeState:
         where = HandlerCall(me, event, arguments)
         if method_of(self.node, event) is None:
             if event in REQUIRED_HANDLERS:
-                kind = type(self.node).__name__
+                kind = node_class(self.node).__name__
                 raise ModelError(f"{where}: {kind} has no method `{event}`; write one")
             return ((self, ()),)
         outcomes: list[tuple[NodeState, tuple[Any, ...]]] = []
         if known is not None and method_of(self.node, "returned") is not None:
             order = SendOrder(order.is_fifo, {*order.observed, *({*known} - self.links)})
-        for node, sends in handler_outcomes(where, self.node, order):
+        for node, sends in node_outcomes(where, self.node, order):
             if type(node) is not type(self.node):
                 kind = type(self.node).__name__
                 raise ModelError(f"{where} returned {node!r}; expected a {kind} or ({kind}, sends)")
@@ -153,6 +160,15 @@ class NodeState:
         return tuple(outcomes)
 
 
+def node_outcomes(call: HandlerCall, node: Any, order: SendOrder) -> list[Outcome]:
+    """Return the outcomes of a handler of either kind of node."""
+    if isinstance(node, Snapshot):
+        return node.outcomes(call)
+    if call.arguments and isinstance(call.arguments[-1], Digested):  # a class node's message
+        call = replace(call, arguments=(*map(unpack, call.arguments),))
+    return handler_outcomes(call, node, order)
+
+
 def encode_node_state(state: NodeState) -> str:
     return f"Place({node_identity(state.node)},{identity(state.links)},{state.up})"
 
@@ -166,6 +182,8 @@ def call_timers(state: NodeState) -> Any:
     def key(timers: Any) -> frozenset[str]:
         return frozenset(map(identity, timers.items()) if isinstance(timers, Mapping) else ())
 
+    if isinstance(state.node, Snapshot):
+        return state.node.timers()
     where, guard = f"{type(state.node).__name__}.timers()", MutationGuard(state.node, ())
     timers = state.node.timers()
     guard.verify(where)
@@ -174,8 +192,30 @@ def call_timers(state: NodeState) -> Any:
     return timers
 
 
+def call_actions(state: NodeState) -> tuple[Any, ...]:
+    """Return the node's application actions, in an order that is the same in every process."""
+    if isinstance(state.node, Snapshot):
+        return state.node.actions()
+    where, guard = f"{type(state.node).__name__}.actions()", MutationGuard(state.node, ())
+
+    def listed(node: Any) -> tuple[Any, ...]:
+        actions = node.actions()
+        if isinstance(actions, str) or not isinstance(actions, Iterable):
+            raise ModelError(f"{where} must return a list, got {actions!r}")
+        return distinct(sorted(take_bounded(actions, where, "actions"), key=canonical))
+
+    actions = call_order_free(where, listed, state.node, identity)
+    guard.verify(where)
+    require_hashable(actions, where)
+    return actions
+
+
 def method_of(node: Any, name: str) -> Any:
     """Return the bound handler or None. Looks on the class, since a field may be called `sent`."""
+    if isinstance(node, Digested):
+        return node.outcomes if has_handler(node_class(node), name) else None  # type: ignore[attr-defined]
+    if name in ACTION_PARAMETERS and not has_actions(node_class(node)):
+        return None
     return getattr(node, name) if callable(getattr(type(node), name, None)) else None
 
 

@@ -10,12 +10,12 @@ from typing import Any, Final, TypeAlias
 
 from .errors import ModelError
 from .identity import identity
-from .sends import Close, Note, Open
+from .sends import Close, Note, Open, Raised
 from .set_order import order_error
 
 Outcome: TypeAlias = tuple[Any, tuple[Any, ...]]  # the next node, and its sends
 
-REQUESTS: Final = (Note, Open, Close)  # the sends that are not messages
+REQUESTS: Final = (Note, Open, Close, Raised)  # the sends that are not messages
 MAX_YIELDS: Final = 10_000  # outcomes or sends that one call may generate
 
 

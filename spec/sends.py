@@ -34,6 +34,13 @@ class Close:
     other: str
 
 
+@dataclass(frozen=True, slots=True)
+class Raised:
+    """Internal: the only send of an outcome in which the handler raised, when it has others."""
+
+    error: Exception
+
+
 class SendOrder(NamedTuple):
     """What the network can observe of the order in which one node sends."""
 

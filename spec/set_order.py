@@ -102,10 +102,11 @@ def deriving(name: str) -> Callable[..., Any]:
     return derive
 
 
-for _name in (
+DERIVING_METHODS = (
     *("union", "intersection", "difference", "symmetric_difference", "copy"),
     *(f"__{side}{operator}__" for side in ("", "r") for operator in ("or", "and", "sub", "xor")),
-):
+)
+for _name in DERIVING_METHODS:
     setattr(SetView, _name, deriving(_name))
 SetView.__name__ = "frozenset"  # as repr() and error messages show it
 encoders[SetView] = encoders[frozenset]

@@ -23,10 +23,13 @@ class Usage(Enum):
     UNKNOWN = auto()
 
 
-def usage_in(frame: FrameType) -> Usage:
-    """Classify how the instruction that `frame` is executing uses the set it iterates over."""
+def usage_in(frame: FrameType, allows_calls: bool = True) -> Usage:
+    """Classify how the instruction that `frame` is executing uses the set it iterates over.
+
+    Without `allows_calls`, a loop that calls anything is UNKNOWN.
+    """
     code = frame.f_code
-    usage, builtin = usage_at(code, code.co_filename, frame.f_lasti)
+    usage, builtin = usage_at(code, code.co_filename, frame.f_lasti, allows_calls)
     is_shadowed = builtin in frame.f_globals or builtin in code.co_varnames + code.co_freevars
     return Usage.UNKNOWN if is_shadowed else usage
 
@@ -38,7 +41,7 @@ def parents_in(source: str) -> dict[ast.AST, ast.AST]:
 
 
 @lru_cache(4096)
-def usage_at(code: CodeType, file: str, offset: int) -> tuple[Usage, str]:
+def usage_at(code: CodeType, file: str, offset: int, allows_calls: bool) -> tuple[Usage, str]:
     """Classify the set iteration at a bytecode offset; also return the built-in it relies on.
 
     `file` only completes the cache key.
@@ -55,6 +58,9 @@ def usage_at(code: CodeType, file: str, offset: int) -> tuple[Usage, str]:
             continue
         if code.co_code[offset] == GET_ITER and getattr(parent, "iter", None) is node:
             node = parent if isinstance(parent, ast.For) else parents[parent]  # Python 3.12+
+        calls = (part for part in ast.walk(node) if isinstance(part, ast.Call) and part is not node)
+        if not allows_calls and any(calls):
+            break
         return classify(node, parents[node])
     return Usage.UNKNOWN, ""
 

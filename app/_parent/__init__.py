@@ -1,6 +1,6 @@
 """roamcheck: a model checker for distributed protocols whose nodes and links move and fail.
 
-Write the nodes (`roamcheck.spec.node`), connect them in a `Network` with its properties, and check
+Write the nodes (subclasses of `Node`), connect them in a `Network` with its properties, and check
 every execution:
 
     from roamcheck import check
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from roamcheck.app.api import simulate as simulate
     from roamcheck.app.api import sweep as sweep
     from roamcheck.app.api import validate as validate
+    from roamcheck.app.harness import Harness as Harness
     from roamcheck.app.simulation import SimulationResult as SimulationResult
     from roamcheck.checker.logs.validation import ValidationResult as ValidationResult
     from roamcheck.checker.options import EngineOptions as EngineOptions
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
     from roamcheck.model.network import Tell as Tell
     from roamcheck.model.network import Walk as Walk
     from roamcheck.simulator.timing import Timing as Timing
+    from roamcheck.spec.class_node import Node as Node
     from roamcheck.spec.errors import EngineSetupError as EngineSetupError
     from roamcheck.spec.errors import ModelError as ModelError
     from roamcheck.spec.errors import ReplayMismatch as ReplayMismatch
@@ -58,6 +60,7 @@ __version__ = "0.2.0"  # a test keeps this equal to pyproject.toml
 _IMPORT_TIME = time()  # a user's module that is edited after this must be imported again
 
 _EXPORTS = {
+    "roamcheck.spec.class_node": ("Node",),
     "roamcheck.spec.node": ("LATER", "Answer", "Close", "Note", "Open", "Sends"),
     "roamcheck.model.network": (
         "ALL",
@@ -86,6 +89,7 @@ _EXPORTS = {
     "roamcheck.checker.options": ("EngineOptions",),
     "roamcheck.checker.traces.trace": ("Trace",),
     "roamcheck.checker.logs.validation": ("ValidationResult",),
+    "roamcheck.app.harness": ("Harness",),
     "roamcheck.app.simulation": ("SimulationResult",),
     "roamcheck.simulator.timing": ("Timing",),
 }

@@ -16,6 +16,7 @@ from roamcheck.spec.errors import (
     RebuildModel,
 )
 from roamcheck.spec.node import Close, Note, Open
+from roamcheck.spec.sends import Raised
 
 from .dialling import make_request
 from .layout import ORIGIN, Channel, NodeLayout, SlotName
@@ -48,20 +49,24 @@ class StepExecution:
         appended: Mapping[SlotName, Sequence[Any]] | None = None,
         sync_queue: Sequence[tuple[str, str, Any]] = (),
         events: Sequence[Event] = (),
+        error: Exception | None = None,
     ) -> None:
         self.layout, self.values = layout, dict(values)
         self.appended = {name: [*items] for name, items in (appended or {}).items()}
         self.sync_queue = [*sync_queue]  # undelivered messages on synchronous links
         self.events = [*events]
+        self.error = error  # of a handler that raised in this branch only
 
     def fork(self) -> StepExecution:
         """Return an independent copy, for another nondeterministic branch."""
-        return StepExecution(self.layout, self.values, self.appended, self.sync_queue, self.events)
+        return StepExecution(
+            self.layout, self.values, self.appended, self.sync_queue, self.events, self.error
+        )
 
     def outcome(self, fairness_key: Hashable = None) -> Outcome:
         """Return the step's result. Each `fairness_key` gets its own fairness obligation."""
         appended = {name: items for name, items in self.appended.items() if items}
-        return Outcome(self.values, appended, fairness_key, self.events)
+        return Outcome(self.values, appended, fairness_key, self.events, self.error)
 
     # ---- nodes -----------------------------------------------------------------------------------
 
@@ -123,6 +128,8 @@ class StepExecution:
                 if not self.layout.has_handler(send.to, "noted"):
                     raise ModelError(f"{node} sends {send}, but {send.to} has no method `noted`")
                 self.append(send.to, ("noted", send.word))
+            elif isinstance(send, Raised):
+                self.error, self.sync_queue = self.error or send.error, []
             elif not isinstance(send, Open | Close):
                 self.transmit(node, *send)
 

@@ -17,6 +17,7 @@ from roamcheck.spec.errors import ModelError
 from roamcheck.spec.node import (
     NodeState,
 )
+from roamcheck.spec.snapshot import NO_OBJECTS
 
 Channel = tuple[str, str]  # sender, receiver
 # Identifies a slot. Besides a node, a channel and the constants below, there are ("back", u, v) for
@@ -59,6 +60,7 @@ class NodeLayout(ABC):
     `names` lists all slots in the order of the state vector, on which stored digests depend.
     """
 
+    objects = NO_OBJECTS
     calls_start = True  # on a node that a change has reset
 
     def __init__(
@@ -89,6 +91,14 @@ class NodeLayout(ABC):
     @abstractmethod
     def timers(self, state: Any) -> Mapping[str, float]:
         """Return a node's active timers, in seconds by name."""
+
+    def actions(self, state: Any) -> Sequence[Any]:
+        """Return what a node's application may do now."""
+        return ()
+
+    def pack(self, message: Any) -> Any:
+        """Return a message from outside in the form in which channels hold it."""
+        return self.objects.pack(message)
 
     @abstractmethod
     def restarted_state(self, name: str, state: Any, origin: Origin | None = None) -> Any:

@@ -35,7 +35,9 @@ from roamcheck.spec.errors import (
 )
 from roamcheck.spec.identity import distinct, identity
 from roamcheck.spec.node import NodeState
+from roamcheck.spec.snapshot import NO_OBJECTS, ObjectLayer
 
+from .actions import action_steps
 from .budget import BudgetCost, NetworkBudget
 from .dialling import Queue, serve
 from .execution import Outcome, StepExecution
@@ -64,10 +66,14 @@ class NetworkCompiler(NetworkLayout):
     """Builds the steps and initial states of a user-defined network."""
 
     def __init__(
-        self, net: Network, branch_limits: BranchLimits = NO_BRANCHING, has_dialling: bool = False
+        self,
+        net: Network,
+        branch_limits: BranchLimits = NO_BRANCHING,
+        has_dialling: bool = False,
+        objects: ObjectLayer = NO_OBJECTS,
     ) -> None:
         super().__init__(net, has_dialling, RESETS in branch_limits)
-        self.branch_limits = branch_limits
+        self.branch_limits, self.objects = branch_limits, objects
         self.deferred_timers: dict[str, str] = {}  # by node, a peer timer that waited for a message
         self.factory = StepFactory(self, branch_limits, self.keeps_delivered)
 
@@ -107,6 +113,8 @@ class NetworkCompiler(NetworkLayout):
                 yield from self.timeout(name, early=False)
                 if net.early:
                     yield from self.timeout(name, early=True)
+            if self.has_handler(name, "act"):
+                yield from action_steps(self.factory, name)
             if self.policy.has_dialling:
                 yield from self.relink(name)
         yield from self.move_steps()
@@ -357,6 +365,8 @@ class NetworkCompiler(NetworkLayout):
                     " network cannot start; accept the message, or use an ordinary link"
                 )
             for execution in branches:
+                if execution.error is not None:
+                    raise execution.error
                 yield tuple(
                     spec.append(execution.values[name], tuple(execution.appended[name]))
                     if execution.appended.get(name)

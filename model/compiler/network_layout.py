@@ -25,7 +25,7 @@ from roamcheck.spec.errors import ModelError
 from roamcheck.spec.handlers import handler_error
 from roamcheck.spec.identity import attributes, identity, memoize, node_identity
 from roamcheck.spec.mutation import MutationGuard
-from roamcheck.spec.node import NodeState, call_timers, method_of
+from roamcheck.spec.node import NodeState, call_actions, call_timers, method_of
 from roamcheck.spec.sends import FIFO, SendOrder
 from roamcheck.spec.set_order import call_order_free
 
@@ -221,6 +221,17 @@ class NetworkLayout(NodeLayout):
             raise ModelError(f"{kind}.timers() must return {{name: seconds}}, got {timers!r}")
         return timers
 
+    @cached_property
+    def actions_of(self) -> Callable[[NodeState], tuple[Any, ...]]:
+        return memoize(call_actions, MAX_REACTIONS)
+
+    def actions(self, state: Any) -> tuple[Any, ...]:
+        try:
+            return self.actions_of(state) if state.up and method_of(state.node, "act") else ()
+        except (Exception, SystemExit) as error:
+            where = f"{type(state.node).__name__}.actions()"
+            raise handler_error(where, state.node.actions, (), error) from error
+
     def restarted_state(self, name: str, state: Any, origin: Origin | None = None) -> Any:
         """Return the result of the node's `restart`, or its value in initial state `origin`."""
         if method_of(state.node, "restart") is None:
@@ -277,6 +288,8 @@ class NetworkLayout(NodeLayout):
             )
         if isinstance(change, Change):
             validate_change(change, name, self.nodes, GROUND in self.slot)
+            if change.tells:
+                return replace(change, tells=[(to, self.pack(m)) for to, m in change.tells])
         return change
 
     # ---- footprints ------------------------------------------------------------------------------

@@ -19,14 +19,15 @@ from typing import Any
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net, Network
 from roamcheck.spec.errors import ModelError
+from roamcheck.spec.snapshot import node_class, unpack
 from roamcheck.spec.violation import Violation
 
+from .bounds import OUTSIDE_CONSTRAINT
 from .network_compiler import NetworkCompiler
 from .text import stable_str
 
 PropertyFunction = Callable[..., bool | str | None]
 RESULT_TYPES = (bool, str)
-OUTSIDE_CONSTRAINT = Violation("beyond the bound")
 OTHER_CLASS = Violation("the nodes have other classes in this execution")
 NO_MATCH = "it matches no nodes; each class parameter needs a different node of its class"
 KINDS = {
@@ -124,7 +125,7 @@ def nodes_of_class(compiler: NetworkCompiler, kind: type) -> list[str]:
     return [
         v
         for v in compiler.nodes
-        if any(isinstance(nodes[v], kind) for nodes in compiler.initial_nodes)
+        if any(issubclass(node_class(nodes[v]), kind) for nodes in compiler.initial_nodes)
     ]
 
 
@@ -138,7 +139,7 @@ def class_parameters(compiler: NetworkCompiler, *funcs: PropertyFunction) -> lis
         for name, kind in required_parameters(func).items():
             node = compiler.nodes.get(name)
             if node is not None and kind is not None and name not in nodes_of_class(compiler, kind):
-                problem = f"node {name} is a {type(node).__name__}, not a {kind.__name__}"
+                problem = f"node {name} is a {node_class(node).__name__}, not a {kind.__name__}"
                 raise ModelError(f"{function_label(func)}: {problem}; rename the parameter")
             if name == "net" or node is not None:
                 continue
@@ -166,7 +167,7 @@ def instantiate(
         chosen = dict(zip(candidates, names, strict=True))
         classes = [(chosen[name], kind) for name, kind in params]
         fits = [
-            all(isinstance(nodes[v], kind) for v, kind in classes)
+            all(issubclass(node_class(nodes[v]), kind) for v, kind in classes)
             for nodes in compiler.initial_nodes
         ]
         if len(set(names)) < len(names) or not any(fits):
@@ -188,7 +189,9 @@ def guard_by_class(
     reads = (*inner.reads, *extra)
 
     def check(values: tuple[Any, ...]) -> Violation | None:
-        if not all(isinstance(values[reads.index(slot)].node, kind) for slot, kind in classes):
+        if not all(
+            issubclass(node_class(values[reads.index(slot)].node), kind) for slot, kind in classes
+        ):
             return otherwise
         return inner.check(values[: len(inner.reads)] if extra else values)
 
@@ -224,57 +227,32 @@ def make_predicate(
     A `property_kind` of None marks a state constraint.
     """
     bindings = {name: chosen.get(name, name) for name in required_parameters(func)}
+    call = compiler.objects.adapt_property(func, partial(call_property, func, property_kind))
+    slots = {name: compiler.slot[node] for name, node in bindings.items() if name != "net"}
+
+    def judge(arguments: dict[str, Any]) -> Violation | None:
+        return to_violation(call(arguments), func, arguments, bindings, property_kind)
+
+    def check_nodes(values: tuple[Any, ...]) -> Violation | None:
+        return judge({name: state.node for name, state in zip(slots, values, strict=True)})
+
+    def check_network(values: tuple[Any, ...]) -> Violation | None:
+        nodes = {name: values[slot].node for name, slot in slots.items()}
+        return judge({**nodes, "net": LazyNet.from_state(compiler, values)})
+
     if "net" in bindings:
-        all_slots = tuple(range(len(compiler.names)))
-        return Predicate(
-            all_slots,
-            partial(evaluate_on_network, compiler, func, bindings, property_kind),
-            reads_lazily=True,
-        )
-    reads = tuple(compiler.slot[node] for node in bindings.values())
-    return Predicate(reads, partial(evaluate_on_nodes, func, bindings, property_kind))
+        return Predicate(tuple(range(len(compiler.names))), check_network, reads_lazily=True)
+    return Predicate(tuple(slots.values()), check_nodes)
 
 
-def evaluate_on_nodes(
-    func: PropertyFunction,
-    bindings: dict[str, str],
-    property_kind: PropertyKind | None,
-    values: tuple[Any, ...],
-) -> Violation | None:
-    """Evaluate a function that reads only the nodes it names."""
-    nodes = {name: state.node for name, state in zip(bindings, values, strict=True)}
-    return evaluate(func, nodes, bindings, property_kind)
-
-
-def evaluate_on_network(
-    compiler: NetworkCompiler,
-    func: PropertyFunction,
-    bindings: dict[str, str],
-    property_kind: PropertyKind | None,
-    values: tuple[Any, ...],
-) -> Violation | None:
-    """Evaluate a property function that reads the global state through its `net` parameter."""
-    net = LazyNet.from_state(compiler, values)
-    arguments = {name: net if name == "net" else net.nodes[node] for name, node in bindings.items()}
-    return evaluate(func, arguments, bindings, property_kind)
-
-
-def evaluate(
-    func: PropertyFunction,
-    arguments: dict[str, Any],
-    bindings: dict[str, str],
-    property_kind: PropertyKind | None,
-) -> Violation | None:
-    """Call a property function and return its violation, or None.
-
-    A reachability property returns a Violation where it is true, which marks the goal.
-    """
+def call_property(
+    func: PropertyFunction, property_kind: PropertyKind | None, arguments: dict[str, Any]
+) -> bool | str:
+    """Return True, False, or the text of a violation. Raises ModelError for any other result."""
     try:
         result = func(**arguments)
     except AssertionError as error:
-        if (
-            property_kind is None
-        ):  # in a state constraint, a failed assertion must not prune silently
+        if property_kind is None:  # a failed assertion in a constraint must not prune silently
             raise
         result = str(error).strip().partition("\n")[0]
     if not isinstance(result, RESULT_TYPES):
@@ -285,6 +263,17 @@ def evaluate(
                 " or a text that describes the violation, or use assert"
             )
         result = True
+    return result
+
+
+def to_violation(
+    result: bool | str,
+    func: PropertyFunction,
+    arguments: dict[str, Any],
+    bindings: dict[str, str],
+    property_kind: PropertyKind | None,
+) -> Violation | None:
+    """Convert a property's result. A reachability goal is marked by a Violation where it holds."""
     if property_kind is PropertyKind.REACHABILITY:
         return Violation(description(func)) if result is True else None
     if result is True:
@@ -336,7 +325,9 @@ class LazyNet(Net):
 
 
 def nodes(compiler: NetworkCompiler, values: Sequence[Any]) -> dict[str, Any]:
-    return {name: values[slot].node for slot, name in enumerate(compiler.nodes)}
+    return {
+        name: compiler.objects.view(values[slot].node) for slot, name in enumerate(compiler.nodes)
+    }
 
 
 def links(compiler: NetworkCompiler, values: Sequence[Any]) -> frozenset[tuple[str, str]]:
@@ -356,7 +347,7 @@ def under_way(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[s
     """Return the messages in flight, as (sender, receiver, message)."""
     compiler.observe_channels()
     return tuple(
-        (*channel, message)
+        (*channel, unpack(message))
         for channel in compiler.channels
         for message in values[compiler.slot[channel]]
     )

@@ -14,6 +14,7 @@ from roamcheck.spec.lint import (
     uncalled_handlers,
 )
 from roamcheck.spec.outcomes import require_hashable
+from roamcheck.spec.snapshot import Snapshot
 
 CHOICES = {"order": ("fifo", "any"), "world": ("real", "ideal")}
 BUDGETS = ("at_most", "losses", "duplicates", "early")
@@ -22,7 +23,7 @@ BUDGETS = ("at_most", "losses", "duplicates", "early")
 def validate_network(net: Network) -> list[Mapping[str, Any]]:
     """Return the nodes of each initial state. Raises ModelError if the network is invalid."""
     validate_keywords(net)
-    initial_nodes = [net.nodes] if isinstance(net.nodes, Mapping) else list(net.nodes)
+    initial_nodes = net.initial_nodes()
     if not initial_nodes or not initial_nodes[0]:
         raise ModelError("the network has no nodes: pass a mapping from names to nodes")
     names = initial_nodes[0].keys()
@@ -32,16 +33,23 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
                 f"every initial state must have the same node names, got {[*names]} and {[*nodes]}"
             )
         validate_nodes(nodes)
-    for kind in dict.fromkeys(type(node) for nodes in initial_nodes for node in nodes.values()):
+    named = [item for nodes in initial_nodes for item in nodes.items()]
+    frozen = [(name, node) for name, node in named if not isinstance(node, Snapshot)]
+    if net.harmless and len(frozen) == len(named):
+        raise ModelError("harmless applies only to subclasses of roamcheck.Node")
+    for kind in dict.fromkeys(type(node) for _, node in frozen):
         if is_dataclass(kind) and not kind.__dataclass_params__.frozen:  # type: ignore[attr-defined]
-            raise ModelError(f"{kind.__name__} is mutable; declare it with @dataclass(frozen=True)")
+            raise ModelError(
+                f"{kind.__name__} is mutable; declare it with @dataclass(frozen=True), or derive"
+                " it from roamcheck.Node"
+            )
         for problem in class_errors(kind):
             raise ModelError(problem)
-        if not any(callable(getattr(kind, method, None)) for method in METHODS):
+        if not any(callable(getattr(kind, method, None)) for method in (*METHODS, "act")):
             raise ModelError(
                 f"{kind.__name__} is not a node: it defines none of {', '.join(METHODS)}"
             )
-    for name, node in [item for nodes in initial_nodes for item in nodes.items()]:
+    for name, node in frozen:
         require_hashable(node, name)
         for problem in uncalled_handlers(node):
             raise ModelError(problem)
@@ -91,11 +99,15 @@ def validate_keywords(net: Network) -> None:
         is_count = isinstance(value, int) and not isinstance(value, bool) and value >= 0
         if not is_count and value != ALL:
             raise ModelError(f"{name} must be a non-negative integer or ALL, got {value!r}")
-    for name in (*NETWORK_LISTS, "at_once", *(() if net.links is None else ("links",))):
+    for name in (*NETWORK_LISTS, "at_once", "harmless", *(() if net.links is None else ("links",))):
         value = getattr(net, name)
         if isinstance(value, Move | str) or not isinstance(value, Iterable):
             text = getattr(value, "__name__", repr(value))
             raise ModelError(f"{name} must be a list, got {text}; write {name}=[…]")
+    if not all(isinstance(name, str) for name in net.harmless):
+        raise ModelError(f'harmless must contain names such as "lib.CACHE", got {net.harmless!r}')
+    if net.describe is not None and not callable(net.describe):
+        raise ModelError(f"describe must be a function of a message, got {net.describe!r}")
     for pair in net.leads_to:
         if not isinstance(pair, tuple | list) or len(pair) != 2:
             raise ModelError(f"leads_to must contain pairs (trigger, response), got {pair!r}")

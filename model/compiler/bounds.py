@@ -1,0 +1,39 @@
+"""The state constraints of a network, and a record of those that have pruned something."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from functools import partial
+
+from roamcheck.model.interface import Predicate, Value
+from roamcheck.spec.violation import Violation
+
+OUTSIDE_CONSTRAINT = Violation("beyond the bound")
+
+
+class Bounds:
+    """Collects named state constraints."""
+
+    def __init__(self) -> None:
+        self.predicates: list[Predicate] = []
+        self.exceeded: dict[str, set[str]] = {}  # by name, the places at which it pruned
+
+    def add(self, name: str, predicates: Iterable[Predicate], place: str = "") -> None:
+        """Add a constraint. `name` completes the phrase "bounded by"."""
+        places = self.exceeded.setdefault(name, set())
+
+        def check(predicate: Predicate, values: tuple[Value, ...]) -> Violation | None:
+            if (violation := predicate.check(values)) is not None:
+                places.add(place)
+            return violation
+
+        self.predicates += [replace(p, check=partial(check, p)) for p in predicates]
+
+    def describe(self) -> str:
+        """Name the constraints that pruned a state; all of them if another process did that."""
+        used = {name: places for name, places in self.exceeded.items() if places} or self.exceeded
+        return " and ".join(
+            f"{name} (exceeded on {', '.join(sorted(places))})" if any(places) else name
+            for name, places in used.items()
+        )

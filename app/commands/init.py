@@ -18,44 +18,46 @@ STARTER_MODEL = '''\
 Run `roamcheck check` on this file. Add `--set deduplicate=false` to get a counterexample.
 """
 
-from dataclasses import dataclass, replace
-
-from roamcheck import Network
+from roamcheck import Network, Node
 
 
-# A node is a frozen dataclass. A handler returns the node's next state, optionally with a
-# list of (destination, message) pairs to send.
-@dataclass(frozen=True)
-class Client:
-    done: bool = False
+# A node keeps its state in ordinary attributes. Each handler call is one atomic step.
+class Client(Node):
+    def __init__(self):
+        self.done = False
 
-    def timers(self):
-        # The running timers, as {name: seconds}. A timer named after a neighbour fires only
-        # while no message is in flight between the two, which keeps the state space finite.
-        return {} if self.done else {"server": 1}
+    def start(self):
+        self.send_request()
 
     def timeout(self, name):
-        return self, [("server", "request")]
+        self.send_request()
+
+    def send_request(self):
+        self.send("server", "request")
+        # A timer named after a neighbour fires only while no message is in flight between
+        # the two, which keeps the state space finite.
+        self.set_timer("server")
 
     def receive(self, sender, message):
-        return replace(self, done=True)
+        self.done = True
+        self.cancel_timer("server")
 
 
-@dataclass(frozen=True)
-class Server:
-    deduplicate: bool
-    executed: int = 0
+class Server(Node):
+    def __init__(self, deduplicate):
+        self.deduplicate = deduplicate
+        self.executed = []
 
     def receive(self, sender, message):
-        if self.deduplicate and self.executed:
-            return self, [(sender, "ack")]
-        return replace(self, executed=self.executed + 1), [(sender, "ack")]
+        if not (self.deduplicate and message in self.executed):
+            self.executed.append(message)
+        self.send(sender, "ack")
 
 
 # A property's parameters name the nodes that it reads.
 def at_most_once(server):
     """the request is executed at most once"""
-    return server.executed <= 1
+    return len(server.executed) <= 1
 
 
 def completes(client):

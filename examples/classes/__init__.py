@@ -1,0 +1,1 @@
+"""Examples whose nodes subclass `roamcheck.Node`. The parent folder has frozen versions."""

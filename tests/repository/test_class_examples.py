@@ -1,0 +1,106 @@
+"""The models in examples/classes/ have the documented verdicts and state counts."""
+
+from pathlib import Path
+
+import pytest
+from classes import paxos, raft
+
+from roamcheck import ALL, Harness, check, load
+
+EXAMPLES = Path(__file__).parents[2] / "examples"
+integration = pytest.mark.integration
+
+
+def check_example(name, **params):
+    return check(load(EXAMPLES / f"{name}.py", params=params), reduce=False)
+
+
+def summary(result):
+    statuses = {name: result[name].status for name in result.properties}
+    return statuses, result.stats.states, result.stats.transitions
+
+
+@pytest.mark.parametrize(
+    ("name", "params"),
+    [
+        ("phone", {}),
+        ("cafe", {}),
+        ("cafe", {"losses": 1}),
+        ("retry", {}),
+        ("retry", {"durable": True}),
+        ("two_phase_commit", {}),
+        pytest.param("cafe_repaired", {"losses": ALL}, marks=integration),
+        pytest.param("lamport_mutex", {}, marks=integration),
+    ],
+)
+def test_class_version_has_the_verdicts_and_counts_of_the_frozen_version(name, params):
+    expected = summary(check_example(name, **params))
+    assert summary(check_example(f"classes/{name}", **params)) == expected
+
+
+@pytest.mark.parametrize(
+    ("name", "params", "states"),
+    [
+        pytest.param("two_phase_commit", {"workers": 6}, 50_816, marks=integration),
+        pytest.param("paxos", {}, 16_668, marks=integration),
+        pytest.param("lamport_mutex", {"latest": 6}, 724_274, marks=pytest.mark.slow),
+    ],
+)
+def test_class_version_has_the_published_state_count(name, params, states):
+    result = check_example(f"classes/{name}", **params)
+    assert (result.ok, result.stats.states) == (True, states)
+
+
+@integration
+def test_repaired_cafe_needs_deduplication():
+    result = check_example("classes/cafe_repaired", deduplicate=False)
+    result.assert_violated("once").assert_holds("arrives")
+
+
+@integration
+def test_lamport_mutex_needs_fifo_links():
+    check_example("classes/lamport_mutex", n=2, latest=2, order="any").assert_violated("alone")
+
+
+@pytest.mark.parametrize(("value", "is_linearizable"), [("B", True), ("A", False), (None, False)])
+def test_paxos_history_accepts_only_a_read_of_the_latest_write(value, is_linearizable):
+    history = Harness(paxos.History(), name="history")
+    for client, kind, operand in [("c0", "put", "A"), ("c1", "put", "B"), ("c0", "get", value)]:
+        history.call("sent", client, "s0", (kind, operand))
+        history.call("arrived", "s0", client, (f"{kind}-ok", operand))
+    assert paxos.linearizable(history.node) == is_linearizable
+
+
+@pytest.mark.parametrize(
+    ("bug", "params", "prop"),
+    [
+        ("volatile_vote", {"candidates": "ab", "reboot": True}, "election_safety"),
+        ("stale_vote", {}, "election_safety"),
+        ("stale_log", {"candidates": "a,b"}, "state_machine_safety"),
+        pytest.param(
+            "old_term_commit",
+            {"candidates": "a,b,a,b"},
+            "leader_completeness",
+            marks=pytest.mark.slow,
+        ),
+    ],
+)
+@integration
+def test_raft_is_safe_unless_a_bug_is_planted(bug, params, prop):
+    assert check(raft.raft(**params)).ok
+    check(raft.raft(bug=bug, **params), properties=prop, first=True).assert_violated(prop)
+
+
+def test_raft_follower_rejects_a_gap_and_replaces_a_conflicting_entry():
+    follower = Harness(raft.Server([], None), name="c")
+    old, new = raft.Entry(1, "x"), raft.Entry(2, "y")
+    follower.receive("a", raft.Append(1, (0, 0), [old], 0))
+    sends = follower.receive("b", raft.Append(2, (2, 2), [new], 0))
+    assert sends == [("b", raft.AppendReply(2, False, 2))]
+    follower.receive("b", raft.Append(2, (0, 0), [new], 1))
+    assert (follower.node.log, follower.node.commit_index) == ([new], 1)
+
+
+def test_raft_refuses_an_unknown_bug():
+    with pytest.raises(ValueError, match="bug must be one of"):
+        raft.raft(bug="typo")

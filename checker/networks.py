@@ -83,6 +83,11 @@ class NetworkSystem(System):
     def world(self) -> str:
         return self.network.world
 
+    @property
+    def lowering(self) -> Lowering | None:
+        """The class nodes of the latest model, if it has any."""
+        return self.lowerings[0] if self.lowerings else None
+
     def assumptions(self) -> dict[str, Any]:
         return {name: json_value(getattr(self.network, name)) for name in ASSUMPTIONS}
 
@@ -265,6 +270,8 @@ class NetworkSystem(System):
         }
         if self.network.blueprints():
             inputs["hash_seed"] = os.environ.get("PYTHONHASHSEED", "random")
+        if self.excluded_failures:
+            inputs["excluded_failures"] = self.excluded_failures
         if self.merges_dicts:
             inputs["keeps_dict_order"] = sorted(kept_orders(trace))
         return network_format.dumps(trace, inputs)
@@ -355,6 +362,8 @@ def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
             index in unfired
             and step.kind in (StepKind.ENVIRONMENT, StepKind.MAY)
             and "way" not in arguments
+            # Nodes of one class often differ in whether they ever have an action.
+            and not (step.action == "act" and exploration.steps_by_action["act"])
         ):
             call = ", ".join(f"{name}={value}" for name, value in arguments.items())
             yield f"the move {step.action}({call}) never happens: it is enabled in no state"

@@ -15,6 +15,7 @@ from roamcheck.spec.errors import ModelError
 
 from .calls import NodeDefinition
 from .guards import Guards
+from .handover import Handover
 from .merging import Merger
 from .packets import Packer
 from .references import References
@@ -36,7 +37,7 @@ class ClassNodes:
         kinds = [*dict.fromkeys(blueprint.kind for blueprint in blueprints)]
         for problem in (problem for kind in kinds for problem in node_class_errors(kind)):
             raise ModelError(problem)
-        self.references = References()
+        self.references = References([[*map(dict, network.initial_nodes())], network])
         roots = [(blueprint.args, blueprint.kwargs) for blueprint in blueprints]
         self.guards = Guards(kinds, [*network.harmless], self.references, roots)
         self.packer = Packer(self.references)
@@ -54,6 +55,8 @@ class ClassNodes:
             }
             for nodes in self.network.initial_nodes()
         ]
+        self.references.is_searching = True
+        self.handover = Handover(self.guards)
 
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
         kind, arguments = blueprint.kind, (blueprint.args, (*blueprint.kwargs.items(),))
@@ -73,6 +76,7 @@ class Lowering:
         self.views = Views(
             nodes.packer, nodes.table.may_merge and FRESH_COPIES not in branch_limits
         )
+        self.inspected: tuple[int, bool] | None = None
         original = nodes.network
         initial = [
             {**given, **{name: self.merger.snapshot(state) for name, state in states.items()}}
@@ -91,8 +95,21 @@ class Lowering:
         self.views.verify()
         self.nodes.guards.verify()
 
-    def warnings(self) -> Iterator[str]:
-        """Yield the known gaps through which this search may have missed a violation."""
+    def verified_warnings(self) -> list[str]:
+        """Verify, before another process takes over this one's results, and return the warnings."""
+        self.verify()
+        table = self.nodes.table
+        progress = len(self.nodes.guards.executed), table.sampled_call is None
+        if progress != self.inspected:  # the analysis is too slow to repeat at each BFS level
+            self.nodes.handover.add_warnings(self.own_warnings())
+            self.inspected = progress
+        return [*self.nodes.handover.warnings.values()]
+
+    def warnings(self) -> list[str]:
+        """Return the known gaps through which this search may have missed a violation."""
+        return self.nodes.handover.merged_with(self.own_warnings())
+
+    def own_warnings(self) -> Iterator[str]:
         table = self.nodes.table
         yield from self.nodes.guards.warnings()
         if (call := table.sampled_call) is not None:

@@ -42,18 +42,20 @@ class FunctionCode:
 class References:
     """Names the definitions that `roots` lead to, and others as they are met."""
 
-    def __init__(self, roots: object = ()) -> None:
+    def __init__(self, roots: Iterable[object] = ()) -> None:
         self.objects: dict[str, Any] = {}  # by name
         self.terms: dict[int, Term] = {}  # of code, by address
         self.constants: dict[int, Term] = {}  # of data, by address
         self.classes: dict[type, tuple[ClassLayout, str]] = {}
         self.local_names: set[str] = set()
+        self.is_searching = False  # if so, which constants are added depends on the process
         self._uses: Counter[str] = Counter()
         self._codes: dict[tuple[int, int], FunctionCode] = {}
         self._aliases: dict[str, str] = {}  # by the name of a module of the user
         self._namespaces: dict[int, dict[str, Any]] = {}  # the globals of the user's functions
         self._indexed: set[str] = set()
-        self._add_roots(roots)
+        for root in roots:
+            self._add_root(root)
 
     def add_constant(self, name: str, value: object) -> None:
         """Hold a module-level object and its mutable parts by reference."""
@@ -70,6 +72,8 @@ class References:
             path = path if len(path) <= MAX_NAME else f"{name}#{digest(path)}"
             if layout.has_identity:
                 self.constants[id(part)] = REFERENCE, self._register(path, part)
+                if self.is_searching:
+                    self.local_names.add(self.constants[id(part)][1])
             if not is_roamcheck(layout.kind):
                 queue += [(path + label, child) for label, child in labelled_parts(part, layout)]
 
@@ -127,10 +131,13 @@ class References:
             raise UnsupportedState(f"a reference to {name}, which this process has not defined")
         return self.objects[name]
 
-    def _add_roots(self, roots: object) -> None:
-        items = [
-            item for _, item in reachable(roots) if isinstance(item, (*DEFINITIONS, ModuleType))
-        ]
+    def _add_root(self, root: object) -> None:
+        walk = reachable(root)
+        for path, item in walk:
+            if type(item) is object:  # a sentinel, which perhaps only moves and properties name
+                label = path.rpartition("/")[2]
+                self.add_constant(label if label.isidentifier() else "sentinel", item)
+        items = [item for _, item in walk if isinstance(item, (*DEFINITIONS, ModuleType))]
         for item in items:
             is_own = is_user_code(item)
             if is_own and module_name(item) not in ("types", "abc", "None"):

@@ -22,6 +22,7 @@ from roamcheck.spec.errors import ModelError
 from roamcheck.spec.identity import ExactTuple, attributes, is_same, is_standard
 from roamcheck.spec.node import NodeState
 from roamcheck.spec.set_order import SetView
+from roamcheck.spec.snapshot import Digested
 
 from .symbols import SymbolTable, is_symbol
 
@@ -79,6 +80,8 @@ class ValueCodec:
         cls: Any = ALIASES.get(type(value), type(value))
         if cls in JSON_SCALARS:
             return value
+        if isinstance(value, Digested):  # identifies it; `SnapshotCodec` also stores its content
+            return {"digest": value.digest}
         name = self.symbols.name(cls)
         if cls is tuple:
             return [name, *map(self.encode, value)]

@@ -11,6 +11,7 @@ from typing import Any
 
 from roamcheck.checker import vacuity
 from roamcheck.checker.networks import NetworkSystem
+from roamcheck.checker.objects.handover import package_hash
 from roamcheck.checker.spark.shipping import ship_system
 from roamcheck.checker.system import System, json_digest
 from roamcheck.model.interface import Model
@@ -18,9 +19,10 @@ from roamcheck.model.network import Network
 from roamcheck.spec.identity import canonical
 
 from .codec import ValueCodec
+from .snapshots import SnapshotCodec
 
 ModelFactory = Callable[[], Model | System]
-Observation = tuple[str, ...]  # a kind, a node, and an event or timer
+Observation = tuple[str, ...]  # a kind, a node, and an event, timer or warning
 NONDETERMINISM_HINT = (
     "it must not depend on set order, randomness or the environment; iterate over sorted(...)"
 )
@@ -33,8 +35,14 @@ class Replica:
         self.model, self.system = model, system
         self.compiler = system.compilers[0] if isinstance(system, NetworkSystem) else None
         self.network = None if self.compiler is None else self.compiler.net
+        self.lowering = system.lowering if isinstance(system, NetworkSystem) else None
+        modules = (system and system.sources()) or ()
         with self.imports():
-            self.codec = ValueCodec(self.network, (system and system.sources()) or ())
+            self.codec = (
+                SnapshotCodec(self.lowering, modules)
+                if self.lowering
+                else ValueCodec(self.network, modules)
+            )
 
     @classmethod
     def build(cls, factory: ModelFactory) -> Replica:
@@ -59,10 +67,16 @@ class Replica:
         )
 
     def observations(self) -> list[Observation]:
-        """Return what running the handlers has revealed, on which the warnings are based."""
+        """Return what running the handlers has revealed, on which the warnings are based.
+
+        Raises ModelError if a class node has changed state outside itself in this process.
+        """
         if self.compiler is None:
             return []
         events = [("event", *seen) for seen in sorted(self.compiler.events_seen)]
+        if self.lowering is not None:
+            with self.imports():
+                events += [("warning", "", text) for text in self.lowering.verified_warnings()]
         return [*events, *(("timer", *timer) for timer in self.compiler.deferred_timers.items())]
 
     def add_observations(self, observations: Iterable[Sequence[str]]) -> None:
@@ -71,6 +85,9 @@ class Replica:
             assert self.compiler is not None
             if kind == "event":
                 self.compiler.events_seen.add((node, name))
+            elif kind == "warning":
+                assert self.lowering is not None
+                self.lowering.nodes.handover.add_warnings([name])
             else:
                 self.compiler.deferred_timers.setdefault(node, name)
 
@@ -88,7 +105,17 @@ def shipped_factory(system: System) -> ModelFactory:
     pickle.dumps(load)  # Spark would wrap a ShippingError in a traceback
     if not isinstance(system, NetworkSystem):
         return load
-    return partial(load_in_order, load, declaration_order(system.network), system.network.links)
+    factory = partial(load_in_order, load, declaration_order(system.network), system.network.links)
+    libraries = system.lowering and system.lowering.nodes.handover.libraries
+    return partial(load_with_libraries, factory, libraries) if libraries else factory
+
+
+def load_with_libraries(load: Callable[[], System], expected: Mapping[str, str]) -> System:
+    """Load a network with class nodes. Raises ModelError unless it has the driver's libraries."""
+    for name, source_hash in expected.items():
+        if package_hash(name) != source_hash:
+            raise ModelError(f"an executor lacks the driver's version of {name}; install it there")
+    return load()
 
 
 def declaration_order(network: Network) -> dict[str, list[str]]:

@@ -17,7 +17,7 @@ from typing import Any
 from roamcheck.model.compiler.dialling import Queue, enqueue, serve
 from roamcheck.model.network import Change
 from roamcheck.model.runtime.log import NodeConfig
-from roamcheck.model.runtime.moves import Environment, RuntimeMove, local_change, runtime_moves
+from roamcheck.model.runtime.moves import ACT, Environment, RuntimeMove, local_change, runtime_moves
 from roamcheck.spec.errors import (
     ModelError,
 )
@@ -71,6 +71,8 @@ class ControlConnection:
                     reply.set_result(data)
             elif kind == "noticed":
                 self.driver.view.record_detection(self.name, data)
+            elif kind == "has_actions":
+                self.driver.view.has_actions[self.name] = data
             elif kind == "raised":
                 self.driver.has_raised = True
             elif kind == "failed":
@@ -216,7 +218,7 @@ class Driver:
     # ---- Moves -----------------------------------------------------------------------------------
 
     async def apply_random(self, options: Sequence[RuntimeMove]) -> bool:
-        """Apply a random move, perhaps with concurrent `Tell`s; return whether any took place."""
+        """Apply a random move, perhaps with concurrent injections; return whether any happened."""
         first = self.rng.choice(options)
         injections = {
             move.actor: move
@@ -232,9 +234,11 @@ class Driver:
         return any(await asyncio.gather(*map(self.try_move, (first, *others))))
 
     def is_injection(self, move: RuntimeMove) -> bool:
-        """Return whether the move only injects messages."""
+        """Return whether the move only injects messages or an application action."""
         change = self.view.effect_of(move)
-        return isinstance(change, Change) and change == Change(tells=change.tells)
+        return change is ACT or (
+            isinstance(change, Change) and change == Change(tells=change.tells)
+        )
 
     async def try_move(self, move: RuntimeMove) -> bool:
         """Apply a move, and return False if it is disabled or a node defers its message."""
@@ -260,7 +264,9 @@ class Driver:
         await self.nodes[node].request("go")
 
     async def apply_change(self, change: Any, actor: str, action: str) -> bool:
-        """Apply a `Change`, crash or restart to the nodes; return whether all accepted it."""
+        """Apply a move's effect to the nodes; return whether all accepted it."""
+        if change is ACT:
+            return bool(await self.nodes[actor].request("act"))
         if not isinstance(change, Change):
             self.view.down ^= {actor}
             encoded = self.codec.encode(change)

@@ -14,9 +14,10 @@ from typing import Any
 from roamcheck.model.compiler.layout import ORIGIN, NodeLayout
 from roamcheck.model.network import Change, Crash, Restart
 from roamcheck.model.pubsub.world import World
-from roamcheck.model.runtime.codec import MessageCodec, network_definitions
+from roamcheck.model.runtime.codec import MessageCodec
 from roamcheck.model.runtime.log import RAISED, NodeConfig
 from roamcheck.model.runtime.node import NodeRunner, StepOutput, timer_durations
+from roamcheck.model.runtime.object_codec import network_codec
 from roamcheck.spec.errors import (
     HandlerError,
     ModelError,
@@ -24,6 +25,7 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.identity import identity
 from roamcheck.spec.pubsub import Wish
 
+from .timers import Timers
 from .wire import Connection, LineCodec, Link, json_line
 
 BATCH_SIZE = 100  # rounds of deliveries before yielding to the event loop
@@ -32,15 +34,8 @@ DRIVER = "(driver)"  # the name in the driver's greeting
 
 def control_codec(layout: NodeLayout) -> MessageCodec:
     """Return the codec for the values in the driver's commands."""
-    return MessageCodec(
-        [
-            Change,
-            Crash,
-            Restart,
-            Wish,
-            *(() if isinstance(layout, World) else network_definitions(layout)),
-        ]
-    )
+    types = Change, Crash, Restart, Wish
+    return MessageCodec(types) if isinstance(layout, World) else network_codec(layout, *types)
 
 
 class Node:
@@ -53,7 +48,7 @@ class Node:
         self.control_codec = control_codec(config.layout)
         self.driver: Connection | None = None
         self.links: dict[str, Link] = {}
-        self.timers: dict[str, asyncio.TimerHandle] = {}
+        self.timers = Timers(lambda seconds, name: self.schedule(seconds, self.fire_timer, name))
         self.log: list[bytes] = []
         self.on_begin(0)
         self.is_paused = False
@@ -69,6 +64,8 @@ class Node:
     def guarded(self, action: Callable[..., Any], *arguments: Any) -> Any:
         """Run code that calls handlers. Once one has raised, the node does nothing in this run."""
         try:
+            if self.node.needs_launch and not self.is_paused:
+                self.apply(self.node.launch(self.rng, self.config.uses_stubs))
             return None if self.has_raised else action(*arguments)
         except Exception as error:
             # A scenario's handlers are called directly, so their exceptions are not wrapped.
@@ -107,7 +104,8 @@ class Node:
         if effects.line is not None:
             self.log.append(json_line(effects.line))
         self.steps += 1
-        self.idle_timers.clear()
+        self.timers.idle.clear()
+        self.defers_actions = False
         return True
 
     def send(self, to: str, message: Any) -> None:
@@ -140,6 +138,10 @@ class Node:
         for link in self.links.values():
             link.send_ack()
         self.update_timers()
+        has_actions = not self.defers_actions and bool(self.layout.actions(self.node.state))
+        if has_actions != self.has_actions:
+            self.has_actions = has_actions
+            self.notify_driver(has_actions=has_actions)
 
     def deliver_next(self, other: str, link: Link) -> bool:
         """Deliver one message from `other`; return whether one was consumed.
@@ -169,24 +171,23 @@ class Node:
     def update_timers(self) -> None:
         """Start the timers that the node lists, and cancel the others."""
         durations = timer_durations(self.layout, self.node.state)
-        for name in [name for name in self.timers if name not in durations]:
-            self.timers.pop(name).cancel()
-        for name in durations.keys() - self.timers.keys() - self.idle_timers:
-            # Stagger the timers of two peers that wait for each other.
-            seconds = durations[name] * (1.5 if name in self.links and name < self.name else 1.0)
-            self.timers[name] = self.schedule(seconds, self.fire_timer, name)
+        for name in durations.keys() & self.links.keys():
+            if name < self.name:  # stagger the timers of two peers that wait for each other
+                durations[name] *= 1.5
+        if self.node.is_live:
+            self.timers.cancel(*self.node.state.node.take_started_timers())
+        self.timers.update(durations, repeats_idle=self.node.is_live)
 
     def reset_peer_timer(self, other: str) -> None:
         """Cancel the timer named after `other`; `update_timers` restarts it."""
-        if other in self.timers and other != self.name:
-            self.timers.pop(other).cancel()
+        if other in self.timers.running and other != self.name:
+            self.timers.cancel(other)
 
     def fire_timer(self, name: str) -> None:
-        """Fire a timer. One without effect is suspended until the node's next step."""
-        del self.timers[name]
+        self.timers.cancel(name)
         is_due = not self.is_paused and name in self.layout.timers(self.node.state)
         if is_due and not self.apply(self.node.fire_timer(self.rng.choice, name)):
-            self.idle_timers.add(name)
+            self.timers.idle.add(name)
         self.process_inboxes()
 
     # ---- Links -----------------------------------------------------------------------------------
@@ -311,15 +312,15 @@ class Node:
         for other in [*self.links]:
             self.unlink(other)
         self.links, self.run = {}, seed
-        for timer in self.timers.values():
-            timer.cancel()
+        self.timers.update({})
+        self.timers.idle.clear()
         state = self.config.initial[initial]
         terms = self.config.codec if self.config.keeps_log else None
         self.node = NodeRunner(self.name, self.layout, terms, state[self.name], state.get(ORIGIN))
         self.is_paused, self.has_raised, self.rng = True, False, Random(f"{seed} {self.name}")
         self.loss_rate, self.delay, self.steps, self.lost = loses, delay, 0, 0
         self.undelivered, self.log = deque[tuple[str, Any]](), list[bytes]()
-        self.timers, self.idle_timers = {}, set[str]()
+        self.has_actions = self.defers_actions = False
         for channel, messages in state.items():
             for message in (
                 messages
@@ -373,11 +374,18 @@ class Node:
             or self.has_raised
         )
 
+    def on_act(self) -> bool:
+        """Perform an application action, and return whether one was possible."""
+        has_acted = bool(self.guarded(lambda: self.apply(self.node.act(self.rng))))
+        self.defers_actions = not has_acted
+        self.guarded(self.process_inboxes)
+        return has_acted or self.has_raised
+
     def on_report(self) -> dict[str, Any]:
         """Return whether work is pending, and the message counts of each link."""
         connected = {other: link for other, link in self.links.items() if link.wire and link.up}
         return {
-            "busy": bool(self.undelivered or self.timers)
+            "busy": bool(self.undelivered or self.timers.is_busy)
             or not all(link.up for link in self.links.values()),
             "sent": {other: link.sent for other, link in connected.items()},
             "came": {other: link.delivered + len(link.inbox) for other, link in connected.items()},
@@ -400,3 +408,5 @@ class Node:
         self.notify_driver(failed=text)
         if self.driver is not None:
             self.driver.flush()
+        else:
+            logging.getLogger(__name__).error("%s", text)

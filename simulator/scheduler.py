@@ -8,13 +8,27 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Hashable, Mapping, Sequence
+from contextlib import suppress
 from random import Random
 from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.model.compiler.layout import NodeLayout
-from roamcheck.model.interface import Model, Slot, State, Step, StepKind, step_input
+from roamcheck.model.interface import (
+    Disabled,
+    Model,
+    Slot,
+    State,
+    Step,
+    StepKind,
+    evaluate_step,
+    step_input,
+)
+from roamcheck.model.runtime.live import node_classes
 from roamcheck.model.runtime.node import timer_durations
 from roamcheck.spec.errors import HandlerError
+from roamcheck.spec.node import method_of
+from roamcheck.spec.outcomes import HandlerCall
+from roamcheck.spec.snapshot import Snapshot
 
 from .timing import Timing, sample
 
@@ -26,7 +40,7 @@ MAX_SIMULTANEOUS_STEPS = 10_000  # a run in which time stands still is cut off
 class Event(NamedTuple):
     action: str
     arguments: Hashable
-    subject: Any  # a timer's name, or a message of an unordered channel
+    subject: Any  # a timer's name, an application action, or a message of an unordered channel
 
 
 class Scheduler:
@@ -35,6 +49,7 @@ class Scheduler:
     def __init__(self, model: Model, layout: NodeLayout, timing: Timing, seed: str) -> None:
         self.model, self.layout, self.timing, self.rng = model, layout, timing, Random(seed)
         self.now, self.end, self.simultaneous = 0.0, timing.most, 0
+        self.has_class_nodes = bool(node_classes(layout))
         self.moves_made: set[Event] = set()
         self.deadlines: dict[Event, float] = {}
         self.arrivals: dict[Slot, deque[float]] = {}
@@ -78,7 +93,26 @@ class Scheduler:
             self.moves_made.add(event)
             self.end = self.now + self.timing.most
         loss = self.losses.get(position(step)) if step.action == "deliver" else None
-        return loss if loss in enabled and self.rng.random() < self.timing.loss else index
+        index = loss if loss in enabled and self.rng.random() < self.timing.loss else index
+        if self.has_class_nodes and any(self.timers.values()):
+            with suppress(HandlerError):  # the run ends with this step
+                self.restart_timers(self.model.steps[index], state)
+        return index
+
+    def restart_timers(self, step: Step, state: State) -> None:
+        """Drop the deadlines of running timers for which the step calls `set_timer` again."""
+        before = step_input(step, state)
+        after = evaluate_step(step, step.footprint, before.head, tuple(before.values()))
+        assert not isinstance(after, Disabled)
+        nodes: dict[str, Any] = {}  # after the step's handler calls so far
+        for name, event, arguments in after.events:
+            slot = self.layout.slot[name]
+            node = nodes.get(name, before[slot].node)
+            if self.timers.get(name) and isinstance(node, Snapshot) and method_of(node, event):
+                call = HandlerCall(name, event, arguments)
+                nodes[name], started = node.timer_starts(call, after[slot].node)
+                for timer in started:
+                    self.timers[name].pop(timer, None)
 
     def pick(self, options: Sequence[T]) -> T:
         return self.rng.choice(options) if len(options) > 1 else options[0]
@@ -106,7 +140,7 @@ class Scheduler:
     def event(self, index: int, state: State) -> Event:
         """Return the event of an enabled step. It does not depend on how branches are numbered."""
         step, subject = self.model.steps[index], None
-        has_subject = step.action == "deliver" or index in self.timer_owners
+        has_subject = step.action in ("deliver", "act") or index in self.timer_owners
         if has_subject and step.fairness_class is not None and step.footprint.takes is None:
             try:
                 subject = step.fairness_class(step_input(step, state))[-1]  # type: ignore[index]

@@ -43,7 +43,7 @@ from roamcheck.spec.errors import (
     RoamcheckError,
 )
 
-from .serve import read_peers
+from .serve import STUBS, read_peers, with_stubs
 
 FAULTS = {"half-open": "200ms", "delay": "5ms", "loss": "0.05"}  # each with an example
 MAX_CHECKED_STATES = 100_000  # for the verdicts that are shown beside the runs
@@ -57,6 +57,7 @@ Runs = list[tuple[RunRecord, ValidationResult]]
 @click.option("--reading", multiple=True, metavar="NAME=VALUE", help="One reading (repeatable).")
 @click.option("--mutant", metavar="NAME[@NODE]", help="Inject a bug into all nodes, or one.")
 @set_option
+@STUBS
 @click.option(
     "--times", type=click.IntRange(1, 1_000_000), default=10, show_default=True, metavar="N",
     help="The number of runs.",
@@ -86,6 +87,7 @@ def run(
     reading: tuple[str, ...],
     mutant: str | None,
     given: tuple[str, ...],
+    stubs: bool,
     times: int,
     seed: int,
     spread: Span,
@@ -111,7 +113,7 @@ def run(
         click.get_current_context().with_resource(system.imports())
         timing = parse_timing(system, spread, parse_assignments(faults, "--fault"), most)
         try:
-            configs = system.node_configs(mutant)
+            configs = with_stubs(system.node_configs(mutant), stubs)
         except ModelError as error:
             if not isinstance(error.__cause__, HandlerError):
                 raise
@@ -121,7 +123,9 @@ def run(
         if tasks:
             reject_options(["peers"], "does not go with --tasks, which runs every node here")
         if peers is not None:
-            reject_options(["mutant"], "does not reach the nodes of --peers: pass it to `serve`")
+            reject_options(
+                ["mutant", "stubs"], "does not reach the nodes of --peers: pass it to `serve`"
+            )
         addresses = {} if tasks else start(configs) if peers is None else read_peers(peers, configs)
         with TemporaryDirectory() as scratch:
             folder = Path(logs or scratch)
@@ -144,6 +148,8 @@ def run(
         sys.exit(refuse(error))
     if not lines.quiet:
         print_summary(name, system, runs, verdicts, logs)
+        if not stubs:
+            report.paragraphs([*{validation.stubs_note for _, validation in runs} - {""}])
     codes = {validation.exit_code for _, validation in runs}
     codes |= {ExitCode.UNDECIDED for record, _ in runs if not record.is_quiescent}
     if len(runs) < times:

@@ -9,6 +9,7 @@ import sys
 import tomllib
 from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import click
@@ -18,11 +19,14 @@ from roamcheck.app.options import (
     common_options,
     load_target,
     refuse,
+    reject_options,
     set_option,
 )
 from roamcheck.checker.filenames import log_file_name
 from roamcheck.checker.files import FileError, read_text, require_writable_folder
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
+from roamcheck.model.runtime.live import stub_names
+from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.server.driver import Address
 from roamcheck.server.node import Node
 from roamcheck.server.processes import serve as listen
@@ -30,6 +34,10 @@ from roamcheck.server.wire import json_line
 from roamcheck.spec.errors import (
     ModelError,
     RoamcheckError,
+)
+
+STUBS = click.option(
+    "--stubs", is_flag=True, help="Apply the nodes' stubs (default: call the real functions)."
 )
 
 
@@ -45,6 +53,7 @@ from roamcheck.spec.errors import (
 @click.option("--reading", multiple=True, metavar="NAME=VALUE", help="One reading (repeatable).")
 @click.option("--mutant", metavar="NAME", help="Inject a bug (see `roamcheck list mutants`).")
 @set_option
+@STUBS
 @click.option("--log", metavar="DIR", help="Write what the node does to DIR/NODE.ndjson.")
 @common_options
 def serve(
@@ -56,6 +65,7 @@ def serve(
     reading: tuple[str, ...],
     mutant: str | None,
     given: tuple[str, ...],
+    stubs: bool,
     log: str | None,
     json_to: str | None,
 ) -> None:
@@ -71,7 +81,7 @@ def serve(
         options = {"protocol": protocol, "readings": readings, "reading": reading}
         system = load_target(name, options, given).on_sockets()
         click.get_current_context().with_resource(system.imports())
-        configs = system.node_configs(mutant)
+        configs = with_stubs(system.node_configs(mutant), stubs)
         addresses = read_peers(peers, configs)
         if node not in configs:
             raise ModelError(f"{name} has no node {node!r}, only {', '.join(configs)}")
@@ -97,6 +107,13 @@ def serve(
     if path is not None:
         flush_log(server, path)
         append_log(path, json_line({"do": "end"}))
+
+
+def with_stubs(configs: Mapping[str, NodeConfig], uses_stubs: bool) -> dict[str, NodeConfig]:
+    """Apply `--stubs`. Raises UsageError if it would have no effect."""
+    if not any(stub_names(config.layout) for config in configs.values()):
+        reject_options(["stubs"], "does not apply: no node of this model has `stubs`")
+    return {name: replace(config, uses_stubs=uses_stubs) for name, config in configs.items()}
 
 
 def read_peers(path: str, nodes: Mapping[str, object]) -> dict[str, Address]:
@@ -139,6 +156,8 @@ async def serve_forever(
         for other in to_dial
     ]
     tasks.append(asyncio.ensure_future(listen(node, listener)))
+    if node.node.needs_launch:
+        node.on_go()
     while True:
         await asyncio.sleep(0.2)
         flush_log(node, log)

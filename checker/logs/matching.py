@@ -37,6 +37,7 @@ SINGLE_NODE_ACTIONS = {  # action: its log event, and the arguments that name no
     "timeout": ("timeout", None, None),
     "timeout too early": ("timeout", None, None),
     "repeat": ("timeout", None, None),
+    "act": ("act", None, None),
 }
 
 
@@ -128,7 +129,7 @@ class Matcher:
         }
         for number, step in enumerate(model.steps):
             self.steps.setdefault(self.key(step), []).append(number)
-            is_local = step.action in SINGLE_NODE_ACTIONS
+            is_local = is_single_node_step(step)
             node = self.key(step)[1]
             may_drop = node in crashing and not isinstance(layout, World)
             if not is_local or node not in logs or may_drop:
@@ -144,7 +145,7 @@ class Matcher:
         arguments = dict(step.arguments)
         if step.action == "notice":
             return "left", *[*arguments.values()][:2]
-        if step.action in SINGLE_NODE_ACTIONS:
+        if is_single_node_step(step):
             event, node, peer = SINGLE_NODE_ACTIONS[step.action]
             first = step.arguments[0][1]
             return (
@@ -167,8 +168,8 @@ class Matcher:
                 return find(("take", node, data["from"]), ())
             case "returned":
                 return find(("returned", node, data["from"]), ())
-            case "timeout":
-                return find(("timeout", node), ())
+            case "timeout" | "act":
+                return find((line.do, node), ())
             case "left" if ("left", node, data["by"]) in self.steps:
                 return find(("left", node, data["by"]), ())
             case "left" | "joined" if data["by"] in self.logs:
@@ -214,7 +215,7 @@ class Matcher:
             node = expected.node
             line = self.next_line(cursor, node)
             if line is None and not self.logs[node].ended:
-                if step.action in SINGLE_NODE_ACTIONS and self.key(step)[1] == node:
+                if is_single_node_step(step) and self.key(step)[1] == node:
                     return f"the log of {node} stops before this step"
                 continue  # a truncated log allows any continuation
             if line is None:
@@ -253,7 +254,7 @@ class Matcher:
         self, step: Step, context: StepContext, values: Mapping[int, Any]
     ) -> Iterator[ExpectedLine]:
         """Yield the line that the step adds to each participant's log."""
-        is_local = step.action in SINGLE_NODE_ACTIONS or step.action == "notice"
+        is_local = is_single_node_step(step) or step.action == "notice"
         actor = "" if is_local else actor_of(step.action, step.arguments)
         for node in dict.fromkeys([name for name, *_ in context.events if name in self.logs]):
             slot = self.layout.slot[node]
@@ -318,6 +319,12 @@ class Matcher:
         for node, line in match.lines:
             cursor.positions[node] = line.next_offset, line.number
         cursor.matched += len(match.lines)
+
+
+def is_single_node_step(step: Step) -> bool:
+    if step.action == "act":  # a function move may have the same name
+        return "node" in dict(step.arguments)
+    return step.action in SINGLE_NODE_ACTIONS
 
 
 def logged_exception(log: Log) -> str | None:

@@ -109,7 +109,7 @@ class Log:
                 )
             name, allowed = data[key], self.valid_names.get(key)
             is_injected = key == "from" and do == "take" and name is None
-            if key == "message" or is_injected:
+            if key in ("message", "action") or is_injected:
                 continue
             if not isinstance(name, str) or (allowed is not None and name not in allowed):
                 raise self.error(number, f"{key} = {show(name)}", "the model has no such name")

@@ -17,6 +17,7 @@ from math import inf
 from time import monotonic
 
 from roamcheck.checker.failures import is_handler_failure, summarize
+from roamcheck.model.compiler.text import ADDRESS
 from roamcheck.model.interface import Disabled, State, fire, state_after
 from roamcheck.model.pubsub.world import World
 from roamcheck.spec.identity import identity
@@ -117,9 +118,12 @@ class LogSearch(Matcher):
     def raising_step(self, state: State) -> int | None:
         """Return a step that raises the exception with which the logs end, if there is one."""
         if self.exception is not None:
+            logged = ADDRESS.sub("", self.exception)
             for index in range(len(self.model.steps)):
                 error = self.outcome(index, state)
-                if isinstance(error, Exception) and self.exception.startswith(summarize(error)):
+                if isinstance(error, Exception) and logged.startswith(
+                    ADDRESS.sub("", summarize(error))
+                ):
                     return index
         return None
 
@@ -290,6 +294,8 @@ class LogSearch(Matcher):
                 for reason in attempts
                 if not isinstance(reason, Match)
             ]
+            if line.do == "act":
+                direct = [f"in the model, {node} cannot perform this action here"]
             reason = (*direct, *indirect, "the peer's log has no matching event")[0]
             entries.append((not direct, node, line, reason))
         yield from (

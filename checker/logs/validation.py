@@ -26,6 +26,7 @@ from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.model.pubsub.world import World
+from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import log_codec
 from roamcheck.spec.violation import Violation
 
@@ -59,6 +60,17 @@ class ValidationResult:
     truncated: tuple[str, ...] = ()  # logs whose incomplete last line was skipped
     unlogged: tuple[str, ...] = ()  # nodes without a log, which may have done anything
     exception: str | None = None  # that a handler raised, with its traceback
+    stubs: tuple[str, ...] = ()  # functions that the model replaces
+
+    @property
+    def stubs_note(self) -> str:
+        """Names the stubs if they may be why the logs do not match; otherwise empty."""
+        if not (self.stubs and self.explanation.mismatches):
+            return ""
+        return (
+            f"the model has stubs for {', '.join(self.stubs)}, so logs that depend on the real"
+            " results cannot match; `roamcheck run --stubs` applies the stubs"
+        )
 
     @property
     def violations(self) -> dict[str, tuple[int, Violation]]:
@@ -110,6 +122,7 @@ class ValidationResult:
             "without_log": list(self.unlogged),
             "owed": list(explanation.pending),
             "exception": self.exception,
+            "stubs": list(self.stubs),
             "breaches": {
                 name: {"step": step, "what": str(violation)}
                 for name, (step, violation) in self.violations.items()
@@ -131,6 +144,10 @@ class ValidationResult:
         if self.verdict is Conformance.NONE:
             answer = f"yes, with {self.alternative}" if self.alternative else "no"
             yield f"is it a run under another assumption? {answer}"
+        if self.stubs_note:
+            yield self.stubs_note
+        elif self.stubs:
+            yield f"unchecked assumption, stubs: {', '.join(self.stubs)}"
         for pending in explanation.pending[:MAX_LINES_SHOWN]:
             yield f"  {pending} is still enabled, and is in no log"
         for name, (step, violation) in self.violations.items():
@@ -185,6 +202,7 @@ def validate_model(
         explanation,
         findings,
         exception=exception,
+        stubs=stub_names(layout),
         truncated=tuple(log.path.name for log in search.logs.values() if log.is_truncated),
         unlogged=tuple(n for n in layout.nodes if n not in (*layout.monitors, *search.logs)),
     )

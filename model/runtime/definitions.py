@@ -19,18 +19,20 @@ from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from roamcheck.spec.identity import SCALARS, attributes, canonical, is_standard
+from roamcheck.spec.snapshot import Packet, Snapshot, node_class
 
 
 def definitions(nodes: Iterable[Any], *others: Any) -> list[Any]:
     """Return the reachable classes, functions and other objects that compare by address."""
     nodes = [*nodes]
-    packages = {type(node).__module__.partition(".")[0] for node in nodes}
+    packages = {node_class(node).__module__.partition(".")[0] for node in nodes}
     reached: dict[int, Any] = {}
     for queue in ([*nodes, *others], [*declared_types(nodes)]):
         for value in queue:  # breadth first; the queue grows during the loop
             if type(value) not in SCALARS and id(value) not in reached:
                 reached[id(value)] = value
                 queue.extend(referents(value, packages))
+    reached |= {id(kind): kind for kind in imported_classes(nodes)}
     return [value for value in reached.values() if is_reference(value)]
 
 
@@ -51,13 +53,26 @@ def is_library(definition: Any, packages: Container[str]) -> bool:
 
 def declared_types(nodes: Iterable[Any]) -> Iterator[type]:
     """Yield the record types and enums of the nodes' modules and of the modules they import."""
-    for name in dict.fromkeys(type(node).__module__ for node in nodes):
+    for name in dict.fromkeys(node_class(node).__module__ for node in nodes):
         values = [*getattr(sys.modules.get(name), "__dict__", {}).values()]
         yield from record_types(values)
         for module in values:
             is_module = isinstance(module, ModuleType) and not is_standard(module)
             if is_module and module.__name__.partition(".")[0] != "roamcheck":
                 yield from record_types(vars(module).values())
+
+
+def imported_classes(nodes: Iterable[Any]) -> Iterator[type]:
+    """Yield the classes in the modules of class nodes, and in those that they import from."""
+    for name in dict.fromkeys(n.kind.__module__ for n in nodes if isinstance(n, Snapshot)):
+        values = getattr(sys.modules.get(name), "__dict__", {}).values()
+        sources = [value for value in values if isinstance(value, ModuleType)]
+        origins = (value.__module__ for value in values if isinstance(value, type | FunctionType))
+        sources += filter(None, map(sys.modules.get, origins))
+        for module in dict.fromkeys(sources):
+            if not is_standard(module) and module.__name__.partition(".")[0] != "roamcheck":
+                kinds = (value for value in vars(module).values() if isinstance(value, type))
+                yield from (kind for kind in kinds if not is_standard(kind))
 
 
 def record_types(values: Iterable[Any]) -> list[type]:
@@ -84,6 +99,10 @@ def referents(value: Any, packages: Container[str]) -> Iterator[Any]:
         yield value.fget
     elif isinstance(value, partial):
         yield from (value.func, value.args, value.keywords)
+    elif isinstance(value, Snapshot):
+        yield from (value.kind, value.constructor_arguments())
+    elif isinstance(value, Packet):
+        yield value.unpack()
     elif not isinstance(value, ModuleType):
         yield type(value)
         if isinstance(value, Mapping):

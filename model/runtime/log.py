@@ -16,8 +16,9 @@ from roamcheck.model.encoding import field_to_data, message_from_data, to_data
 from roamcheck.model.pubsub.world import World
 from roamcheck.spec.errors import ModelError
 from roamcheck.spec.pubsub import BrokerNode, Wish
+from roamcheck.spec.snapshot import Snapshot
 
-from .codec import MessageCodec, network_definitions
+from .object_codec import network_codec
 
 ACTION_KEYS: Final[Mapping[str, tuple[str, ...]]] = {  # the required keys for each value of "do"
     "take": ("from", "message"),
@@ -32,6 +33,7 @@ ACTION_KEYS: Final[Mapping[str, tuple[str, ...]]] = {  # the required keys for e
     "subscribe": ("filter",),
     "unsubscribe": ("filter",),
     "timeout": ("to",),
+    "act": ("action",),
     "crash": ("memory",),
     "restart": (),
     "end": (),
@@ -79,6 +81,8 @@ def log_line(
             return {"do": "returned", "from": other, "message": encode(message)}
         case {"timeout": (name,)}:
             return {"do": "timeout", "to": name}
+        case {"act": (action,)}:
+            return {"do": "act", "action": encode(action)}
         case {"link_up": (other,)}:
             return {"do": "joined", "by": other}
         case {"restart": ()}:
@@ -112,6 +116,7 @@ class NodeConfig:
     codec: LogCodec
     keeps_log: bool = True
     format_error: Callable[[BaseException], str] = repr  # for an exception in a handler
+    uses_stubs: bool = False
 
 
 def log_codec(layout: NodeLayout) -> LogCodec:
@@ -123,9 +128,13 @@ def log_codec(layout: NodeLayout) -> LogCodec:
             lambda before, after: changed_fields(before.own, after.own, field_to_data),
             lambda node, name: field_to_data(node.own, name),
         )
-    codec = MessageCodec(network_definitions(layout))
+    codec = network_codec(layout)
 
     def field(node: Any, name: str) -> Any:
+        if isinstance(node, Snapshot):
+            if name not in (paths := node.paths()):
+                raise AttributeError(name)
+            return paths[name]
         try:
             return codec.encode(getattr(node, name))
         except ModelError:  # fields are only compared, never decoded
@@ -133,14 +142,20 @@ def log_codec(layout: NodeLayout) -> LogCodec:
 
     return LogCodec(
         codec.encode,
-        codec.decode,
+        lambda data: layout.pack(codec.decode(data)),
         lambda before, after: changed_fields(before.node, after.node, field),
         lambda state, name: field(state.node, name),
     )
 
 
 def changed_fields(before: Any, after: Any, encode: Callable[[Any, str], Any]) -> dict[str, Any]:
-    """Return the encoded fields that differ between two local states, except unlogged ones."""
+    """Return the encoded fields that differ between two local states, except unlogged ones.
+
+    For a class node, these are texts by attribute path, with None for a path that has gone.
+    """
+    if before is not after and isinstance(after, Snapshot):
+        old, new = before.paths(), after.paths()
+        return {path: new.get(path) for path in {**new, **old} if old.get(path) != new.get(path)}
     if before is after or not is_dataclass(after):
         return {}
     return {

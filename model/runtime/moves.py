@@ -23,6 +23,8 @@ from roamcheck.model.pubsub.world import World
 from .log import actor_of
 
 MAX_OPTIONAL_MOVES = 10  # optional moves and faults per run
+MAX_ACTIONS = 50  # application actions per run
+ACT = object()  # the effect of a move in which a node performs an application action of its choice
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,12 +35,21 @@ class RuntimeMove:
     actor: str  # the node that performs it, or ""
     label: str  # the step's name in traces
     input_slot: SlotName  # GROUND, or the node whose neighbours `effect` receives
-    effect: Callable[[Any], Any]  # returns a Change, Crash or Restart, or why it is disabled
+    effect: Callable[[Any], Any]  # returns a Change, Crash, Restart or ACT, or why it is disabled
     kind: StepKind
     cost: Callable[[Any], Any] | None = None
     # Link ends that must have detected any disconnect; None: those of the links that it changes.
     awaited_ends: Sequence[Channel] | None = None
     only_when_quiescent: bool = False
+
+    @property
+    def is_action(self) -> bool:
+        return self.effect is perform_action
+
+    @property
+    def is_optional(self) -> bool:
+        """Whether the move counts towards MAX_OPTIONAL_MOVES."""
+        return self.kind in (StepKind.MAY, StepKind.LOSS) and not self.is_action
 
 
 def runtime_moves(layout: NodeLayout) -> list[RuntimeMove]:
@@ -54,7 +65,16 @@ def runtime_moves(layout: NodeLayout) -> list[RuntimeMove]:
             for index, move in enumerate(layout.moves)
         ),
         *(convert(move, StepKind.MAY, layout.budget_cost("at_most")) for move in layout.may),
+        *(
+            RuntimeMove("act", name, f"act({name})", name, perform_action, StepKind.MAY)
+            for name in layout.nodes
+            if layout.has_handler(name, "act")
+        ),
     ]
+
+
+def perform_action(_: object) -> object:
+    return ACT
 
 
 def scenario_runtime_moves(world: World) -> Iterator[RuntimeMove]:
@@ -126,15 +146,20 @@ class Environment:
         self.layout, self.ground, self.initial_budget = layout, slots.get(GROUND), slots.get(BUDGET)
         self.links = {node: {*slots[node].links} - {node} for node in nodes}
         self.down, self.half_open_ends = set[str](), set[Channel]()
+        self.has_actions: dict[str, bool] = {}  # as each node last reported
         self.history: list[RuntimeMove] = []
         self.budget = self.initial_budget
 
     def effect_of(self, move: RuntimeMove) -> Any:
         """Return the move's effect in the current state, or None if it is disabled."""
-        optional = (StepKind.MAY, StepKind.LOSS)
         if (
-            move.kind in optional
-            and sum(past.kind in optional for past in self.history) >= MAX_OPTIONAL_MOVES
+            move.is_optional
+            and sum(past.is_optional for past in self.history) >= MAX_OPTIONAL_MOVES
+        ):
+            return None
+        if move.is_action and (
+            not self.has_actions.get(move.actor)
+            or sum(past.is_action for past in self.history) >= MAX_ACTIONS
         ):
             return None
         if move.cost is not None and isinstance(move.cost(self.budget), Disabled):

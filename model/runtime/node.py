@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from random import Random
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.execution import StepExecution
@@ -11,6 +13,7 @@ from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.network import Change, Crash, Restart
 from roamcheck.spec.errors import ModelError
 
+from .live import LiveSnapshot
 from .log import LogCodec, log_line
 
 Choose = Callable[[Sequence[Any]], Any]  # resolves a nondeterministic choice
@@ -39,6 +42,23 @@ class NodeRunner:
     ) -> None:
         self.name, self.layout, self.codec, self.state = name, layout, codec, state
         self.origin = origin
+        self.is_live = isinstance(getattr(state, "node", None), LiveSnapshot)
+        self.needs_launch = self.is_live  # other nodes' initial states include their `start`
+
+    def launch(self, rng: Random, uses_stubs: bool) -> StepOutput:
+        """Build and start a class node. The model begins after that, so it is not logged."""
+        self.needs_launch = False
+        self.state = replace(self.state, node=self.state.node.launch(rng, uses_stubs))
+        (execution,) = self.begin_step({}).call_branching(self.name, "start")
+        return self.commit(execution)._replace(line=None)
+
+    def act(self, rng: Random) -> StepOutput | None:
+        """Perform a random application action. Return None if the node defers them all."""
+        actions = self.layout.actions(self.state)
+        for action in rng.sample(actions, len(actions)):
+            if (output := self.handle(rng.choice, "act", action)) is not None:
+                return output
+        return None
 
     def begin_step(self, in_flight: InFlight) -> StepExecution:
         """Return a step execution that holds only this node and its outgoing messages."""
@@ -78,7 +98,8 @@ class NodeRunner:
         """Apply the node's part of a move. Return None if the node defers it."""
         execution = self.begin_step(in_flight)
         if isinstance(effect, Change):
-            branches = execution.apply_change(effect)
+            tells = [(to, self.layout.pack(message)) for to, message in effect.tells]
+            branches = execution.apply_change(replace(effect, tells=tells))
         else:
             assert isinstance(self.layout, NetworkCompiler)
             assert isinstance(effect, Crash | Restart)

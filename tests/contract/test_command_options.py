@@ -39,7 +39,7 @@ VALUES = examples(f"""
     --latency 3-9s --finds-out 70-80s --loss 0.9 --log log --logs logs --out other --figures figures
     --protocols aodv --step 1 --interactive --to mermaid --model MODEL --of MODEL --trace run.jsonl
     --port 1 --no-browser --times 2 --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
-    --timeout 0.000001
+    --timeout 0.000001 --stubs
 """)
 PROTOCOL = "protocol readings reading mutant"
 ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"
@@ -220,7 +220,7 @@ FORMS = [
     # Runs over sockets are not reproducible, so their settings are compared.
     *forms_for_both_inputs(
         "run MODEL --times 1 --tasks",
-        refused="peers",
+        refused="peers stubs",
         reaches={
             f"{COMMAND}.run.execute_runs": "set times seed spread fault for logs tasks",
             NODES: PROTOCOL,
@@ -230,6 +230,7 @@ FORMS = [
     *forms_for_both_inputs(
         "serve MODEL b1 --peers PEERS",
         required="peers",
+        refused="stubs",
         reaches={f"{COMMAND}.serve.Node": "set", NODES: PROTOCOL},
     ),
     Form(

@@ -1,0 +1,180 @@
+"""Build one node and call its handlers in a plain unit test."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any, Generic, TypeVar
+
+from roamcheck.checker.objects.live import Chooser, LiveNode
+from roamcheck.checker.objects.lowering import ClassNodes
+from roamcheck.model.compiler.validation import validate_network
+from roamcheck.model.network import Network
+from roamcheck.spec.class_node import Blueprint, has_handler
+from roamcheck.spec.errors import HandlerError, UsageError
+from roamcheck.spec.handlers import (
+    ACTION_PARAMETERS,
+    METHODS,
+    QUERIES,
+    REQUIRED_HANDLERS,
+    handler_outcomes,
+)
+from roamcheck.spec.node import NodeState, call_actions, call_timers, method_of
+from roamcheck.spec.outcomes import LATER, HandlerCall
+from roamcheck.spec.sends import Note
+from roamcheck.spec.snapshot import unpack
+
+N = TypeVar("N")
+EVENTS = tuple(name for name in (*METHODS, *ACTION_PARAMETERS) if name not in QUERIES)
+
+
+class Harness(Generic[N]):
+    """A node without a network.
+
+        voter = Harness(Voter(), name="v")
+        assert voter.receive("a", 1) == [("a", {"vote": 1})]
+        assert voter.node.votes == {1: "a"}
+
+    `__init__` runs at once, and `start` when you call it. Each handler call returns its sends, or
+    LATER after discarding its changes. `choices` lists the values that successive calls of
+    `self.choose` return, by default the first option; for a frozen node, it holds the index of a
+    yielded alternative. The class's stubs apply only with `stubs=True`.
+    """
+
+    def __init__(self, node: N, name: str = "node", *, stubs: bool = False) -> None:
+        if isinstance(node, type):
+            raise UsageError(f"expected a node, got a class; write Harness({node.__name__}())")
+        self.name = name
+        self._subject = (
+            ClassSubject(name, node, stubs)
+            if isinstance(node, Blueprint)
+            else FrozenSubject(name, node)
+        )
+
+    @property
+    def node(self) -> N:
+        """The node in its current state."""
+        return self._subject.node  # type: ignore[return-value]
+
+    @property
+    def timers(self) -> dict[str, float]:
+        """The durations of the active timers, by name."""
+        return dict(self._subject.query("timers"))
+
+    @property
+    def actions(self) -> list[Any]:
+        """What the node's application may do now."""
+        return [*map(unpack, self._subject.query("actions"))]
+
+    def start(self, *, choices: Iterable[Any] = ()) -> list[Any]:
+        """Call `start`, if the node has it."""
+        return self.call("start", choices=choices)
+
+    def receive(
+        self, sender: str | None, message: Any, *, choices: Iterable[Any] = ()
+    ) -> list[Any]:
+        """Deliver a copy of a message."""
+        return self.call("receive", sender, message, choices=choices)
+
+    def timeout(self, name: str, *, choices: Iterable[Any] = ()) -> list[Any]:
+        """Fire a timer. Raises UsageError unless it is active."""
+        if name not in self.timers:
+            raise UsageError(f"{self.name} has no timer {name!r}; its timers are {[*self.timers]}")
+        return self.call("timeout", name, choices=choices)
+
+    def act(self, action: Any, *, choices: Iterable[Any] = ()) -> list[Any]:
+        """Perform an application action. Raises UsageError unless `actions` lists it."""
+        subject = self._subject
+        if action not in self.actions and subject.pack(action) not in subject.query("actions"):
+            raise UsageError(
+                f"{self.name} does not offer {action!r}; its actions are {self.actions}"
+            )
+        return self.call("act", action, choices=choices)
+
+    def restart(self, *, choices: Iterable[Any] = ()) -> list[Any]:
+        """Crash the node, rebuild it with its durable state, and call `start`."""
+        self.call("restart")
+        return self.start(choices=choices)
+
+    def call(self, handler: str, *arguments: Any, choices: Iterable[Any] = ()) -> list[Any]:
+        """Call any handler, as in `call("link_down", "b")`. Its exceptions propagate."""
+        if handler not in EVENTS:
+            raise UsageError(f"{handler!r} is not a handler; expected one of {', '.join(EVENTS)}")
+        subject, remaining = self._subject, deque(choices)
+        call = HandlerCall(self.name, handler, (*map(subject.pack, arguments),))
+        sends: Sequence[Any] | None = ()
+        if subject.has_handler(handler):
+            sends = subject.react(call, partial(next_choice, call, remaining))
+        elif handler in REQUIRED_HANDLERS:
+            raise UsageError(f"{type(self.node).__name__} has no method `{handler}`")
+        if remaining:
+            raise UsageError(f"{call} did not use the choices {[*remaining]}")
+        return LATER if sends is None else [*map(unpack_send, sends)]
+
+
+class ClassSubject(LiveNode):
+    """A class node under test."""
+
+    def __init__(self, name: str, blueprint: Blueprint, uses_stubs: bool) -> None:
+        classes = ClassNodes(Network({name: blueprint}), False)
+        super().__init__(classes.define(name, blueprint), uses_stubs)
+
+    def pack(self, message: Any) -> Any:
+        return self.definition.packer.pack(message)
+
+    def has_handler(self, event: str) -> bool:
+        return has_handler(self.definition.kind, event)
+
+    def react(self, call: HandlerCall, chooser: Chooser) -> Sequence[Any] | None:
+        before = self.checkpoint()  # the test may have changed the node since the last call
+        effects = self.handle(call, chooser)
+        if effects is None:
+            self.rewind(before, call)
+            return None
+        return effects.sends
+
+
+class FrozenSubject:
+    """A frozen node under test."""
+
+    def __init__(self, name: str, node: Any) -> None:
+        validate_network(Network({name: node}))
+        self.node = self.initial = node
+
+    def pack(self, message: Any) -> Any:
+        return message
+
+    def has_handler(self, event: str) -> bool:
+        return event == "restart" or method_of(self.node, event) is not None
+
+    def query(self, name: str) -> Any:
+        query = call_timers if name == "timers" else call_actions
+        return query(NodeState(self.node, frozenset())) if self.has_handler(name) else ()
+
+    def react(self, call: HandlerCall, chooser: Chooser) -> Sequence[Any] | None:
+        if call.event == "restart" and method_of(self.node, "restart") is None:
+            self.node = self.initial
+            return ()
+        try:
+            outcomes = handler_outcomes(call, self.node)
+        except HandlerError as failure:
+            raise failure.error from None
+        if not outcomes:
+            return None
+        self.node, sends = outcomes[chooser(range(len(outcomes)))]
+        return sends
+
+
+def next_choice(call: HandlerCall, remaining: deque[Any], options: Sequence[Any]) -> int:
+    """Return the index of the test's next choice. An invalid one stays, so it cannot be missed."""
+    if remaining and remaining[0] not in options:
+        raise UsageError(f"{call}: the choice {remaining[0]!r} is not among {[*options]}")
+    return options.index(remaining.popleft()) if remaining else 0
+
+
+def unpack_send(send: Any) -> Any:
+    if isinstance(send, Note):
+        return replace(send, word=unpack(send.word))
+    return (send[0], unpack(send[1])) if isinstance(send, tuple) else send

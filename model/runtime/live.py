@@ -1,0 +1,55 @@
+"""What a running node needs from a live object. `checker/objects/running.py` implements it."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Callable, Collection
+from functools import cached_property
+from random import Random
+from typing import Any
+
+from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.spec.node import NodeState, call_actions, call_timers
+from roamcheck.spec.snapshot import Snapshot
+
+
+class LiveSnapshot(Snapshot):
+    """A state of a class node whose handlers really run: once each, with random choices."""
+
+    @abstractmethod
+    def launch(self, rng: Random, uses_stubs: bool) -> LiveSnapshot:
+        """Build a new object, and return its state after `__init__`."""
+
+    @abstractmethod
+    def take_started_timers(self) -> Collection[str]:
+        """Return the names that were passed to `set_timer` since the last call."""
+
+
+class LiveLayout(NetworkCompiler):
+    """A layout that memoizes nothing, because a live object must see every call."""
+
+    def react(
+        self, node_name: str, state: NodeState, event: str, *arguments: Any
+    ) -> tuple[tuple[NodeState, Any], ...]:
+        self.reactions.clear()
+        return super().react(node_name, state, event, *arguments)
+
+    @cached_property
+    def timers_of(self) -> Callable[[NodeState], Any]:
+        return call_timers
+
+    @cached_property
+    def actions_of(self) -> Callable[[NodeState], tuple[Any, ...]]:
+        return call_actions
+
+
+def node_classes(layout: NodeLayout) -> set[Any]:
+    """Return the subclasses of `Node` that a network uses."""
+    initial = layout.initial_nodes if isinstance(layout, NetworkCompiler) else []
+    return {node.kind for nodes in initial for node in nodes.values() if isinstance(node, Snapshot)}
+
+
+def stub_names(layout: NodeLayout) -> tuple[str, ...]:
+    """Return the functions that a network's nodes replace while it is checked."""
+    return tuple(sorted({name for kind in node_classes(layout) for name in kind.stubs}))

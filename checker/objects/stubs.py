@@ -42,7 +42,7 @@ class Stubs:
 
 
 def patches(kind: type[Node], path: str, references: References) -> Iterator[Patch]:
-    """Yield the patch for a dotted name, and for `from ... import` in the node's own modules."""
+    """Yield the patch for a dotted name, and those for its `from ... import` aliases."""
     prefix, _, name = str(path).rpartition(".")
     try:
         owner = resolve_name(prefix)
@@ -55,10 +55,25 @@ def patches(kind: type[Node], path: str, references: References) -> Iterator[Pat
     references.add_constant(f"stub of {path}", replacement)  # a node may store the function
     is_static = isinstance(original, staticmethod | classmethod)
     yield Patch(owner, name, original, staticmethod(replacement) if is_static else replacement)
-    for module in dict.fromkeys(sys.modules.get(base.__module__) for base in kind.__mro__[:-2]):
-        for alias, value in vars(module).items() if isinstance(module, ModuleType) else ():
-            if value is function:
-                yield Patch(module, alias, function, replacement)
+    for module_name in importers(kind, prefix):
+        module = sys.modules.get(module_name)
+        if issubclass(type(module), ModuleType):
+            namespace = object.__getattribute__(module, "__dict__")  # does not load a lazy module
+            for alias, value in [*namespace.items()]:
+                if value is function and f"{module_name}.{alias}" not in kind.stubs:
+                    yield Patch(module, alias, function, replacement)
+
+
+def importers(kind: type[Node], prefix: str) -> list[str]:
+    """Return the modules in which aliases of a function from `prefix` are replaced too.
+
+    These are the node's own modules and, for a standard function, all third-party modules.
+    """
+    names = [base.__module__ for base in kind.__mro__[:-2]]
+    if prefix.partition(".")[0] in sys.stdlib_module_names:
+        excluded = {*sys.stdlib_module_names, "roamcheck"}
+        names += [name for name in [*sys.modules] if name.partition(".")[0] not in excluded]
+    return [*dict.fromkeys(names)]
 
 
 def dispatcher(original: Callable[..., Any], stub: Callable[..., Any]) -> Callable[..., Any]:

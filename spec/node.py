@@ -204,7 +204,7 @@ def call_actions(state: NodeState) -> tuple[Any, ...]:
             raise ModelError(f"{where} must return a list, got {actions!r}")
         return distinct(sorted(take_bounded(actions, where, "actions"), key=canonical))
 
-    actions = call_order_free(where, listed, state.node, identity)
+    actions: tuple[Any, ...] = call_order_free(where, listed, state.node, identity)
     guard.verify(where)
     require_hashable(actions, where)
     return actions

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterator
+from copy import deepcopy
 from types import FrameType
 from typing import Any
 
@@ -19,8 +20,10 @@ MAX_PERMUTED = 4  # a larger set is iterated in each rotation, and reversed
 class SetOrders:
     """The iteration orders chosen during one call. An unchanged set keeps its order."""
 
-    def __init__(self, effects: Effects, unguarded: Callable[..., Any]) -> None:
-        self.effects, self.unguarded = effects, unguarded
+    def __init__(
+        self, effects: Effects, pick: Callable[[int], int], unguarded: Callable[..., Any]
+    ) -> None:
+        self.effects, self.pick, self.unguarded = effects, pick, unguarded
         self.orders: dict[tuple[int, ...], tuple[Any, list[Any], list[Any]]] = {}
         self.is_sampled = False  # whether some orders of a large set were left out
 
@@ -40,7 +43,7 @@ class SetOrders:
 
     def rotated(self, members: list[Any]) -> list[Any]:
         self.is_sampled = True
-        start = self.effects.pick(len(members) + 1)
+        start = self.pick(len(members) + 1)
         return members[::-1] if start == len(members) else members[start:] + members[:start]
 
     def in_chosen_order(self, source: Any, chosen: list[Any], rest: list[Any]) -> Iterator[Any]:
@@ -48,7 +51,7 @@ class SetOrders:
         size = len(chosen) + len(rest)
         for position in range(size):
             if position == len(chosen):
-                chosen.append(rest.pop(self.effects.pick(len(rest))))
+                chosen.append(rest.pop(self.pick(len(rest))))
             yield chosen[position]
             if len(source) != size:
                 raise RuntimeError("Set changed size during iteration")
@@ -94,11 +97,12 @@ def choice_set(base: Any) -> type:
     namespace |= {
         "__iter__": lambda self: members_of(self, sys._getframe(1)),
         "__reduce__": lambda self: (base, ([*self],)),
+        "__deepcopy__": lambda self, memo: kind(deepcopy([*base.__iter__(self)], memo)),
         "__copy__": lambda self: kind(self),
         "__repr__": text,
         "__slots__": (),
     }
-    kind = type(base.__name__, (base,), namespace | ({"pop": pop} if base is set else {}))
+    kind: type = type(base.__name__, (base,), namespace | ({"pop": pop} if base is set else {}))
     SUBSTITUTES[kind] = base
     return kind
 

@@ -85,7 +85,6 @@ class NetworkSystem(System):
 
     @property
     def lowering(self) -> Lowering | None:
-        """The class nodes of the latest model, if it has any."""
         return self.lowerings[0] if self.lowerings else None
 
     def assumptions(self) -> dict[str, Any]:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 from hashlib import sha256
-from typing import Any, ClassVar, Self, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Measure, Model
@@ -20,6 +20,9 @@ from roamcheck.model.runtime.log import NodeConfig
 
 from .traces.trace import Presenter, Trace
 from .verdict import Exploration, Verdict
+
+if TYPE_CHECKING:
+    from .objects.lowering import Lowering
 
 T = TypeVar("T")
 
@@ -75,6 +78,19 @@ class System(ABC):
     def describe(self) -> dict[str, Any]:
         """Return the model's name, file and settings, as JSON."""
         return {**dict.fromkeys(DESCRIPTION_KEYS), "file": self.file, **self.settings()}
+
+    @property
+    def lowering(self) -> Lowering | None:
+        """The class nodes of the latest model, if it has any."""
+        return None
+
+    def library_hashes(self) -> dict[str, str]:
+        """Return a hash of each installed package that the latest model's class nodes use."""
+        return {} if self.lowering is None else self.lowering.nodes.handover.libraries
+
+    def library_inputs(self) -> dict[str, str]:
+        """Return `library_hashes` as inputs that a stored search must match to be resumed."""
+        return {f"checksum of {name}": value for name, value in self.library_hashes().items()}
 
     def digest(self) -> str | None:
         """Return a hash of the settings and sources, or None if the sources are unknown."""

@@ -100,7 +100,7 @@ def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engin
         from .compiled.checkpoint import Checkpoint  # loads numpy
 
         inputs = checkpoint_inputs(system, model, reduce, options.fingerprint_bits)
-        checkpoint = Checkpoint(Path(options.checkpoint), inputs, options.resume)
+        checkpoint = Checkpoint(Path(options.checkpoint), inputs, options.resume, system.lowering)
     return partial(
         auto.explore,
         workers=options.workers,
@@ -141,6 +141,7 @@ def checkpoint_inputs(system: System, model: Model, reduce: bool, bits: int) -> 
         "version": version(),
         **system.settings(),
         "source SHA-256": system.sources(),
+        **system.library_inputs(),
         "properties": [prop.name for prop in model.properties],
         "reductions": ["partial-order"] if reduce else [],
         "fingerprint bits": bits,

@@ -19,12 +19,13 @@ from array import array
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from enum import Enum
 from functools import partial
 from itertools import chain
 from struct import Struct, calcsize
 from typing import Any
 
-from .forms import MAPPING, NATIVE, OBJECT, OPAQUE, SEQUENCE, SET, UnsupportedState
+from .forms import ATOMS, MAPPING, NATIVE, OBJECT, OPAQUE, SEQUENCE, SET, UnsupportedState
 
 FRAMES: dict[type, str] = {
     types.GeneratorType: "gi_frame",
@@ -48,8 +49,25 @@ class Adapter:
     needs_trial: bool = False  # only a round trip shows whether `build` is faithful
 
 
+def require_current_hashes(base: Any, table: Any) -> None:
+    """Refuse a dict or set that cannot find one of its keys, since a copy would hide that bug."""
+    if ATOMS.issuperset(map(type, base.__iter__(table))):
+        return
+    keys = [key for key in base.__iter__(table) if not isinstance(key, (type, Enum))]
+    if type(table) is dict and keys:  # a set takes over the stored hashes, and always compares them
+        base, table = set, set(table)
+    if not all(base.__contains__(table, key) for key in keys):
+        raise UnsupportedState("a dict or set with a key whose hash has changed since it was added")
+
+
+def read_set(base: Any, value: Any) -> Iterable[Any]:
+    require_current_hashes(base, value)
+    return [*base.__iter__(value)]
+
+
 def mapping_adapter(base: Any) -> Adapter:
     def read(value: Any) -> Iterable[Any]:
+        require_current_hashes(base, value)
         factory = value.default_factory if base is defaultdict else None
         return (factory, *chain.from_iterable(base.items(value)))
 
@@ -284,9 +302,9 @@ ADAPTERS: dict[type, Adapter] = {
         lambda value: (None, *tuple.__iter__(value)),
         lambda kind, _, *items: tuple.__new__(kind, items),
     ),
-    set: Adapter(SET, set.__iter__, fill=set.__init__),
+    set: Adapter(SET, partial(read_set, set), fill=set.__init__),
     frozenset: Adapter(
-        SET, frozenset.__iter__, lambda kind, *items: frozenset.__new__(kind, items)
+        SET, partial(read_set, frozenset), lambda kind, *items: frozenset.__new__(kind, items)
     ),
     **{base: mapping_adapter(base) for base in (dict, defaultdict, OrderedDict)},
     **dict(table_adapters()),

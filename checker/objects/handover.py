@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from functools import cached_property
 from hashlib import sha256
 from importlib.util import find_spec
@@ -11,6 +11,7 @@ from pathlib import Path
 
 from roamcheck.checker.definitions import is_user_code
 from roamcheck.checker.projects import top_level
+from roamcheck.spec.errors import ModelError
 
 from .guards import Guards
 from .holes import NO_SOURCE
@@ -46,6 +47,13 @@ class Handover:
         warnings = [*own]
         kinds = {text[-ADVICE_LENGTH:] for text in warnings}
         return warnings + [text for kind, text in self.warnings.items() if kind not in kinds]
+
+
+def require_libraries(expected: Mapping[str, str]) -> None:
+    """Raise ModelError unless this executor's packages have the driver's hashes."""
+    for name, source_hash in expected.items():
+        if package_hash(name) != source_hash:
+            raise ModelError(f"an executor lacks the driver's version of {name}; install it there")
 
 
 def package_hash(name: str) -> str:

@@ -38,16 +38,16 @@ class ClassNodes:
         for problem in (problem for kind in kinds for problem in node_class_errors(kind)):
             raise ModelError(problem)
         self.references = References([[*map(dict, network.initial_nodes())], network])
-        roots = [(blueprint.args, blueprint.kwargs) for blueprint in blueprints]
-        self.guards = Guards(kinds, [*network.harmless], self.references, roots)
+        self.guards = Guards(kinds, [*network.harmless], self.references, guard_roots(network))
         self.packer = Packer(self.references)
         self.stubs = {kind: Stubs(kind, self.references) for kind in kinds}
         self.table = ReactionTable(may_restart(network), merges_dicts)
         self.observes_send_order = observes_send_order(network)
+        self.handover = Handover(self.guards)
 
     @cached_property
     def initial_states(self) -> list[dict[str, LocalState]]:
-        return [
+        states = [
             {
                 name: self.table.initial_state(self.define(name, node))
                 for name, node in nodes.items()
@@ -56,7 +56,7 @@ class ClassNodes:
             for nodes in self.network.initial_nodes()
         ]
         self.references.is_searching = True
-        self.handover = Handover(self.guards)
+        return states
 
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
         kind, arguments = blueprint.kind, (blueprint.args, (*blueprint.kwargs.items(),))
@@ -140,6 +140,15 @@ def pack_moves(entry: Any, views: Views) -> Any:
     if isinstance(entry, list | tuple):
         return [pack_moves(part, views) for part in entry]
     return Tell(entry.to, views.pack(entry.message)) if isinstance(entry, Tell) else entry
+
+
+def guard_roots(network: Network) -> Iterator[object]:
+    """Yield the values that the network passes to its nodes, and its property functions."""
+    yield from ((blueprint.args, blueprint.kwargs) for blueprint in network.blueprints())
+    moves = [*flatten_moves(network.moves)[0], *network.may]
+    yield from ((move.message,) for move in moves if isinstance(move, Tell))
+    yield from (*network.always, *network.at_rest, *network.at_last, *network.sometimes)
+    yield from (network.within, *(function for pair in network.leads_to for function in pair))
 
 
 def may_restart(network: Network) -> bool:

@@ -57,7 +57,7 @@ class References:
         for root in roots:
             self._add_root(root)
 
-    def add_constant(self, name: str, value: object) -> None:
+    def add_constant(self, name: str, value: object, with_parts: bool = True) -> None:
         """Hold a module-level object and its mutable parts by reference."""
         if module := self._user_module(name):
             name = name[len(module) + 1 :]
@@ -74,7 +74,7 @@ class References:
                 self.constants[id(part)] = REFERENCE, self._register(path, part)
                 if self.is_searching:
                     self.local_names.add(self.constants[id(part)][1])
-            if not is_roamcheck(layout.kind):
+            if with_parts and not is_roamcheck(layout.kind):
                 queue += [(path + label, child) for label, child in labelled_parts(part, layout)]
 
     def describe(self, kind: type) -> tuple[ClassLayout, str]:

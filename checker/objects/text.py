@@ -34,6 +34,7 @@ from .forms import (
 )
 from .references import References
 from .thawing import thaw
+from .traversal import FreezeOptions, run_freezer
 
 MAX_DEPTH = 24  # deeper parts are elided
 MAX_OBJECTS = 2_000  # in one text
@@ -168,13 +169,26 @@ class FormPrinter:
         if tag in (BOOL, FLOAT):
             return repr(bool(term[1]) if tag == BOOL else DOUBLE.unpack(term[1])[0])
         if tag == REFERENCE:
-            return short_name(term[1])
+            return self.reference_text(term[1])
         if tag == ENUM:
             member = thaw((term,), self.references)._name_
             return short_name(term[1]) + (f".{printable(member)}" if member else f"({term[2]})")
         if tag == LINK and term[1] in self.homes:
             return f"<self{self.homes[term[1]]}>"
         return self.nested_text(self.follow(term))
+
+    def reference_text(self, name: str) -> str:
+        """Return a reference's name, or the value of a frozen constant, as its copies print."""
+        value = self.references.resolve(name)
+        layout = self.references.describe(type(value))[0]
+        if (
+            layout.is_program
+            or id(value) in self.references.terms
+            or not (layout.is_frozen and layout.has_identity)
+        ):
+            return short_name(name)
+        options = FreezeOptions(copies_containers=True, copies_frozen=True)
+        return format_form(run_freezer(value, self.references, options)[1], self.references)
 
     def nested_text(self, term: Term) -> str:
         self.remaining -= 1

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import ClassVar
 
 from roamcheck.checker.factories import as_params
 from roamcheck.checker.loader import Target
+from roamcheck.checker.networks import NetworkSystem
+from roamcheck.checker.objects.handover import require_libraries
 from roamcheck.checker.result import Result
 from roamcheck.checker.resume import SOURCES
 from roamcheck.checker.spark.shipping import ShippedTarget, ship
@@ -29,6 +32,7 @@ class NetworkChecker(JobChecker):
     name: str
     place: str
     properties: tuple[str, ...]
+    libraries: dict[str, str] = field(default_factory=dict)
     reduce: ClassVar[bool] = False  # so that the state counts of a grid are comparable
 
     def identify(self, job: Job) -> Row:
@@ -39,6 +43,7 @@ class NetworkChecker(JobChecker):
 
     def load(self, job: Job) -> System:
         point, world = job.payload
+        require_libraries(self.libraries)
         return self.target.load(params=as_params(point), world=world).select(self.properties)
 
     def columns(self, result: Result) -> Row:
@@ -58,10 +63,14 @@ def plan_network(
     system = load_sample(shipped, points, worlds[0] if worlds else None).select(properties)
     if system.selected:
         system.with_model(lambda _: None)  # reports a misspelt property before any work
+    elif isinstance(system, NetworkSystem) and system.network.blueprints():
+        with suppress(ModelError):  # the job of this point reports it
+            system.with_model(lambda _: None)  # finds the libraries
     asked = {
         "network": system.name,
         SOURCES: system.sources(),
         "checksum of the model's code and data": shipped.digest,
+        **system.library_inputs(),
         "--world": sorted(worlds),
         "--property": sorted(system.selected),
         "--max-states": limits.max_states,
@@ -70,7 +79,9 @@ def plan_network(
         "--steps": limits.max_steps,
     }
     place = system.file or system.name
-    checker = NetworkChecker(limits, shipped, system.name, place, system.selected)
+    checker = NetworkChecker(
+        limits, shipped, system.name, place, system.selected, system.library_hashes()
+    )
     jobs = JobList(grid_jobs(signature(asked), points, worlds))
     return Plan(NETWORK, asked, jobs, limits, checker)
 

@@ -12,7 +12,7 @@ import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from time import monotonic
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -31,6 +31,9 @@ from .reconstruct import (
 )
 from .store import Chunk, SpilledChunk, StoreError, as_store_error, open_log_file
 
+if TYPE_CHECKING:
+    from roamcheck.checker.objects.lowering import Lowering
+
 SYNC_INTERVAL = 1.0  # minimum seconds between two fsync calls
 
 
@@ -39,8 +42,15 @@ class Checkpoint(Manifest):
 
     format_name = formats.CHECKPOINT
 
-    def __init__(self, folder: Path, about: Mapping[str, Any], resume: bool = False) -> None:
+    def __init__(
+        self,
+        folder: Path,
+        about: Mapping[str, Any],
+        resume: bool = False,
+        lowering: Lowering | None = None,
+    ) -> None:
         super().__init__(folder, about, resume)
+        self.lowering = lowering  # of class nodes, whose guards must pass before a level is saved
         self._synced = 0.0
 
     # ---- resuming --------------------------------------------------------------------------------
@@ -58,6 +68,8 @@ class Checkpoint(Manifest):
             raise CheckpointError(f"{error}; start again in another folder") from None
         if manifest is not None:
             self._restore(search, manifest, observe)
+            if self.lowering is not None:
+                self.lowering.nodes.handover.add_warnings(manifest["warnings"])
         return manifest is not None
 
     def _restore(
@@ -134,6 +146,8 @@ class Checkpoint(Manifest):
             "logs": {name: (len(log), log.checksum) for name, log in search.logs.items()},
             "digest": f"{search.digest:016x}",
         }
+        if self.lowering is not None:
+            body["warnings"] = self.lowering.verified_warnings()
         self.write(body, should_sync)
 
 

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Collection
-from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from enum import Enum, Flag
 from typing import Any
@@ -57,10 +56,14 @@ class ValueCodec:
 
     def serialize(self, value: Value) -> bytes:
         """Return the value's encoding. Raises ModelError unless it decodes to the same state."""
-        with suppress(TypeError, ValueError, RecursionError, CorruptDataError):
+        try:
             data = json.dumps(self.encode(value), separators=(",", ":")).encode()
             if is_same(self.deserialize(data), value):
                 return data
+        except ModelError:  # it has a more specific reason
+            raise
+        except (TypeError, ValueError, RecursionError, CorruptDataError):
+            pass
         shown = repr(value.node if isinstance(value, NodeState) else value)[:MAX_SHOWN]
         raise ModelError(
             f"{shown} cannot be sent to Spark executors; use numbers, strings, tuples, frozensets,"

@@ -11,7 +11,7 @@ from typing import Any
 
 from roamcheck.checker import vacuity
 from roamcheck.checker.networks import NetworkSystem
-from roamcheck.checker.objects.handover import package_hash
+from roamcheck.checker.objects.handover import require_libraries
 from roamcheck.checker.spark.shipping import ship_system
 from roamcheck.checker.system import System, json_digest
 from roamcheck.model.interface import Model
@@ -35,7 +35,7 @@ class Replica:
         self.model, self.system = model, system
         self.compiler = system.compilers[0] if isinstance(system, NetworkSystem) else None
         self.network = None if self.compiler is None else self.compiler.net
-        self.lowering = system.lowering if isinstance(system, NetworkSystem) else None
+        self.lowering = None if system is None else system.lowering
         modules = (system and system.sources()) or ()
         with self.imports():
             self.codec = (
@@ -106,15 +106,13 @@ def shipped_factory(system: System) -> ModelFactory:
     if not isinstance(system, NetworkSystem):
         return load
     factory = partial(load_in_order, load, declaration_order(system.network), system.network.links)
-    libraries = system.lowering and system.lowering.nodes.handover.libraries
+    libraries = system.library_hashes()
     return partial(load_with_libraries, factory, libraries) if libraries else factory
 
 
 def load_with_libraries(load: Callable[[], System], expected: Mapping[str, str]) -> System:
     """Load a network with class nodes. Raises ModelError unless it has the driver's libraries."""
-    for name, source_hash in expected.items():
-        if package_hash(name) != source_hash:
-            raise ModelError(f"an executor lacks the driver's version of {name}; install it there")
+    require_libraries(expected)
     return load()
 
 

@@ -6,6 +6,7 @@ Only methods of the C base class are called: a Python subclass's own `__reduce__
 
 from __future__ import annotations
 
+import _json
 import _multibytecodec
 import _random
 import copyreg
@@ -22,11 +23,20 @@ from dataclasses import dataclass
 from enum import Enum
 from functools import partial
 from itertools import chain
+from operator import attrgetter
 from struct import Struct, calcsize
 from typing import Any
 
 from .forms import ATOMS, MAPPING, NATIVE, OBJECT, OPAQUE, SEQUENCE, SET, UnsupportedState
 
+JSON_OPTIONS = (
+    "strict",
+    "object_hook",
+    "object_pairs_hook",
+    "parse_float",
+    "parse_int",
+    "parse_constant",
+)
 FRAMES: dict[type, str] = {
     types.GeneratorType: "gi_frame",
     types.CoroutineType: "cr_frame",
@@ -47,6 +57,7 @@ class Adapter:
     build: Callable[..., Any] | None = None
     fill: Callable[[Any, Sequence[Any]], object] | None = None
     needs_trial: bool = False  # only a round trip shows whether `build` is faithful
+    is_reduced: bool = False  # the content is that of `read_reduced`
 
 
 def require_current_hashes(base: Any, table: Any) -> None:
@@ -80,7 +91,7 @@ def mapping_adapter(base: Any) -> Adapter:
         else:
             dict.update(value, items)
         if base is defaultdict:
-            base.default_factory.__set__(value, content[0])
+            vars(base)["default_factory"].__set__(value, content[0])
 
     return Adapter(MAPPING, read, fill=fill)
 
@@ -154,6 +165,11 @@ def build_partial(kind: Any, *state: Any) -> Any:
     value = partial.__new__(kind, len)
     vars(partial)["__setstate__"](value, (*state, None))
     return value
+
+
+def build_scanner(kind: Any, *options: Any) -> Any:
+    """Rebuild the C part of a `json.JSONDecoder`."""
+    return kind(types.SimpleNamespace(**dict(zip(JSON_OPTIONS, options, strict=True))))
 
 
 def read_builtin_method(method: Any) -> Iterable[Any]:
@@ -267,7 +283,7 @@ def build_reduced(base: Any, kind: type, *content: Any) -> Any:
 
 def pickle_adapter(base: type, needs_trial: bool) -> Adapter:
     read, build = partial(read_reduced, base), partial(build_reduced, base)
-    return Adapter(NATIVE, read, build, needs_trial=needs_trial)
+    return Adapter(NATIVE, read, build, needs_trial=needs_trial, is_reduced=True)
 
 
 def table_adapters() -> Iterator[tuple[type, Adapter]]:
@@ -331,6 +347,7 @@ ADAPTERS: dict[type, Adapter] = {
     partial: Adapter(NATIVE, lambda p: (p.func, p.args, p.keywords), build_partial),
     **dict.fromkeys(FRAMES, Adapter(OPAQUE, read_generator)),
     types.TracebackType: Adapter(OPAQUE, lambda t: (t.tb_frame.f_code.co_qualname, t.tb_next)),
+    _json.make_scanner: Adapter(NATIVE, attrgetter(*JSON_OPTIONS), build_scanner),
     re.Pattern: Adapter(NATIVE, lambda p: (p.pattern, p.flags), lambda _, *p: re.compile(*p)),
     re.Match: Adapter(OPAQUE, lambda m: (m.re, m.string, m.pos, m.endpos, m.regs, m.lastindex)),
 }

@@ -34,7 +34,7 @@ from .forms import (
 )
 from .references import References
 from .thawing import thaw
-from .traversal import FreezeOptions, run_freezer
+from .traversal import CACHED_HASH, FreezeOptions, run_freezer
 
 MAX_DEPTH = 24  # deeper parts are elided
 MAX_OBJECTS = 2_000  # in one text
@@ -154,6 +154,7 @@ class FormPrinter:
         """Return a record's attributes; those of a dataclass with slots in declaration order."""
         names = [printable(name.removeprefix(".")) for name in record[3]]
         stored = dict(zip(names, record[4], strict=True))
+        stored.pop(CACHED_HASH, None)
         declared = getattr(self.references.resolve(record[1]), "__match_args__", ())
         return {name: stored[name] for name in declared if name in stored} | stored
 
@@ -234,6 +235,11 @@ class FormPrinter:
             fields.pop("__suppress_context__", None)
             arguments = fields.pop("args", (TUPLE, ()))
             content = arguments[1] if arguments[0] == TUPLE else (arguments,)
+        if class_layout(kind).adapter.is_reduced and content[1:] and content[1][0] == TUPLE:
+            content = (
+                *content[1][1],
+                *(part for part in content[2:] if part not in (None, (TUPLE, ()))),
+            )
         items = [*map(self.text, content[style in (SEQUENCE, MAPPING) :])]
         if style == MAPPING:
             items = [f"{key}: {item}" for key, item in zip(items[::2], items[1::2], strict=True)]

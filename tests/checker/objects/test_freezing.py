@@ -9,6 +9,7 @@ import hashlib
 import io
 import ipaddress
 import itertools
+import json
 import logging
 import operator
 import queue
@@ -169,6 +170,7 @@ def half_decoded(encoding):
         (after(queue.Queue(), lambda items: items.put(1)), queue.Queue.get_nowait),
         (threading.Condition(), lambda lock: lock.acquire(False)),
         (struct.Struct(">H").pack, lambda pack: pack(1)),
+        (json.JSONDecoder(parse_float=Decimal), lambda decoder: decoder.decode("[0.1]")),
         (Box[int](a=1), vars),
         (memoryview(b"abcde")[3::-2], bytes),
         (memoryview(b"abcde")[1:].cast("H"), list),

@@ -23,6 +23,7 @@ from roamcheck.spec.errors import HandlerError, ModelError
 from roamcheck.spec.handlers import QUERIES
 from roamcheck.spec.identity import attributes
 from roamcheck.spec.outcomes import HandlerCall
+from roamcheck.spec.set_order import order_error
 
 from .freezing import freeze
 from .guards import Guards
@@ -76,7 +77,8 @@ class ScriptedCall(Effects):
         self.definition, self.node, self.script = definition, node, script
         self.observes_send_order = definition.observes_send_order
         self.widths: list[int] = []  # the number of options at each choice
-        self.set_orders = SetOrders(self, definition.guards.paused)
+        self.order_choices: set[int] = set()  # the positions of those that pick a set order
+        self.set_orders = SetOrders(self, self.pick_order, definition.guards.paused)
 
     def pack(self, message: Any) -> Any:
         if is_atomic(message):
@@ -95,6 +97,11 @@ class ScriptedCall(Effects):
             self.refuse(f"makes more than {MAX_CHOICES} choices in one call: bound the loop")
         self.widths.append(count)
         return self.script[position] % count if position < len(self.script) else 0
+
+    def pick_order(self, count: int) -> int:
+        if count > 1:
+            self.order_choices.add(len(self.widths))
+        return self.pick(count)
 
     def sort_key(self, value: Any) -> str:
         def key() -> str:
@@ -166,16 +173,37 @@ def refers_to(node: Node, target: Any) -> bool:
 
 
 def all_choices(call: HandlerCall, run: Callable[[Script], tuple[ScriptedCall, T]]) -> Sequence[T]:
-    """Return the result of `run` for every sequence of choices. Raises ModelError."""
+    """Return the result of `run` (None: LATER) for each sequence of choices. Raises ModelError."""
     scripts: list[Script] = [()]
-    results = []
+    results, runs = [], []
     for script in scripts:  # the list grows during the loop
         finished, result = run(script)
         results.append(result)
+        picks = script + (0,) * (len(finished.widths) - len(script))
+        runs.append(Run(picks, finished.order_choices, result is None))
         scripts += finished.alternatives()
         if len(scripts) > MAX_RUNS:
             raise ModelError(
                 f"{call} has more than {MAX_RUNS:,} combinations of choices and set orders; choose"
                 " among fewer options, and iterate over sorted(...)"
             )
+    if len({run.defers for run in runs}) > 1 and may_block(runs):
+        raise order_error(call, "which decides whether it returns LATER")
     return results
+
+
+class Run(NamedTuple):
+    picks: Script
+    order_choices: set[int]
+    defers: bool
+
+
+def may_block(runs: Sequence[Run], position: int = 0) -> bool:
+    """Return whether some order of the sets makes the handler defer, whatever it chooses."""
+    if len(runs) == 1:
+        return runs[0].defers
+    branches: dict[int, list[Run]] = {}
+    for run in runs:
+        branches.setdefault(run.picks[position], []).append(run)
+    combine = any if position in runs[0].order_choices else all
+    return combine(may_block(branch, position + 1) for branch in branches.values())

@@ -35,13 +35,16 @@ class Guards:
         references: References,
         roots: Iterable[object] = (),
     ) -> None:
-        self.shared = SharedState(kinds, harmless, references, roots)
+        self.kinds = [*kinds]
+        self.refusal: str | None = None  # kept, because a retried step may undo its change
+        self.shared = SharedState(self.kinds, harmless, references, roots)
         self.executed: dict[int, CodeType] = {}
         self.is_hooked = False
 
     def run(self, function: Callable[[], T], refuse: Callable[[str], object]) -> T:
         """Return `function()`. Calls `refuse(reason)` if it uses a clock, randomness or I/O."""
-        previous, was_hooked, was_collecting = sys.getprofile(), self.is_hooked, gc.isenabled()
+        previous: Any = sys.getprofile()
+        was_hooked, was_collecting = self.is_hooked, gc.isenabled()
         try:
             gc.disable()  # the finalizers of unrelated objects must not run under the hook
             self.is_hooked = True
@@ -86,8 +89,11 @@ class Guards:
         """Handle the first call of a function, or any call that imports or logs."""
         code, origin = frame.f_code, origin_of(frame.f_globals)
         if code is IMPORT_CODE:  # an import may add to registries, once
-            unchanged = self.shared.unchanged()
-            skip_frame(frame, lambda: self.shared.accept_changes(unchanged))
+            if (name := frame.f_locals["name"]) in sys.modules:
+                skip_frame(frame, lambda: None)
+            else:
+                unchanged = self.shared.unchanged()
+                skip_frame(frame, lambda: self.shared.add_imported(name, unchanged))
         elif origin is Origin.DIAGNOSTIC:
             skip_frame(frame, lambda: None)
         else:
@@ -106,11 +112,13 @@ class Guards:
         self.require_unchanged(self.shared.scan.watches, "a handler or property")
 
     def require_unchanged(self, watches: Sequence[Watch], where: object, others: str = "") -> None:
-        if change := self.shared.first_change(watches):
-            raise ModelError(
+        if self.refusal is None and (change := self.shared.first_change(watches)):
+            self.refusal = (
                 f"{where}{others} changes state outside the node: {change}; keep it in self, or"
                 " list a cache in harmless"
             )
+        if self.refusal is not None:
+            raise ModelError(self.refusal)
 
     def rebase(self) -> None:
         """Accept the changes that the caller has made since the last check."""
@@ -118,7 +126,8 @@ class Guards:
 
     def warnings(self) -> Iterator[str]:
         """Yield a line for each kind of code that the guards cannot see through."""
-        return find_holes(self.shared, self.executed)
+        stubs = [set(getattr(kind, "stubs", ())) for kind in self.kinds]
+        return find_holes(self.shared, self.executed, set.intersection(*stubs or [set()]))
 
 
 def skip_frame(skipped: FrameType, finish: Callable[[], None]) -> None:

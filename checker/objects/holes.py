@@ -19,7 +19,9 @@ from .shared_state import SharedState
 from .sources import Function, parse_functions
 
 MAX_PLACES = 3
-SET_ORDER = "a set at {} may be iterated in only one order; use sorted() or self.choose()"
+ONE_ORDER = "a set may be iterated at {}, where only one of its orders is checked; "
+OWN_SET = ONE_ORDER + "use sorted() or self.choose()"
+LIBRARY_SET = ONE_ORDER + "repeat the check with another PYTHONHASHSEED"
 CACHE = (
     "changes to the results of functools.cache at {} are not detected; if there are none, list"
     " the function in harmless"
@@ -30,7 +32,9 @@ NO_SOURCE = "the source of {} is not available, so uses of {} were not inspected
 RISKY_NAMES = {"set", "frozenset", "environ", "getenv", "putenv", "time", "random", "datetime"}
 
 
-def find_holes(shared: SharedState, executed: Container[int]) -> Iterator[str]:
+def find_holes(
+    shared: SharedState, executed: Container[int], stubbed: Container[str]
+) -> Iterator[str]:
     """Yield one warning for each known hole that the nodes' code may fall into.
 
     Covers all the user's code that the nodes can reach, and the library code that has run.
@@ -38,19 +42,22 @@ def find_holes(shared: SharedState, executed: Container[int]) -> Iterator[str]:
     relevant = [
         (code, namespace)
         for key, (code, namespace) in shared.scan.code.items()
-        if key in executed or origin_of(namespace) is Origin.USER
-        if not {"__repr__", "__str__"} & {*code.co_qualname.split(".")} or key in executed
+        if key in executed or (origin_of(namespace) is Origin.USER and not is_for_display(code))
     ]
     functions, unreadable = parse_functions(relevant)
     places: dict[str, list[str]] = {
-        SET_ORDER: SetFlow(functions, shared.scan.variables).ordered_uses(),
+        OWN_SET: [],
+        LIBRARY_SET: [],
         CACHE: [*cached_functions(shared, {name for c, _ in relevant for name in c.co_names})],
         ENVIRON: [],
         INDIRECT: [],
     }
+    for function, line in SetFlow(functions, shared.scan.variables).ordered_uses():
+        warning = OWN_SET if origin_of(function.namespace) is Origin.USER else LIBRARY_SET
+        places[warning].append(location(function.code, line))
     attributes = {path.rpartition(".")[2]: value for path, value in shared.scan.variables}
     for function in functions:
-        for warning, line in external_uses(function, attributes):
+        for warning, line in external_uses(function, attributes, stubbed):
             places[warning].append(location(function.code, line))
     if shared.is_harmless("os.environ"):
         del places[ENVIRON]
@@ -60,6 +67,10 @@ def find_holes(shared: SharedState, executed: Container[int]) -> Iterator[str]:
         yield NO_SOURCE.format(
             format_places(c.co_qualname for c in risks), ", ".join(sorted(names))
         )
+
+
+def is_for_display(code: CodeType) -> bool:
+    return not {"__repr__", "__str__"}.isdisjoint(code.co_qualname.split("."))
 
 
 def format_places(places: Iterable[str]) -> str:
@@ -76,10 +87,8 @@ def risky_names(code: CodeType) -> set[str]:
 
 def cached_functions(shared: SharedState, used_names: set[str]) -> Iterator[str]:
     aliases = {id(v) for path, v in shared.scan.variables if path.rpartition(".")[2] in used_names}
-    value: Any
-    for value in shared.scan.visited.values():
-        if type(value) is not CachedFunction:
-            continue
+    cached: list[Any] = [v for v in shared.scan.visited.values() if type(v) is CachedFunction]
+    for value in cached:
         function = inspect.unwrap(value)
         if not inspect.isfunction(function) or not origin_of(function.__globals__).is_checked:
             continue
@@ -89,7 +98,7 @@ def cached_functions(shared: SharedState, used_names: set[str]) -> Iterator[str]
 
 
 def external_uses(
-    function: Function, attributes: Mapping[str, object]
+    function: Function, attributes: Mapping[str, object], stubbed: Container[str]
 ) -> Iterator[tuple[str, int]]:
     """Yield the warning and line of each use of the outside world that the hook cannot see."""
     nodes = [node for statement in function.body for node in ast.walk(statement)]
@@ -100,6 +109,8 @@ def external_uses(
         if not isinstance(node, ast.Name | ast.Attribute):
             continue
         value = resolve(node, scope, attributes)
+        if is_external(value) and external_name(value) in stubbed:
+            continue
         if any(value is other for other in (os.environ, os.getenv, os.putenv)):
             yield ENVIRON, node.lineno
         elif is_hidden_call(value) or (is_external(value) and node not in called | assigned):

@@ -117,6 +117,11 @@ class Lowering:
                 f"{call.name}.{call.event} iterates over a set of more than {MAX_PERMUTED} members,"
                 " and only some of its orders were tried; iterate over sorted(...)"
             )
+        for name in sorted(table.ordered_constructors):
+            yield (
+                f"{name}.__init__ depends on the order of a set, and only one order was tried;"
+                " iterate over sorted(...)"
+            )
         rerun = {s.definition.name for s in table.states.values() if s.has_sets > s.is_thawable}
         if rerun:
             yield (

@@ -13,14 +13,15 @@ from typing import Any, NoReturn
 
 from roamcheck.model.compiler.steps import BranchLimitExceeded
 from roamcheck.spec.errors import HandlerError
-from roamcheck.spec.handlers import QUERIES
+from roamcheck.spec.handlers import MAY_BRANCH, QUERIES
 from roamcheck.spec.identity import canonical, identity
 from roamcheck.spec.outcomes import HandlerCall, Outcome
 from roamcheck.spec.sends import Raised
+from roamcheck.spec.set_order import order_error
 from roamcheck.spec.snapshot import Snapshot, unpack
 
 from .calls import NodeFailure
-from .table import LocalState, ReactionTable, call_key, node_paths
+from .table import LocalState, ReactionTable, Transition, call_key, node_paths
 
 KEEPS_ORDER = "dict order of "  # with a class name, a key of the branch limits
 MAX_TEXT_LENGTH = 400
@@ -60,6 +61,8 @@ class MergedSnapshot(Snapshot):
         if self.has_failed:
             return [(self, ())]
         results, outcomes = self.merger.react(self, call), list[Outcome]()
+        if results[1:] and call.event not in MAY_BRANCH:
+            raise order_error(call, "but must have a single result")
         for result in results:
             if not isinstance(result, NodeFailure):
                 outcomes.append(result)
@@ -160,9 +163,19 @@ class Merger:
             for result in results
             if not isinstance(result, NodeFailure)
         ]
+        if any(self.hides_step(state, call, r) for r in results if isinstance(r, Transition)):
+            keep_order(state.definition.kind)
         if outcomes[1:]:
             outcomes.sort(key=canonical)
         return {identity(outcome): outcome for outcome in outcomes} | dict(sorted(failures.items()))
+
+    def hides_step(self, state: LocalState, call: HandlerCall, result: Transition) -> bool:
+        """Return whether a fair step may change only the order, and so pass for quiescence."""
+        if result.state is state or self.by_state[result.state] is not self.by_state[state]:
+            return False
+        if call.event == "timeout" or state.definition.observes_send_order:
+            return True
+        return any(type(send) is tuple and send[0] == call.name for send in result.sends)
 
     def compare(self, state: LocalState, call: HandlerCall, expected: dict[str, Any]) -> None:
         if self.results(state, call).keys() != expected.keys():

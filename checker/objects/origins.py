@@ -61,4 +61,6 @@ def module_origin(name: object) -> Origin:
 
 
 def location(code: CodeType, line: int | None) -> str:
-    return f"{os.path.basename(code.co_filename)}:{line or code.co_firstlineno}"
+    """Return "model.py:7", or "package/module.py:7" for an installed library."""
+    _, installed, path = code.co_filename.rpartition(f"-packages{os.sep}")
+    return f"{path if installed else os.path.basename(path)}:{line or code.co_firstlineno}"

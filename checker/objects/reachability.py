@@ -54,6 +54,7 @@ VALUE_MODULES = frozenset(
     {"typing", "typing_extensions", "dataclasses", "re", "pathlib", "ipaddress", "_struct"}
     | {"datetime", "inspect", "attr", "pydantic", "pydantic_core", "os"}
 )
+DYNAMIC_IMPORT = frozenset({"__import__", "import_module", "modules"})
 REFLECTION = frozenset({"getattr", "setattr", "vars", "__dict__"})
 
 
@@ -62,7 +63,7 @@ class Scan:
 
     def __init__(self, is_harmless: Callable[[str], bool], follows_code: bool = True) -> None:
         self.is_harmless, self.follows_code = is_harmless, follows_code
-        self.visited: dict[int, object] = {}
+        self.visited: dict[int, Any] = {}
         self.code: dict[int, tuple[CodeType, dict[str, Any]]] = {}  # with its globals
         self.variables: list[tuple[str, object]] = []  # globals, class attributes and defaults
         self.watches: list[Watch] = []
@@ -226,6 +227,9 @@ def imported_modules(code: CodeType, namespace: dict[str, Any]) -> Iterator[obje
     Their constants must have names before the first state is frozen or thawed. The optional
     dependencies of a library are left alone, and found if their code runs.
     """
+    if not DYNAMIC_IMPORT.isdisjoint(code.co_names) and origin_of(namespace) is Origin.USER:
+        names = [name for name in (namespace.get("__name__"), *code.co_consts) if type(name) is str]
+        yield from map(sys.modules.get, names)
     for name, members, level in imports(code):
         is_internal = level or top_level(name) == top_level(str(namespace.get("__name__")))
         if is_internal or (origin_of(namespace) is Origin.USER and module_origin(name).is_checked):

@@ -12,7 +12,6 @@ from collections.abc import Iterable, Sequence
 from itertools import islice
 from typing import Any, TypeAlias
 
-from .origins import location
 from .sources import Function
 
 # A taint is 0 for other values, 1 for a set, 2 for a container of sets, and so on.
@@ -70,10 +69,10 @@ class SetFlow:
             if (taint := taint_of(value))
         }
         self.summaries: dict[object, tuple[int, Taints]] = {}
-        self.places: list[str] = []
+        self.places: list[tuple[Function, int]] = []
 
-    def ordered_uses(self) -> list[str]:
-        """Return the file and line of each use that may reveal the order of such a set."""
+    def ordered_uses(self) -> list[tuple[Function, int]]:
+        """Return the function and line of each use that may reveal the order of such a set."""
         for function in self.functions:
             self.analyze(function, {}, 0)
         return self.places
@@ -267,7 +266,7 @@ class Body:
     def iterate(self, node: ast.expr, taint: int) -> int:
         """Report the iteration if it is over a set, and return the taint of the members."""
         if taint == SET:
-            self.flow.places.append(location(self.function.code, node.lineno))
+            self.flow.places.append((self.function, node.lineno))
         return max(taint - 1, 0)
 
     def assign(self, target: ast.expr, taint: int) -> None:

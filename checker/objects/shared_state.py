@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Iterator, Sequence
-from types import CodeType, FunctionType, ModuleType
+from types import CellType, CodeType, FunctionType, ModuleType
 from typing import Any
 
 from .origins import Origin, origin_of
-from .reachability import WRAPPERS, Scan
+from .reachability import Scan
 from .references import References
 from .watches import Watch
 
@@ -26,7 +26,6 @@ class SharedState:
         roots: Iterable[object],
     ) -> None:
         self.harmless, self.references = tuple(harmless), references
-        self.constants: dict[str, object] = {}
         self.scan = Scan(self.is_harmless)
         self.registered = self.calls = 0
         for kind in kinds:
@@ -35,16 +34,21 @@ class SharedState:
         self.update()
 
     def add_roots(self, roots: Iterable[object]) -> None:
-        """Register the constants of constructor arguments and properties.
+        """Watch the arguments and messages, and register those that are module-level objects.
 
-        Properties may keep state of their own, so only sentinels are taken from bare functions.
-        If a handler calls one of them, `add_running` watches the rest.
+        A bare callable is a property. It may keep state of its own, so it only supplies names.
         """
-        functions = Scan(self.is_harmless)
+        properties, known = Scan(self.is_harmless), set(self.scan.visited)
         for root in roots:
-            is_function = type(root) is FunctionType or type(root) in WRAPPERS
-            (functions if is_function else self.scan).add("argument", root)
-        self.scan.variables += [item for item in functions.variables if type(item[1]) is object]
+            (properties if callable(root) else self.scan).add("argument", root)
+        passed = self.scan.visited.keys() - known
+        spaces = {id(space): space for _, space in self.scan.code.values()}.values()
+        named = [(f"{s.get('__name__')}.{key}", value) for s in spaces for key, value in s.items()]
+        self.scan.variables += [
+            (path, value)
+            for path, value in (*named, *properties.variables)
+            if id(value) in passed and type(value).__eq__ is object.__eq__
+        ]
 
     def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
         """Watch what `code` names, if the scan has missed it. Call this before the code runs."""
@@ -52,14 +56,17 @@ class SharedState:
             self.scan.add_running(code, namespace)
             self.update()
 
+    def add_imported(self, name: str, unchanged: Iterable[Watch]) -> None:
+        """Watch a module that a handler has imported, and accept what the import has changed."""
+        if name in sys.modules:
+            self.scan.add("", sys.modules[name])
+            self.accept_changes(unchanged)
+
     def update(self) -> None:
         for path, value in self.scan.variables[self.registered :]:
-            if issubclass(type(value), type | ModuleType):
-                continue
-            name = path
-            while self.constants.setdefault(name, value) is not value:
-                name += "'"  # two classes from one factory function have the same name
-            self.references.add_constant(name, value)
+            if not issubclass(type(value), type | ModuleType):
+                # What a cache holds differs from one check to the next, so it gets no names.
+                self.references.add_constant(path, value, with_parts=not self.is_harmless(path))
         self.registered = len(self.scan.variables)
         self.schedule()
 
@@ -74,7 +81,7 @@ class SharedState:
         self.frequent: list[Watch] = []
         budget, deferred = COST_PER_CALL, 0
         for watch in sorted(self.scan.watches, key=priority):
-            if watch.cost() <= budget:
+            if watch.cost() <= budget and not is_boilerplate(watch):
                 budget -= watch.cost()
                 self.frequent.append(watch)
             else:
@@ -117,6 +124,8 @@ class SharedState:
         for path in self.harmless:
             module, _, name = path.rpartition(".")
             yield getattr(sys.modules.get(module), name, None)
+            members = getattr(sys.modules.get(path), "__dict__", {})
+            yield from (value for key, value in members.items() if not key.endswith("__"))
 
     def unchanged(self) -> list[Watch]:
         return [w for w in self.scan.watches if w.is_untouched() or not any(w.changes())]
@@ -129,3 +138,13 @@ class SharedState:
                 if not self.is_harmless(path):
                     self.scan.add(path, member)
         self.update()
+
+
+def is_boilerplate(watch: Watch) -> bool:
+    """Return whether a watch covers a part of a definition that programs hardly ever assign to."""
+    target = watch.target
+    if type(target) is CellType:
+        return callable(watch.recorded[0])
+    if type(target) is FunctionType:
+        return vars(target).keys() <= {"__wrapped__"}
+    return False

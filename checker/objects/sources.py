@@ -13,6 +13,7 @@ from types import CodeType
 from typing import Any, TypeAlias
 
 from ..projects import top_level
+from .bytecode import imports
 
 Definition: TypeAlias = ast.FunctionDef | ast.Lambda
 COMPREHENSIONS = {"<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>"}
@@ -32,7 +33,7 @@ class Function:
         """Return the values of the globals that the function sees, and of the names it imports."""
         local = {*self.code.co_varnames, *self.code.co_cellvars, *self.code.co_freevars}
         scope = {name: value for name, value in self.namespace.items() if name not in local}
-        for node in ast.walk(self.tree):
+        for node in ast.walk(self.tree) if any(imports(self.code)) else ():
             if isinstance(node, ast.Import):
                 for alias in node.names:
                     module = alias.name if alias.asname else top_level(alias.name)
@@ -69,7 +70,13 @@ def definitions(source: str) -> dict[tuple[str, int], list[Definition]]:
     except (SyntaxError, ValueError):
         return {}
     index: dict[tuple[str, int], list[Definition]] = {}
-    for node in ast.walk(tree):
+    lambdas = {number for number, text in enumerate(source.split("\n"), 1) if "lambda" in text}
+    queue: list[Any] = [tree]
+    for node in queue:  # the queue grows during the loop
+        is_simple = isinstance(node, ast.expr | ast.Expr | ast.Assign | ast.AnnAssign)
+        if is_simple and lambdas.isdisjoint(range(node.lineno, (node.end_lineno or 0) + 1)):
+            continue
+        queue += ast.iter_child_nodes(node)
         if isinstance(node, ast.FunctionDef):
             line = min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
             index.setdefault((node.name, line), []).append(node)

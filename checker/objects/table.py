@@ -115,15 +115,21 @@ class ReactionTable:
         self.may_restart, self.may_merge = may_restart, may_merge
         self.states: dict[tuple[Any, str], LocalState] = {}
         self.runs = 0
+        self.ordered_constructors: set[str] = set()  # classes whose __init__ depends on set order
         self.sampled_call: HandlerCall | None = None  # one that iterated over a large set
 
     def initial_state(self, definition: NodeDefinition) -> LocalState:
         """Return the state after `__init__`. Its exceptions propagate."""
         call = HandlerCall(definition.name, "__init__")
-        result = self.run_twice(definition, None, call, ())[1]
+        effects, result = self.run_twice(definition, None, call, ())
         if isinstance(result, NodeFailure):
             raise result.error
         assert result is not None
+        for script in effects.alternatives():
+            other = self.run(definition, Derivation(None, call, script), is_guarded=False)[1]
+            if result_key(other) != result_key(result):
+                self.ordered_constructors.add(definition.kind.__name__)
+                break
         return result.state
 
     def react(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:

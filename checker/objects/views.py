@@ -6,7 +6,7 @@ value of the attributes that it reads, and on every variant of a snapshot that d
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Iterable
 from functools import cache, partial
 from itertools import product
 from typing import Any, NamedTuple
@@ -21,7 +21,6 @@ from .packets import Packer
 from .table import LocalState, freeze_node
 
 FRESH_COPIES = "properties that change their arguments"  # a key of the branch limits
-EARLY_CHECKS = (1, 16, 256)  # shared copies are compared after so many calls, and at the end
 MAX_RESULTS = 200_000  # memoized per property
 Fields = tuple[str, ...] | None  # None: the whole node
 
@@ -37,7 +36,9 @@ class Views(ObjectLayer):
     """Provides the copies. With `shares_copies`, calls reuse them until one changes a copy."""
 
     def __init__(self, packer: Packer, shares_copies: bool) -> None:
-        self.packer, self.shares_copies, self.calls = packer, shares_copies, 0
+        self.packer, self.shares_copies = packer, shares_copies
+        self.lent: set[LocalState] = set()  # the copies that the current call has received
+        self.verified: dict[int, set[LocalState]] = {}  # by the address of a property function
         self.copies: dict[LocalState, Any] = {}
         self.keys: dict[Any, int] = {}  # by frozen form
         self.projection = cache(self.project)
@@ -63,6 +64,7 @@ class Views(ObjectLayer):
             return state.restore()
         if state not in self.copies:
             self.copies[state] = state.restore()
+        self.lent.add(state)
         return self.copies[state]
 
     def project(self, state: LocalState, fields: Fields) -> Projection:
@@ -74,21 +76,28 @@ class Views(ObjectLayer):
         key = self.keys.setdefault((state.definition.kind, frozen.form), len(self.keys))
         return Projection(key, frozen.has_order)
 
-    def call(self, call: PropertyCall, states: dict[str, Any]) -> bool | str:
-        """Evaluate a property on copies of these local states."""
+    def call(self, prop: ObjectProperty, states: dict[str, Any]) -> bool | str:
+        """Evaluate a property on copies of these local states.
+
+        A copy is compared after each property first sees it, before another can undo a change.
+        """
+        self.lent.clear()
         try:
-            result = call({name: self.copy(state) for name, state in states.items()})
+            result = prop.call({name: self.copy(state) for name, state in states.items()})
         except Exception:
             self.verify()  # an earlier call may have damaged a copy
             raise
-        self.calls += 1
-        if self.calls in EARLY_CHECKS:
-            self.verify()
+        if not self.lent <= prop.verified:
+            self.require_unchanged(self.lent - prop.verified)
+            prop.verified |= self.lent
         return result
 
     def verify(self) -> None:
+        self.require_unchanged(self.copies)
+
+    def require_unchanged(self, states: Iterable[LocalState]) -> None:
         """Request a model that makes fresh copies, if a property has changed a shared one."""
-        if any(state.describe_change(node) for state, node in self.copies.items()):
+        if any(state.describe_change(self.copies[state]) for state in states):
             raise BranchLimitExceeded(1, FRESH_COPIES)
 
 
@@ -97,6 +106,7 @@ class ObjectProperty:
 
     def __init__(self, views: Views, function: Callable[..., Any], call: PropertyCall) -> None:
         self.views, self.call = views, call
+        self.verified = views.verified.setdefault(id(function), set())
         self.fields = cache(partial(fields_read, function))
         self.results: dict[tuple[Hashable, ...], bool | str] = {}
 
@@ -130,7 +140,7 @@ class ObjectProperty:
             if len(self.results) >= MAX_RESULTS:
                 self.results.clear()
             states = map(dict.__getitem__, options, keys)
-            self.results[keys] = self.views.call(self.call, dict(zip(names, states, strict=True)))
+            self.results[keys] = self.views.call(self, dict(zip(names, states, strict=True)))
         return self.results[keys]
 
     def with_network(self, arguments: dict[str, Any]) -> bool | str:
@@ -142,4 +152,4 @@ class ObjectProperty:
                 fields = self.fields(name, node.kind)
                 if node.is_merged and self.views.projection(states[name], fields).has_order:
                     keep_order(node.kind)
-        return self.views.call(self.call, states)
+        return self.views.call(self, states)

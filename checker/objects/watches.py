@@ -14,14 +14,19 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from contextvars import ContextVar
-from functools import cached_property, partial
+from functools import cached_property, lru_cache, partial
 from operator import is_
 from types import CellType, GeneratorType, MappingProxyType, MemberDescriptorType, ModuleType
 from typing import Any, TypeAlias
 
+from .class_layout import is_native
+
 ATOMS = frozenset({type(None), bool, int, float, complex, str, bytes, range})
 UNSET = object()
-IMMUTABLE_TYPE = 1 << 8  # Py_TPFLAGS_IMMUTABLETYPE, which marks a class written in C
+# For C objects that cannot be pickled, a method that reveals a change; by module.
+PROBES = {"_queue": "qsize", "_thread": "locked"} | dict.fromkeys(
+    ("_hashlib", "_blake2", "_sha3"), "hexdigest"
+)
 INTERPRETER_CACHES = frozenset(
     {"__slotnames__", "__annotations__", "__warningregistry__", "__builtins__", "_abc_impl"}
     | {"_value2member_map_", "_inverted_", "__annotations_cache__"}
@@ -95,6 +100,12 @@ class AttributeWatch(Watch):
         self.attributes = partial(read, target)
         super().__init__(path, target, lambda owner: read_dict(read(owner)), as_dict)
 
+    def is_untouched(self) -> bool:
+        attributes = self.attributes()
+        if 2 * len(attributes) != len(self.recorded):
+            return False
+        return all(map(is_, [*attributes, *attributes.values()], self.recorded))
+
     def is_relevant(self, name: str, old: object, new: object) -> bool:
         is_cached = isinstance(getattr(type(self.target), name, None), cached_property)
         return not (is_cached and old is UNSET)
@@ -141,7 +152,7 @@ class GlobalsWatch(AttributeWatch):
 
 
 def read_dict(mapping: Mapping[Any, Any]) -> tuple[Any, ...]:
-    if type(mapping).__flags__ & IMMUTABLE_TYPE:
+    if type(mapping) is dict or type(mapping) is MappingProxyType:
         return (*mapping, *mapping.values())
     base: Any = native_base(type(mapping))
     return (*base.keys(mapping), *base.values(mapping))
@@ -151,8 +162,9 @@ def as_dict(flat: tuple[Any, ...]) -> dict[Any, Any]:
     return dict(zip(flat, flat[len(flat) // 2 :], strict=False))
 
 
+@lru_cache(maxsize=256)
 def native_base(kind: type) -> type:
-    return next(base for base in kind.__mro__ if base.__flags__ & IMMUTABLE_TYPE)
+    return next(base for base in kind.__mro__ if is_native(base))
 
 
 def read_cell(cell: CellType) -> tuple[object]:
@@ -184,6 +196,8 @@ def read_generator(generator: Any) -> tuple[object, ...]:
 def read_opaque(value: Any) -> tuple[object, ...]:
     """Return the state of an object written in C, as far as the pickle protocol reveals it."""
     with warnings.catch_warnings(action="ignore"), suppress(Exception):
+        if probe := PROBES.get(type(value).__module__):
+            return (getattr(value, probe)(),)
         return tuple(flatten(value.__reduce_ex__(2)[1:3], 5))
     return ()
 
@@ -209,7 +223,7 @@ def hidden(_: object) -> None:
 
 def watches_for(path: str, value: Any) -> Iterator[Watch]:
     """Yield the watches that together cover the direct contents of a data object."""
-    kind = type(value)
+    kind: type = type(value)
     if (base := native_base(kind)) is not object:
         yield native_watch(path, value, base)
     if kind.__dictoffset__ or base.__name__ == "_local":  # threading.local

@@ -1,0 +1,135 @@
+"""The documented gaps of class nodes, and the warnings that point at them."""
+
+import pytest
+
+from roamcheck import ModelError, check
+from support.class_nodes import Program, is_violated
+from support.commands import roamcheck
+
+pytestmark = pytest.mark.integration
+known_hole = pytest.mark.xfail(
+    strict=True, raises=(AssertionError, pytest.fail.Exception), reason="known hole"
+)
+
+# Small integers hash to themselves, so these sets yield 1 first under every hash seed.
+LOCAL_SET = Program("", "assert next(iter({k for k in (1, 2)})) == 1")
+RERUN_SET = Program("self.x = {1, 2}; self.g = (k for k in 'ab')", "assert [*self.x][0] == 1")
+HIDDEN = {
+    "functools.cache": Program(
+        "", "seen().add(m)", module="@functools.cache\ndef seen(): return set()"
+    ),
+    "os.environ": Program("", "os.environ['CLASS_NODE_TEST'] = m"),
+    "time.time": Program("", "assert functools.partial(time.time)() > 0"),
+}
+HELPERS = """\
+KINDS = {'a', 'b'}
+CLOCK = functools.partial(time.time)
+def pair(): return {1, 2}
+def size(items): return len(items)
+"""
+WARNED = [
+    "for k in {1, 2}: self.y = k",
+    "x = set(self.x)\nself.y = x.pop()",
+    "x = set()\nx.update('ab')\nself.y = ''.join(x)",
+    "self.x = {1, 2}\nself.y = list(self.x)",
+    "self.y = max(set('ab'), key=len)",
+    "p, q = frozenset('ab')",
+    "self.y = [k for k in dict(p=1, q=2).keys() - [m]]",
+    "self.y = [*pair()]",
+    "self.y = tuple(KINDS)",
+    "x = defaultdict(set)\nx[0].update('ab')\nfor k in x[0]: self.y = k",
+    "x = {0: {1, 2}}\nfor k, v in x.items(): self.y = list(v)",
+    "x = []\nif m == 'a': x = {1, 2}\nself.y = list(x)",
+    "os.getenv('CLASS_NODE_TEST')",
+    "from os import environ\nenviron.get('CLASS_NODE_TEST')",
+    "CLOCK()",
+    "defaultdict(time.time)[0]",
+    "import numpy\nnumpy.random.rand()",
+]
+SILENT = [
+    "self.x = {self.n}",
+    "assert m in {'a', 'b'} and m in KINDS",
+    "for k in sorted(set('ab') - {m}): self.y = k",
+    "for k in self.x - {1}: self.y = k",
+    "self.x |= {3}\nself.y = list(self.x)",
+    "self.y = all(k > 0 for k in pair()), max(pair()), size(pair())",
+    "self.y = {k + 1 for k in pair()}",
+    "self.y = self.choose({1, 2}); self.broadcast({'node'}, m)",
+    "if m == 'a': self.x = set()\nelse: self.y = list(self.x)",
+    "x = pair()\nx = sorted(x)\nself.y = list(x)",
+]
+
+
+@pytest.fixture(autouse=True)
+def restored_environment(monkeypatch):
+    monkeypatch.setenv("CLASS_NODE_TEST", "")
+
+
+@known_hole
+@pytest.mark.parametrize("program", [LOCAL_SET, RERUN_SET], ids=["local", "rerun"])
+def test_fixme_every_set_is_iterated_in_every_order(program, tmp_path):
+    assert is_violated(program.check(tmp_path))
+
+
+@known_hole
+@pytest.mark.parametrize("name", HIDDEN)
+def test_fixme_hidden_state_and_clocks_are_refused(name, tmp_path):
+    with pytest.raises(ModelError):
+        HIDDEN[name].check(tmp_path)
+
+
+@known_hole
+def test_fixme_restored_set_has_its_exact_type(tmp_path):
+    assert Program("self.x = set()", "assert type(self.x) is set").check(tmp_path).ok
+
+
+@pytest.mark.parametrize("name", HIDDEN)
+def test_verdict_locates_hidden_state_and_clocks(name, tmp_path):
+    (warning,) = HIDDEN[name].check(tmp_path).warnings
+    assert HIDDEN[name].location(name) in warning
+
+
+def test_verdict_mentions_sets_in_a_rerun_node(tmp_path):
+    (warning,) = RERUN_SET.check(tmp_path).warnings
+    assert "one order" in warning
+
+
+def test_command_prints_the_warning(tmp_path):
+    done = roamcheck("check", LOCAL_SET.write(tmp_path))
+    assert done.returncode == 0
+    assert LOCAL_SET.location("next(iter") in done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("receive", WARNED)
+def test_warning_names_the_line(receive, tmp_path):
+    program = Program("self.x = {1, 2}", receive, module=HELPERS)
+    (warning,) = program.check(tmp_path).warnings
+    assert program.location(receive.splitlines()[-1]) in warning
+
+
+@pytest.mark.parametrize("receive", ["self.walk({1, 2})", "self.x = {1, 2}; self.walk([])"])
+def test_warning_follows_a_set_into_a_method(receive, tmp_path):
+    program = Program("self.x = []", receive, members="def walk(self, x): return [*x, *self.x]")
+    (warning,) = program.check(tmp_path).warnings
+    assert program.location("def walk") in warning
+
+
+@pytest.mark.parametrize("receive", SILENT)
+def test_sets_whose_order_is_covered_get_no_warning(receive, tmp_path):
+    result = Program("self.x = {1, 2}", receive, module=HELPERS).check(tmp_path)
+    assert result.ok
+    assert not result.warnings
+
+
+@pytest.mark.parametrize(("harmless", "warnings"), [([], 1), (["case.twice"], 0)])
+def test_pure_cache_is_accepted_and_may_be_declared_harmless(harmless, warnings, tmp_path):
+    module = "@functools.cache\ndef twice(m): return 2 * m"
+    result = Program("", "self.x = twice(m)", "", module, options=f"{harmless=}").check(tmp_path)
+    assert (result.ok, len(result.warnings)) == (True, warnings)
+
+
+def test_warning_does_not_need_the_source():
+    namespace = {"__name__": "__main__"}
+    exec(LOCAL_SET.source(), namespace)
+    (warning,) = check(namespace["network"]).warnings
+    assert "Subject.receive" in warning

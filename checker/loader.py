@@ -15,7 +15,7 @@ from roamcheck.model import formats
 from roamcheck.model.compiler.network_compiler import EXPLICIT, PERSISTENT
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.scenario import WORLDS, Scenario
-from roamcheck.spec.errors import ModelError, RoamcheckError, UsageError
+from roamcheck.spec.errors import ModelError, ReplayMismatch, RoamcheckError, UsageError
 from roamcheck.spec.readings import NAMED_SETS
 
 from . import networks
@@ -269,7 +269,29 @@ def load_recording(path: str, target: Target | None = None) -> tuple[System, Rec
             {EXPLICIT if recording.inputs.get("explicit_duplicates") else PERSISTENT: 1}
         )
     matching = (v for v in variants if v.with_model(partial(starts_in, recording)))
-    return next(matching, system), recording
+    system = next(matching, system)
+    if places := recording.inputs.get("excluded_failures"):
+        system = with_needed_exclusions(system, tuple(places), recording)
+    return system, recording
+
+
+def with_needed_exclusions(
+    system: NetworkSystem, places: tuple[str, ...], recording: Recording
+) -> NetworkSystem:
+    """Exclude the exceptions at `places`, as the recording search did, if the trace needs that.
+
+    An exception in `start` or behind a synchronous link hides the other branches of its step.
+    """
+
+    def replayed_text(variant: NetworkSystem) -> str | None:
+        try:
+            return str(replay_recording(variant, recording))
+        except ReplayMismatch:
+            return None
+
+    excluding = replace(system, excluded_failures=places)
+    excluding.branching(system.branching())
+    return system if replayed_text(excluding) in (None, replayed_text(system)) else excluding
 
 
 def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target | None) -> System:

@@ -116,6 +116,8 @@ class PropertyResult:
         reason = f"but {self.reason}" if self.ok and self.reason else self.reason
         if self.failed and self.trace is not None:
             reason = str(self.trace.displayed_violation or "")
+        if self.failure is not None and not str(self.failure.error):  # such as a bare `assert`
+            reason = getattr(self.failure.trace.steps[-1].error, "place", reason)
         if self.excludes_exceptions:
             reason = "; ".join(filter(None, (reason, "excludes executions that raise")))
         return (

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from .failures import NO_EXCEPTION
 from .options import SamplingOptions
 from .verdict import Exploration, Growth
 
@@ -85,7 +86,9 @@ class Stats:
         if self.collision_bound:
             comparison = f"fingerprints collide with probability < {self.collision_bound:.0e}"
         lines = [f"{self.extent()}; {comparison}; {self.seconds:.2f} s"]
-        if self.bounded:
+        if self.bounds == NO_EXCEPTION:
+            lines.append(f"bounded by {NO_EXCEPTION}: an execution ends where a handler raises")
+        elif self.bounded:
             lines.append(f"bounded by {self.bounds}: states beyond it were not explored")
         if self.reductions:
             lines.append(

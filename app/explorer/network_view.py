@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -107,7 +108,8 @@ def build_row(step: TraceStep) -> Row:
         for name in before
         for text in diff_values(before[name], after[name])
     ]
-    changes += map(str.strip, user_frames(step.error)) if step.error else ()
+    frames = user_frames(step.error) if step.error else ()
+    changes += (frame.split(f"site-packages{os.sep}", 1)[-1].strip() for frame in frames)
     actor = arguments.get("who") or arguments.get("node") or target
     return Row(
         headline=truncate(headline, 300),

@@ -36,7 +36,7 @@ HEADER_TYPES: dict[str, tuple[type, ...]] = {
     **dict.fromkeys(("length", "initial"), (int,)),
     **dict.fromkeys(("loop", "seed"), (int, NoneType)),
     **dict.fromkeys(("world", "file", "engine", "model_digest"), (str, NoneType)),
-    **dict.fromkeys(("exact_digests", "keeps_dict_order"), (list, NoneType)),
+    **dict.fromkeys(("exact_digests", "keeps_dict_order", "excluded_failures"), (list, NoneType)),
     "losses": (int, str, NoneType),
 }
 
@@ -154,7 +154,7 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
     conjunct, values = data["breach"].get("conjunct"), data["breach"].get("values")
     require("breach", isinstance(conjunct, str) and isinstance(values, dict))
     require("set", all(isinstance(value, str) for value in data["set"].values()))
-    for key in ("exact_digests", "keeps_dict_order"):
+    for key in ("exact_digests", "keeps_dict_order", "excluded_failures"):
         require(key, all(isinstance(item, str) for item in data.get(key) or ()))
     require("initial", data["initial"] >= 0)
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])

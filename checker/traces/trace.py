@@ -93,7 +93,7 @@ class TraceStep:
             return self.presenter.headline(self)
         raises = f"raises {summarize(self.error).partition(':')[0]}"
         if self.consumed is not None:
-            return f"{self.presenter.headline(self)}, which {raises}"
+            return f"{self.presenter.headline(self)} and {raises}"
         return f"{self.error.call if isinstance(self.error, HandlerError) else self.step} {raises}"
 
     def __repr__(self) -> str:

@@ -70,8 +70,8 @@ def test_each_place_that_raises_is_saved_listed_and_replays(model, tmp_path, eng
     run = command("check", model, "--engine", engine, "--json", "out.json", cwd=tmp_path)
     assert run.returncode == 1
     assert "excludes executions that raise" in run.stdout
-    assert "store receives <ORDER> none from client, which raises KeyError" in run.stdout
-    assert "store receives <ORDER> huge from client, which raises AssertionError" in run.stdout
+    assert "store receives <ORDER> none from client and raises KeyError" in run.stdout
+    assert "store receives <ORDER> huge from client and raises AssertionError" in run.stdout
     properties = json.loads((tmp_path / "out.json").read_text())["properties"]
     assert [name for name in properties if "exception" in properties[name]] == PLACES
     assert properties["small"]["verdict"] == "holds"
@@ -185,7 +185,7 @@ def test_describe_only_changes_the_display_of_frozen_nodes(describe, shown, caps
 def test_explorer_shows_each_exception_and_searches_past_them(model):
     explorer = Explorer(pipeline.check_system(load(model), choose_merging=False), "token")
     for name in PLACES:
-        assert "which raises" in explorer.page(explorer.counterexamples[name], name)
+        assert "and raises" in explorer.page(explorer.counterexamples[name], name)
     for condition, length in {
         'store.ledger.sold["client"] == ["tea"]': 2,
         'store.ledger.sold["client"][0] == "tea" and not client.todo': 4,
@@ -244,3 +244,36 @@ def test_path_survives_a_rebuild_that_keeps_dict_order():
     trace = check(system)["unlucky"].trace
     rebuilt = system.with_model(lambda m: build_trace(system, m, path_in(m, trace), engine=""))
     assert rebuilt.states[-1].nodes["a"].picks == {"a": 1, "b": 3}
+
+
+class Gambler(Node):
+    def actions(self):
+        return ["roll"]
+
+    def act(self, action):
+        self.send("b", self.choose(range(3)))
+
+
+class Judge(Node):
+    def __init__(self):
+        self.has_won = False
+
+    def receive(self, sender, number):
+        if number == 0:
+            raise ValueError
+        if number == 1:
+            raise ValueError
+        self.has_won = True
+
+
+def never_wins(node: Judge):
+    return not node.has_won
+
+
+def test_traces_replay_where_an_exception_hides_other_branches(tmp_path):
+    network = Network({"a": Gambler(), "b": Judge()}, at_once=[("a", "b")], always=[never_wins])
+    result = check(network)
+    assert len({details for *_, details in result.rows()}) == len(result.traces) == 3
+    for trace in result.traces.values():
+        trace.save(tmp_path / "t.jsonl")
+        assert str(replay(tmp_path / "t.jsonl", network)) == str(trace)

@@ -24,6 +24,7 @@ nav:
       - Writing a model: docs/your-protocol.md
       - Timers and bounds: docs/guides/timers.md
       - Recipes: docs/guides/recipes.md
+      - Checking a library: docs/guides/libraries.md
       - Testing with pytest: docs/guides/tests.md
       - Traces: docs/guides/traces.md
       - Simulation: docs/guides/simulate.md
@@ -33,6 +34,7 @@ nav:
   - Reference:
       - Glossary: docs/reference/glossary.md
       - Network semantics: docs/reference/networks.md
+      - Class nodes: docs/reference/class-nodes.md
       - State identity: docs/reference/state.md
       - Python API: docs/reference/api.md
       - Commands: docs/reference/commands.md
@@ -56,6 +58,7 @@ nav:
       - Repaired protocol: docs/findings/repair.md
       - Checks of the repair: docs/findings/repair-checks.md
       - Simulation and TCP runs: docs/findings/evaluation.md
+      - Failures in h2: docs/findings/h2.md
   - Development:
       - Architecture: ARCHITECTURE.md
       - Contributing: CONTRIBUTING.md

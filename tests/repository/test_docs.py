@@ -205,11 +205,12 @@ def test_documented_scenarios_are_valid(tmp_path):
 @pytest.mark.parametrize(
     ("page", "preamble", "passed", "failed"),
     [
-        ("README.md", "from phone import call\n\n\n", 0, 1),
+        ("README.md", "from classes.phone import call\n\n\n", 0, 1),
         ("docs/tutorial.md", "", 1, 0),
         ("docs/guides/tests.md", "", 5, 0),
         ("docs/guides/timers.md", "", 1, 0),
         ("docs/guides/recipes.md", "", 2, 0),
+        ("docs/reference/class-nodes.md", "", 1, 0),
     ],
 )
 @pytest.mark.integration

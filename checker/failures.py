@@ -40,7 +40,7 @@ def user_frames(error: BaseException) -> list[str]:
         if PACKAGE_FOLDER not in (path := Path(frame.filename)).parents
         and not frame.filename.startswith("<")
         and path.parent.name != "importlib"
-        and path.name != "contextlib.py"
+        and path.name not in ("contextlib.py", "functools.py")
     )
     return list(dict.fromkeys(lines))
 

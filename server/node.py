@@ -50,6 +50,7 @@ class Node:
         self.links: dict[str, Link] = {}
         self.timers = Timers(lambda seconds, name: self.schedule(seconds, self.fire_timer, name))
         self.log: list[bytes] = []
+        self.has_actions: bool  # as last reported to the driver
         self.on_begin(0)
         self.is_paused = False
 

@@ -93,7 +93,8 @@ class Scheduler:
             self.moves_made.add(event)
             self.end = self.now + self.timing.most
         loss = self.losses.get(position(step)) if step.action == "deliver" else None
-        index = loss if loss in enabled and self.rng.random() < self.timing.loss else index
+        if loss is not None and loss in enabled and self.rng.random() < self.timing.loss:
+            index = loss
         if self.has_class_nodes and any(self.timers.values()):
             with suppress(HandlerError):  # the run ends with this step
                 self.restart_timers(self.model.steps[index], state)

@@ -1,5 +1,6 @@
 """Class nodes, mutable messages and application actions in `run`, `validate` and `simulate`."""
 
+import asyncio
 import json
 import os
 from collections import Counter, OrderedDict, defaultdict, deque
@@ -13,6 +14,8 @@ from roamcheck import LATER, Crash, Network, Node, Restart, Tell, Timing, load, 
 from roamcheck.app.commands.run import execute_runs
 from roamcheck.checker.logs.validation import Conformance
 from roamcheck.server.driver import RunTiming
+from roamcheck.server.processes import start_tasks
+from support.commands import roamcheck
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
@@ -241,3 +244,29 @@ def test_library_examples_run_over_tcp(example, flags, verdict, tmp_path):
     small = "extras=0" if example == "http2" else "frames=1"
     roamcheck("run", model, "--tasks", "--times", 1, "--set", small, "--logs", tmp_path, *flags)
     assert validate(tmp_path / "0000", model).verdict is verdict
+
+
+class Echo(Node):
+    def start(self):
+        self.seen = []
+
+    def receive(self, sender, message):
+        self.seen.append(message["n"])
+        self.send(sender, {"total": sum(self.seen)})
+
+
+def test_served_class_node_answers_a_plain_client_and_rejects_unknown_classes():
+    config = load(Network({"echo": Echo(), "store": Store()})).node_configs()["echo"]
+
+    async def converse():
+        reader, writer = await asyncio.open_connection(*start_tasks({"echo": config})["echo"])
+        writer.write(b'{"hello": "store"}\n{"n": 1}\n{"n": 2}\n')
+        replies = [json.loads(await reader.readline()) for _ in range(3)]
+        writer.write(b'{"kind": "Unknown"}\n')
+        rest = await reader.read()
+        writer.close()
+        return replies, rest
+
+    replies, rest = asyncio.run(asyncio.wait_for(converse(), 20))
+    assert replies == [{"welcome": "echo"}, {"total": 1}, {"total": 3}]
+    assert b"total" not in rest

@@ -18,6 +18,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parent.parent / "tests"))
 
+import libraries
 import roaming
 from doc_parts import evaluation, performance, repaired, transcripts, verdicts
 from doc_parts.tables import ROOT
@@ -36,6 +37,7 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "sweep-command": verdicts.sweep_command,
     "speed-headlines": performance.headlines,
     "speed-table": performance.whole_command_table,
+    "class-nodes": performance.class_node_table,
     "engines": performance.engine_table,
     "sampling": performance.sampling_table,
     "distributed": performance.spark_engine_table,
@@ -51,6 +53,7 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "ablations": repaired.ablation_table,
     "roaming": roaming.differences,
     "handoffs": roaming.handoffs,
+    "libraries": libraries.release_table,
 }
 
 

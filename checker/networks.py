@@ -371,7 +371,9 @@ def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
         if isinstance(verdict, Holds) and verdict.but is not None:
             yield f"{prop.name} holds vacuously: {verdict.but}"
         if isinstance(verdict, Holds) and exploration.bounded and prop.kind in LIVENESS:
-            yield f"{prop.name}: executions that leave {model.describe_bounds()} were not checked"
+            bounds = model.describe_bounds()
+            excluded = "raise an exception" if bounds == NO_EXCEPTION else f"leave {bounds}"
+            yield f"{prop.name}: executions that {excluded} were not checked"
 
 
 def json_value(value: object) -> object:

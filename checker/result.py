@@ -196,9 +196,9 @@ class Result:
         if name in self.properties:
             return self.properties[name]
         if name == NO_EXCEPTION:  # listed only when violated
-            return PropertyResult(
-                Holds() if self.stats.complete else HoldsWithin(self.stats.extent())
-            )
+            if self.stats.complete:
+                return PropertyResult(Holds(), bounded=self.stats.bounded)
+            return PropertyResult(HoldsWithin(self.stats.extent()))
         choices = ", ".join(self.properties) or "none: the model has none"
         raise UsageError(f"unknown property {name!r}; choose from {choices}")
 
@@ -323,10 +323,10 @@ class Result:
     # ---- display ---------------------------------------------------------------------------------
 
     def rows(self) -> list[tuple[str, ...]]:
-        """Return a table row for each property."""
+        """Return a table row for each property, or for `no_exception` if there is none."""
         return [
-            (self.system.label(name), *prop.cells())
-            for name, prop in self.properties.items()
+            (self.system.label(name), *self[name].cells())
+            for name in self.properties or [NO_EXCEPTION]
             if self.model is not None
         ]
 

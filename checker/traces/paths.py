@@ -43,10 +43,10 @@ def missing_parts(paths: Mapping[str, str], other: Mapping[str, str]) -> Iterato
             root = next((prefix for prefix in prefixes(path) if prefix not in containers), path)
             groups.setdefault(root, []).append(path)
     for root, members in groups.items():
-        if len(members) > MAX_PARTS:
-            yield f"{root} = {paths.get(root, '{…}')}"
-        else:
+        if len(members) <= MAX_PARTS:
             yield from (f"{path} = {excerpt(paths[path])}" for path in members)
+        elif root not in paths or root not in other:  # otherwise it is shown as a replacement
+            yield f"{root} = {paths.get(root, '{…}')}"
 
 
 def format_replacement(old: str, new: str) -> str:

@@ -277,3 +277,36 @@ def test_traces_replay_where_an_exception_hides_other_branches(tmp_path):
     for trace in result.traces.values():
         trace.save(tmp_path / "t.jsonl")
         assert str(replay(tmp_path / "t.jsonl", network)) == str(trace)
+
+
+def test_large_object_that_replaces_a_value_is_reported_once():
+    connected = {"link": "Link(…)"} | {f"link.{name}": "0" for name in "abcde"}
+    assert [*diff_paths({"link": "None"}, connected)] == ["link None → Link(…)"]
+    assert [*diff_paths(connected, {"link": "None"})] == ["link Link(…) → None"]
+
+
+WITHOUT_PROPERTIES = """
+from roamcheck import Network, Node, Tell
+
+class Adder(Node):
+    total = 0
+    def receive(self, sender, amount):
+        self.total += amount
+
+def adding(limit=9):
+    moves = [Tell("a", 1), Tell("a", 2)]
+    return Network({"a": Adder()}, moves=moves, within=lambda a: a.total < limit)
+"""
+
+
+@pytest.mark.parametrize(
+    ("option", "verdict"),
+    [
+        ("--set=limit=9", "holds\n"),
+        ("--set=limit=2", "holds (bounded)"),
+        ("--max-depth=1", "holds-within"),
+    ],
+)
+def test_network_without_properties_shows_the_verdict_of_no_exception(option, verdict, tmp_path):
+    (tmp_path / "adding.py").write_text(WITHOUT_PROPERTIES, encoding="utf-8")
+    assert f"no_exception  {verdict}" in command("check", "adding.py", option, cwd=tmp_path).stdout

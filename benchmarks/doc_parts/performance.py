@@ -14,8 +14,8 @@ def headlines() -> str:
     assert ours["states"] == spin["states"]
     return (
         "* **Speed of a user-written model, whole command.** On Lamport's mutual exclusion"
-        f" ({whole['states']:,} states), roamcheck takes {ratio:.1f} times as long as Spin,"
-        f" including Spin's C compilation (one core, {whole['processor']}).\n"
+        f" ({whole['states']:,} states, frozen nodes), roamcheck takes {ratio:.1f} times as long"
+        f" as Spin, including Spin's C compilation (one core, {whole['processor']}).\n"
         "* **Speed of our best scenario, search time only.** `peers-e`"
         f" ({ours['states']:,} states) takes {ours['median']:.1f} s against Spin's"
         f" {spin['median']:.1f} s, both without partial-order reduction (one core,"
@@ -41,6 +41,28 @@ def whole_command_table() -> str:
         f" as Spin: the median ratio of {len(rounds)} alternating runs, which range from"
         f" {min(ratios):.1f} to {max(ratios):.1f}.\n{versions}; {result['processor']},"
         f" {result['cores']} cores, load average {result['load_average']} at the start."
+    )
+
+
+def class_node_table() -> str:
+    """Return the CPU time of each model with frozen nodes and with class nodes."""
+    result = load_results("class_nodes")
+    rows = []
+    for model in result["models"]:
+        rounds = model["rounds"]
+        seconds = (
+            f"{median(times[kind] for times in rounds):.1f} s" for kind in ("frozen", "class")
+        )
+        ratio = median(times["class"] / times["frozen"] for times in rounds)
+        rows.append([f"`{model['model']}`", f"{model['states']:,}", *seconds, f"{ratio:.2f}×"])
+    count = len(result["models"][0]["rounds"])
+    method = f"Medians of {count} alternating runs" if count > 1 else "One run each"
+    versions = ", ".join(f"{name} {version}" for name, version in result["versions"].items())
+    return (
+        f"{table(['model', 'states', 'frozen nodes', 'class nodes', 'ratio'], rows, 1)}\n\n"
+        f"{method} of `roamcheck check MODEL {result['options']}`.\n"
+        f"{versions}; {result['processor']}, {result['cores']} cores, load average"
+        f" {result['load_average']} at the start."
     )
 
 

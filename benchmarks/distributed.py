@@ -50,7 +50,7 @@ def process_tree(root: int) -> Iterator[tuple[int, str]]:
                 command_lines[int(entry.name)] = (entry / "cmdline").read_text().replace("\0", " ")
             except OSError:  # the process has exited
                 continue
-    for pid in parents:
+    for pid in command_lines:
         ancestor = pid
         while ancestor in parents and ancestor != root:
             ancestor = parents[ancestor]

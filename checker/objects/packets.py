@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
 from enum import Enum
 from typing import Any
 
@@ -50,8 +51,9 @@ class Packer:
                 )
             if frozen.form not in self.by_form:
                 copy = thaw(frozen.form, self.references)
+                is_value = is_immutable(copy, self.references.constants)
                 self.by_form[frozen.form] = (
-                    copy if is_immutable(copy) else FrozenPacket(frozen.form, self.references)
+                    copy if is_value else FrozenPacket(frozen.form, self.references)
                 )
         except UnsupportedState as error:
             raise ModelError(f"{noun}{error.path} is {error}: send data") from None
@@ -75,13 +77,18 @@ def is_atomic(value: Any) -> bool:
     return kind in ATOMS or (kind is tuple and all(map(is_atomic, value)))
 
 
-def is_immutable(value: Any) -> bool:
-    """Return whether a value is one that a frozen node could hold and send."""
+def is_immutable(value: Any, constants: Container[int] = ()) -> bool:
+    """Return whether a value is one that a frozen node could hold and send.
+
+    The objects at the addresses in `constants` do not qualify: `is` tells them from their copies.
+    """
     kind = type(value)
     if kind in ATOMS or isinstance(value, Enum) or (kind is float and value == value):
         return True
+    if id(value) in constants:
+        return False
     if isinstance(value, tuple | frozenset):
-        return not kind.__dictoffset__ and all(map(is_immutable, value))
+        return not kind.__dictoffset__ and all(is_immutable(part, constants) for part in value)
     params = vars(kind).get("__dataclass_params__")
     is_record = params is not None and params.frozen and params.eq
-    return is_record and all(map(is_immutable, attributes(value).values()))
+    return is_record and is_immutable(tuple(attributes(value).values()), constants)

@@ -11,12 +11,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from roamcheck.checker import vacuity
+from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.files import FileError
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.sources import version
 from roamcheck.checker.system import System
 from roamcheck.checker.verdict import RECURRENCE_KINDS, Exploration, Progress, StepFailed
-from roamcheck.model.interface import Model
+from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.spec.errors import RebuildModel, UsageError
 
 from . import auto, memoized, reference
@@ -69,11 +70,15 @@ def explore(
     **resources: Any,
 ) -> Exploration:
     """Explore `model`, which was built from `system`, with the engine `name`."""
+    # An exception ends every search. If one is asked for, the last witness must not end it sooner.
+    awaits_exception = NO_EXCEPTION in system.selected and all(
+        prop.kind is PropertyKind.REACHABILITY for prop in model.properties
+    )
     engine = partial(
         ENGINES[name](system, model, options),
         max_states=options.max_states,
         max_depth=options.max_depth,
-        first=options.first,
+        first=options.first and not awaits_exception,
         observe=progress,
         **resources,
     )

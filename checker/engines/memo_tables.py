@@ -14,10 +14,12 @@ from typing import Any, NamedTuple
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
+    Guard,
     Model,
     Slot,
     SlotItem,
     State,
+    Step,
     Value,
     evaluate_step,
 )
@@ -46,11 +48,19 @@ class StepCase:
     reactions: dict[tuple[int, Hashable], Reaction | None] = field(default_factory=dict)
 
 
+class Precondition(NamedTuple):
+    """What a step requires of slots outside its footprint."""
+
+    may_be_busy: frozenset[Slot | None] | None  # if set, all other slots must be idle
+    # Each guard, whether it applies by value id, and its predicate.
+    guards: tuple[tuple[Guard, dict[int, bool], MemoizedFunction], ...]
+
+
 class StepTable(NamedTuple):
     """The memo tables of one step."""
 
     step_index: int
-    may_be_busy: frozenset[Slot] | None  # if set, all other slots must be idle
+    precondition: Precondition | None
     budget_slot: Slot | None
     remaining_by_budget: dict[int, int | None]  # None: the budget is too small
     selector: Slot | None  # the slot whose value selects the footprint
@@ -85,6 +95,16 @@ def memoize(
     return MemoizedFunction(reads, function, projection(reads))
 
 
+def make_precondition(step: Step) -> Precondition | None:
+    """Return the step's precondition with empty caches, or None if it has none."""
+    if not step.only_when_quiescent and not step.guards:
+        return None
+    return Precondition(
+        frozenset({step.serves}) if step.only_when_quiescent else None,
+        tuple((g, {}, memoize(g.predicate.reads, g.predicate.check)) for g in step.guards),
+    )
+
+
 class MemoTables:
     """A model's interned values and memoized transitions."""
 
@@ -104,7 +124,7 @@ class MemoTables:
         self.steps = [
             StepTable(
                 index,
-                frozenset({step.serves} - {None}) if step.only_when_quiescent else None,  # type: ignore[arg-type]
+                make_precondition(step),
                 None if step.cost is None else step.cost[0],
                 {},
                 None if selector is None else selector[0],
@@ -156,25 +176,29 @@ class MemoTables:
 
     # ---- steps -----------------------------------------------------------------------------------
 
-    def transitions(self, row: Row, quiescent: bool) -> Iterator[tuple[int, Row]]:
-        """Yield the index and successor of each enabled step. A step's exception propagates."""
+    def transitions(self, row: Row, quiescent: bool) -> Iterator[tuple[int, Row | None]]:
+        """Yield the index and successor of each enabled step; None if a guard prunes the step.
+
+        A step's exception propagates.
+        """
         channels = self.channels
         for (
             index,
-            may_be_busy,
+            precondition,
             budget_slot,
             remaining_by_budget,
             selector,
             cases,
             step_case,
         ) in self.steps:
-            if (
-                may_be_busy is not None
-                and not quiescent
-                and not self.busy_slots(row) <= may_be_busy
-            ):
-                continue
             self.current_step = index
+            if precondition is not None:
+                may_be_busy, guards = precondition
+                if not (may_be_busy is None or quiescent or self.busy_slots(row) <= may_be_busy):
+                    continue
+                if guards and self.is_pruned(precondition, row):
+                    yield index, None
+                    continue
             if budget_slot is not None:
                 value = row[budget_slot]
                 remaining = (
@@ -226,6 +250,16 @@ class MemoTables:
                     else self.memoize_append(slot, messages, appended, value)
                 )
             yield index, tuple(after)
+
+    def is_pruned(self, precondition: Precondition, row: Row) -> bool:
+        """Return whether one of a step's guards applies to the state and is violated."""
+        for guard, applies, predicate in precondition.guards:
+            value = row[guard.slot]
+            if value not in applies:
+                applies[value] = guard.applies(self.values[value])
+            if applies[value] and self.call(predicate, row) is not None:
+                return True
+        return False
 
     def memoize_cost(
         self, index: int, row: Row, remaining_by_budget: dict[int, int | None]

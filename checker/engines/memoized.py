@@ -80,7 +80,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             states < self.compile_threshold and states - current < LARGE_FRONTIER_RATIO * states
         )
 
-    def successors(self, i: int) -> Iterator[tuple[int, Row]]:
+    def successors(self, i: int) -> Iterator[tuple[int, Row | None]]:
         row: Row = self.states[i]
         try:
             yield from self.transitions(row, bool(self.quiescent[i]))

@@ -35,15 +35,18 @@ from roamcheck.model.interface import (
     Predicate,
     Property,
     PropertyKind,
+    Pruned,
     State,
     StepKind,
     fire,
 )
 from roamcheck.spec.violation import Violation
 
+from .stopping import is_outcome_decided
 from .system_memory import OUT_OF_MEMORY, RESERVED_BYTES, available
 
 PER_STATE_KINDS = {PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY}
+SCENARIO_KINDS = BASIC_KINDS.union(RECURRENCE_KINDS, PER_STATE_KINDS)
 PROGRESS_INTERVAL = 0.1  # seconds
 
 
@@ -58,8 +61,7 @@ def explore(
     """Explore `model` and return a verdict for each property.
 
     The search stops early beyond `max_states` or `max_depth`, on Ctrl-C, when a step raises, and
-    with `first` at the first violation of a required property. Counterexamples found until then are
-    reported, and nothing is claimed about unexplored states.
+    with `first` once `is_outcome_decided`. Nothing is then claimed about unexplored states.
     """
     return ReferenceSearch(model, max_states, max_depth, first).explore(observe)
 
@@ -140,13 +142,12 @@ class ReferenceSearch:
 
     def is_at_limit(self) -> bool:
         """Return whether a limit stopped the search, so that its states are all there will be."""
-        return not (self.first and self.counterexamples)
+        return not (self.first and is_outcome_decided(self.model, self.counterexamples))
 
     def admits(self, state: State) -> bool:
         """Return whether a new state satisfies the state constraint."""
-        if state not in self.pruned and not any(
-            self.evaluate(p, state) for p in self.model.constraints
-        ):
+        violations = (self.evaluate(p, state) for p in self.model.constraints)
+        if state not in self.pruned and not any(violations):
             return True
         self.pruned.add(state)
         return False
@@ -166,11 +167,13 @@ class ReferenceSearch:
         """Fire every enabled step in state i, and record the edges."""
         steps, targets, is_active = [], [], False
         for step, state in self.successors(i):
-            self.fired[step] += 1
-            target = self.ids.get(state, PRUNED)
-            if target == PRUNED and (not self.model.constraints or self.admits(state)):
-                target = len(self.states)
-                self.add(state, i, step)
+            target = PRUNED
+            if state is not None:
+                self.fired[step] += 1
+                target = self.ids.get(state, PRUNED)
+                if target == PRUNED and (not self.model.constraints or self.admits(state)):
+                    target = len(self.states)
+                    self.add(state, i, step)
             is_active = is_active or (target != i and self.is_node_step[step])
             if target != i or not self.needs_effect[step]:
                 steps.append(step)
@@ -186,13 +189,15 @@ class ReferenceSearch:
                 if not any(map(self.is_fair.__getitem__, steps)):
                     self.check_kinds(i, {PropertyKind.RUN})
 
-    def successors(self, i: int) -> Iterator[tuple[int, State]]:
-        """Yield the index and successor of each step enabled in state i. Raises StepFailed."""
+    def successors(self, i: int) -> Iterator[tuple[int, State | None]]:
+        """Yield each enabled step and its successor, or None if Pruned. Raises StepFailed."""
         try:
             for index, step in enumerate(self.model.steps):
                 after = fire(self.model, step, self.states[i])
                 if not isinstance(after, Disabled):
                     yield index, after
+                elif isinstance(after, Pruned):
+                    yield index, None
         except MemoryError:
             raise
         except Exception as cause:
@@ -226,7 +231,7 @@ class ReferenceSearch:
                 continue
             if (violation := self.first_violation(prop, self.states[i])) is not None:
                 self.counterexamples[prop.name] = Counterexample(*self.path(i), None, violation)
-                if self.first and prop.required:
+                if self.first and is_outcome_decided(self.model, self.counterexamples):
                     raise StopSearch
 
     def first_violation(self, prop: Property, state: State) -> Violation | None:
@@ -241,9 +246,8 @@ class ReferenceSearch:
 
     def busy(self, i: int) -> frozenset[int]:
         """Return the slots that are not idle in state i."""
-        return frozenset(
-            slot for slot, value in enumerate(self.states[i]) if not self.model.idle(slot, value)
-        )
+        values = enumerate(self.states[i])
+        return frozenset(slot for slot, value in values if not self.model.idle(slot, value))
 
     def depth(self, i: int) -> int:
         return bisect_right(self.levels, i) - 1
@@ -258,9 +262,8 @@ class ReferenceSearch:
 
     def check_cycles(self) -> None:
         """Check the liveness and recurrence properties on the complete graph."""
-        self.check_liveness(
-            self.count_cycles() if self.declares_quiescence else range(len(self.states))
-        )
+        states = self.count_cycles() if self.declares_quiescence else range(len(self.states))
+        self.check_liveness(states)
         if self.declares_quiescence:
             self.counterexamples |= check_recurrence(self)
 
@@ -302,11 +305,6 @@ class ReferenceSearch:
         counts = Counts(states, sum(self.fired), depth, sum(self.quiescent), *cycles)
         by_action = count_by_action(self.model, self.fired)
         liveness, not_shortest = self.liveness, self.liveness.merge_into(self.counterexamples)
-        supports = (
-            BASIC_KINDS.union(RECURRENCE_KINDS, PER_STATE_KINDS)
-            if self.declares_quiescence
-            else NETWORK_KINDS
-        )
         verdicts = decide_verdicts(
             self.model,
             self.counterexamples,
@@ -314,7 +312,7 @@ class ReferenceSearch:
             complete,
             failed,
             False,
-            supports,
+            SCENARIO_KINDS if self.declares_quiescence else NETWORK_KINDS,
             liveness.vacuous,
             liveness.has_fair_execution,
         )

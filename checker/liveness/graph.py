@@ -16,7 +16,7 @@ from .fairness import Fairness
 from .lasso import Edge, FairRegion
 from .properties import ExploredGraph, Path
 
-PRUNED = -1  # the target of a step that leaves the state constraint
+PRUNED = -1  # the target of a step that leaves the state constraint, or that a guard prunes
 
 
 @dataclass(slots=True)

@@ -127,6 +127,7 @@ class CausalGraph:
                 observe(Progress(i, len(self.weights), remaining, search.depth(i), elapsed))
                 next_report = now + PROGRESS_INTERVAL
             for step_index, after in search.transitions(row, bool(search.quiescent[i])):
+                assert after is not None, "the steps of a scenario have no guards"
                 target_offset = offsets[search.ids[after]]
                 for source, target, weight in self.step_edges(
                     step_index, state, after, target_offset

@@ -6,6 +6,7 @@ Each state's successors are computed once. Counterexamples found on this graph a
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from roamcheck.checker.engines.memo_tables import MemoizedFunction, MemoTables, Row, memoize
@@ -37,6 +38,7 @@ class StateNode:
     is_budget_spent: bool
     # (step index, target) for each enabled step, in the model's order
     successors: list[tuple[int, StateNode]] | None = None
+    pruned: tuple[int, ...] = ()  # the steps that a guard prunes; set with `successors`
     violations: dict[int, Violation] | None = None  # by property index
     measure_values: list[float] | None = None  # by measure index
 
@@ -90,8 +92,15 @@ class LazyGraph(StateSpace[StateNode]):
                 if not is_handler_failure(self.model, cause):
                     raise
                 raise HandlerRaised(self.rows.current_step, cause) from cause
-            node.successors = [(step, self.node(after)) for step, after in transitions]
+            node.successors = [
+                (step, self.node(row)) for step, row in transitions if row is not None
+            ]
+            if self.guarded:
+                node.pruned = tuple(step for step, row in transitions if row is None)
         return node.successors
+
+    def pruned(self, node: StateNode) -> Sequence[int]:
+        return super().pruned(node) if node.successors is None else node.pruned
 
     def is_step(self, node: StateNode, step: int, target: StateNode) -> bool:
         return not self.model.steps[step].needs_effect or target.row != node.row

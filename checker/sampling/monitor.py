@@ -106,4 +106,6 @@ def final_cycle(graph: LazyGraph, node: StateNode) -> tuple[int, ...] | None:
         ]
     except HandlerRaised:
         return None
+    if any(graph.model.steps[s].kind.is_fair for s in graph.pruned(node)):
+        return None
     return tuple(s for s, _ in fair) if all(to.row == node.row for _, to in fair) else None

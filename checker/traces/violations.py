@@ -7,7 +7,7 @@ sampler uses the same rules on its memoized graph.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Generic, TypeVar
 
 from roamcheck.checker.failures import is_handler_failure
@@ -19,6 +19,7 @@ from roamcheck.model.interface import (
     Predicate,
     Property,
     PropertyKind,
+    Pruned,
     State,
     StepKind,
     fire,
@@ -36,6 +37,7 @@ class StateSpace(ABC, Generic[S]):
     def __init__(self, model: Model) -> None:
         self.model, self.fairness = model, Fairness(model)
         self.fairness_classes: dict[tuple[S, int], Hashable] = {}
+        self.guarded = [index for index, step in enumerate(model.steps) if step.guards]
 
     @abstractmethod
     def state(self, node: S) -> State:
@@ -43,7 +45,25 @@ class StateSpace(ABC, Generic[S]):
 
     @abstractmethod
     def enabled(self, node: S) -> Iterable[int]:
-        """Return the enabled steps, including those whose handler raises."""
+        """Return the steps that can be taken, including those whose handler raises."""
+
+    def pruned(self, node: S) -> Sequence[int]:
+        """Return the steps that a guard prunes. They cannot be taken, but count as enabled."""
+        steps = []
+        for index in self.guarded:
+            try:
+                if isinstance(fire(self.model, self.model.steps[index], self.state(node)), Pruned):
+                    steps.append(index)
+            except Exception as error:
+                if not is_handler_failure(self.model, error):
+                    raise
+        return steps
+
+    def pending(self, node: S) -> Iterator[int]:
+        """Yield the steps that count as enabled for quiescence and fairness."""
+        yield from self.enabled(node)
+        if self.guarded:
+            yield from self.pruned(node)
 
     @abstractmethod
     def evaluate(self, predicate: Predicate, node: S) -> Violation | None:
@@ -60,7 +80,7 @@ class StateSpace(ABC, Generic[S]):
         """
         if self.model.declares_quiescence:
             return self.model.quiescent(self.state(node))
-        node_steps = (s for s in self.enabled(node) if self.model.steps[s].kind.is_node_step)
+        node_steps = (s for s in self.pending(node) if self.model.steps[s].kind.is_node_step)
         return all(self.is_self_loop(node, step) for step in node_steps)
 
     def is_self_loop(self, node: S, step: int) -> bool:
@@ -79,13 +99,13 @@ class StateSpace(ABC, Generic[S]):
         """Return whether no fair step is enabled, so that an execution may end here."""
         if self.model.declares_quiescence:
             return self.is_quiescent(node) and is_budget_spent(self.model, self.state(node))
-        return not any(self.model.steps[step].kind.is_fair for step in self.enabled(node))
+        return not any(self.model.steps[step].kind.is_fair for step in self.pending(node))
 
     def may_stay(self, node: S) -> bool:
         """Return whether a finite trace may end here."""
         if self.model.declares_quiescence:
             return self.is_terminal(node)
-        fair_steps = (s for s in self.enabled(node) if self.model.steps[s].kind.is_fair)
+        fair_steps = (s for s in self.pending(node) if self.model.steps[s].kind.is_fair)
         return all(self.may_omit(node, step) for step in fair_steps)
 
     def fairness_class(self, node: S, index: int) -> Hashable:
@@ -232,7 +252,7 @@ def why_unfair(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) 
     starved: dict[Hashable, int] | None = None
     for state in states:
         fair = [
-            (space.fairness_class(state, s), s) for s in space.enabled(state) if fairness.is_fair[s]
+            (space.fairness_class(state, s), s) for s in space.pending(state) if fairness.is_fair[s]
         ]
         taken |= {number for number, s in fair if space.may_omit(state, s)}
         enabled = dict(fair)

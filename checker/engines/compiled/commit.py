@@ -212,8 +212,8 @@ class SafetyChecker:
     def _record_violations(self, lazy_violations: dict[int, tuple[int, int]]) -> int | None:
         """Record the first violation of each property.
 
-        With `search.first`, stop at the first violation of a required property and return its index
-        in the batch.
+        With `search.first`, stop at the state that decides the outcome and return its index in the
+        batch.
         """
         search, earliest = self.search, {}
         for prop in range(len(search.model.properties)):
@@ -222,16 +222,13 @@ class SafetyChecker:
                 hits.append(lazy_violations[prop])
             if hits:
                 earliest[prop] = min(hits)
-        stopping = (
-            [hit for prop, hit in earliest.items() if search.model.properties[prop].required]
-            if search.first
-            else []
-        )
-        for prop, hit in earliest.items():
-            if not stopping or hit <= min(stopping):
-                search.violations[prop] = (search.states + hit[0], hit[1])
-                search.active[prop] = 0
-        return min(stopping)[0] if stopping else None
+        for prop in sorted(earliest, key=earliest.__getitem__):
+            state, check = earliest[prop]
+            search.violations[prop] = (search.states + state, check)
+            search.active[prop] = 0
+            if search.first and search.is_outcome_decided():
+                return int(state)
+        return None
 
 
 def _call(task: Callable[..., Any], *arguments: Any) -> Any:

@@ -30,9 +30,12 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
 
 def violating_rows(search: BatchExpander, rows: StateVectors) -> Integers:
     """Return the indices of the state vectors that violate a state constraint."""
-    remaining = np.arange(len(rows))
-    for constraint in search.model.constraints:
-        remaining = np.delete(
-            remaining, failing_rows(search.tables.values, rows[remaining], constraint)
-        )
-    return np.delete(np.arange(len(rows)), remaining)
+    inside = np.ones(len(rows), bool)
+    for index, constraint in enumerate(search.model.constraints):
+        if (memoized := search.single_slot_constraints.get(index)) is not None:
+            inside &= memoized(rows, inside) == 0
+        else:
+            remaining = np.flatnonzero(inside)
+            failing = failing_rows(search.tables.values, rows[remaining], constraint)
+            inside[remaining[failing]] = False
+    return np.flatnonzero(~inside)

@@ -65,9 +65,9 @@ def explore(
         load()
     safety_model = model if model.declares_quiescence else invariants_only(model)
     # Under a state constraint, a pruned interleaving could be the only one that stays inside it.
-    reduce = (
-        reduce and not model.constraints and (model.declares_quiescence or not has_liveness(model))
-    )
+    # Guards read slots outside the footprints, from which the reduction derives independence.
+    may_prune = bool(model.constraints) or any(step.guards for step in model.steps)
+    reduce = reduce and not may_prune and (model.declares_quiescence or not has_liveness(model))
     make_search = partial(
         CompiledSearch,
         safety_model,
@@ -123,7 +123,7 @@ def check_cycles(search: CompiledSearch, model: Model, is_exhausted: bool) -> Cy
     if not is_exhausted:
         if quiescence is None or search.failed is not None or not has_liveness(model):
             return no_cycles()
-        if search.first and (search.violations or quiescence.violations):
+        if search.first and search.is_outcome_decided():
             return no_cycles()
     search.memory.spill_all(search)
     if quiescence is None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -9,11 +10,14 @@ import numpy as np
 from roamcheck.model.interface import Model
 
 from .candidates import Candidates, LookupCache
+from .guards import GuardTables
 from .kernels import expand as kernels
-from .kernels.arrays import I64, U8, U16, U32
+from .kernels.arrays import I64, U8, U16, U32, Integers, StateVectors
 from .memory import MemoryManager
+from .predicates import BatchFunction, is_violated
 from .state_graph import StateGraph
 from .store import Chunk
+from .tables import GUARD_PASSES, GUARD_PRUNES
 from .workers import MIN_PARALLEL_CHEAP_ROWS, MIN_PARALLEL_ROWS
 
 NO_STEPS = np.empty(0, np.uint16)
@@ -64,6 +68,15 @@ class BatchExpander(StateGraph):
             np.int64,
         )
         self.check_caches = [LookupCache(len(self.tables.check_slots.items)) for _ in tasks]
+        self.guards = GuardTables(self.tables)
+        # By guarded step: the rows of the last batch in which it was pruned.
+        self.pruned: dict[int, Integers] = {}
+        # By index. The memo table of a constraint on several slots could grow with the states.
+        self.single_slot_constraints = {
+            index: BatchFunction(self.tables.values, p.reads, partial(is_violated, p))
+            for index, p in enumerate(model.constraints)
+            if len(p.reads) == 1
+        }
 
     def expand(self, batch: Chunk, full: U8, only_step: U16 = NO_STEPS) -> I64:
         """Write a batch's successors to `self.candidates`; return the transition count per step.
@@ -82,6 +95,7 @@ class BatchExpander(StateGraph):
         fired = self.tally[: len(ranges), :steps]
         fired[:] = 0
         failures: list[int] = []
+        vectors = self.apply_guards(batch.rows, is_replay=len(only_step) > 0)
         while any(len(indices) for indices in todo):
             arrays, stubborn = (
                 self.tables.arrays(),
@@ -113,7 +127,7 @@ class BatchExpander(StateGraph):
                         arrays,
                         stubborn,
                         full,
-                        batch.rows,
+                        vectors,
                         batch.fingerprints,
                         batch.busy,
                         only_step,
@@ -156,6 +170,8 @@ class BatchExpander(StateGraph):
                     [candidates.range_offset(task, lo) for task, (lo, _) in enumerate(ranges)],
                 )
                 fired[:] = 0
+        for step, pruned_rows in self.pruned.items():
+            candidates.enabled_flags[pruned_rows] |= self.tables.flags[step]
         if failures:  # count the transitions before the failed step; the search ends there
             row, step = divmod(min(failures), steps)
             self.failed = (batch.first + row, step)
@@ -164,6 +180,21 @@ class BatchExpander(StateGraph):
         self.fired_by_range = fired.copy()
         total: I64 = self.fired_by_range.sum(axis=0)
         return total
+
+    def apply_guards(self, rows: StateVectors, is_replay: bool) -> StateVectors:
+        """Update `pruned`, and return the rows with a column of outcomes for each guarded step.
+
+        `is_replay`: only recorded steps will be fired, whose guards are known to pass.
+        """
+        steps = self.tables.guarded_steps
+        if not steps:
+            return rows
+        vectors = np.empty((len(rows), rows.shape[1] + len(steps)), rows.dtype)
+        slots, outcomes = np.hsplit(vectors, [rows.shape[1]])
+        slots[:], outcomes[:] = rows, GUARD_PASSES if is_replay else self.guards.outcomes(rows)
+        for step, column in zip(steps, outcomes.T, strict=True):
+            self.pruned[step] = np.flatnonzero(column == GUARD_PRUNES)
+        return vectors
 
     def resolve_misses(self, batch: Chunk, misses: list[list[int]], resolved: set[int]) -> None:
         """Evaluate the steps that a kernel found missing from the memo tables, and store them.

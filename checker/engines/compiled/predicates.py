@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import numpy as np
 
 from roamcheck.model.interface import Predicate, Slot, Value
 
-from .kernels.arrays import Integers, StateVectors
+from .kernels.arrays import U8, Integers, Mask, StateVectors
 
 MAX_CODE_BITS = 31  # so that one more multiplication cannot overflow
 CONVERSION_ROWS = 1 << 10  # converted to Python lists at a time
+UNEVALUATED = 255
 
 
 class ReadTracker:
@@ -25,6 +26,51 @@ class ReadTracker:
     def __getitem__(self, slot: Slot) -> Value:
         self.read_slots.add(slot)
         return self.values[self.row[slot]]
+
+
+class BatchFunction:
+    """A function from the values of some slots to a small integer, memoized across batches."""
+
+    def __init__(
+        self,
+        values: list[Value],
+        reads: tuple[Slot, ...],
+        function: Callable[[tuple[Value, ...]], int],
+    ) -> None:
+        self.values, self.reads, self.function = values, reads, function
+        self._by_value = np.empty(0, np.uint8)  # if it reads one slot
+        self._by_projection: dict[tuple[int, ...], int] = {}  # otherwise
+
+    def __call__(self, rows: StateVectors, among: Mask) -> U8:
+        """Return the result for each row; 0 outside `among`, where it is not evaluated."""
+        if len(self.reads) == 1:
+            return self._look_up_values(rows[:, self.reads[0]], among)
+        results, indices = np.zeros(len(rows), np.uint8), np.flatnonzero(among)
+        projected = rows.take(indices, 0)[:, [*self.reads]]
+        representatives, group = group_rows(projected, [*range(len(self.reads))])
+        by_group = [self._look_up(tuple(ids)) for ids in rows_as_lists(projected, representatives)]
+        results[indices] = np.array(by_group, np.uint8)[group]
+        return results
+
+    def _look_up_values(self, column: Integers, among: Mask) -> U8:
+        if len(self._by_value) < len(self.values):
+            spare = np.full(len(self.values), UNEVALUATED, np.uint8)
+            self._by_value = np.concatenate([self._by_value, spare])
+        results: U8 = self._by_value.take(column) * among
+        if len(missing := np.flatnonzero(results == UNEVALUATED)):
+            for value_id in np.unique(column[missing]).tolist():
+                self._by_value[value_id] = self.function((self.values[value_id],))
+            results[missing] = self._by_value[column[missing]]
+        return results
+
+    def _look_up(self, ids: tuple[int, ...]) -> int:
+        if ids not in self._by_projection:
+            self._by_projection[ids] = self.function(tuple(self.values[i] for i in ids))
+        return self._by_projection[ids]
+
+
+def is_violated(predicate: Predicate, values: tuple[Value, ...]) -> bool:
+    return predicate.check(values) is not None
 
 
 def failing_rows(

@@ -11,6 +11,7 @@ from time import monotonic
 import numpy as np
 from numpy.typing import DTypeLike
 
+from roamcheck.checker.engines.stopping import is_outcome_decided
 from roamcheck.checker.verdict import Counterexample, Progress, StepFailed
 from roamcheck.model.interface import Model, State, fire, state_after
 
@@ -85,6 +86,14 @@ class StateGraph:
         self.failed: tuple[int, int] | None = None  # the state and the step
         self.frontier: list[Chunk | SpilledChunk] = []
         self.quiescence: QuiescenceChecker | None = None  # unless the model declares idle slots
+
+    def is_outcome_decided(self) -> bool:
+        """Return whether the violations and witnesses so far end a search with `first`."""
+        traced = {self.model.properties[prop].name for prop in self.violations}
+        if self.quiescence is None:
+            return is_outcome_decided(self.model, traced)
+        # `self.model` lacks some properties, and presents reachability goals as invariants.
+        return is_outcome_decided(self.quiescence.model, {*traced, *self.quiescence.violations})
 
     def row_type(self) -> DTypeLike:
         """Return the narrowest dtype that holds every value id."""

@@ -54,6 +54,7 @@ Messages = tuple[SlotItem, ...]
 Check = tuple[int, Callable[[tuple[Value, ...]], Violation | None], tuple[Slot, ...]]
 BUDGET_SPENT = Violation("the budget is spent")  # lets the budget be memoized like a predicate
 COMMIT_VIEW = 1  # used by the committing thread while others expand
+GUARD_PASSES, GUARD_PRUNES, GUARD_RAISES = 0, 1, 2  # outcomes of `Step.guards`, as bit flags
 
 
 class CheckGroup(NamedTuple):
@@ -195,6 +196,9 @@ class Tables:
                 }
             )
         )
+        self.guarded_steps = [index for index, step in enumerate(model.steps) if step.guards]
+        for column, index in enumerate(self.guarded_steps, len(slots)):
+            self._add_guard_column(index, column)
 
     # ---- values ----------------------------------------------------------------------------------
 
@@ -294,6 +298,26 @@ class Tables:
             | IS_FAIR * step.kind.is_fair
             | NEEDS_EFFECT * step.needs_effect
         )
+
+    def _add_guard_column(self, index: int, column: int) -> None:
+        """Make the kernel read the outcome of a step's guards from `column`; see `guards.py`."""
+        step = self.model.steps[index]
+        assert step.cost is None, "a step with guards cannot have a cost"
+        assert not step.only_when_quiescent, "a step with guards cannot wait for quiescence"
+        self.guard[index] = column
+        for outcome, result in (GUARD_PASSES, 0), (GUARD_PRUNES, DISABLED), (GUARD_RAISES, FAILED):
+            self.lookup.put(self.guard_node[index], outcome, result)
+
+    def run_guard(
+        self, index: int, prunes: Callable[[tuple[Value, ...]], bool], values: tuple[Value, ...]
+    ) -> int:
+        """Return the GUARD_* code of `prunes(values)`, which is part of a guard of step `index`."""
+        with self._lock:  # a guard may run a handler
+            try:
+                return GUARD_PRUNES if prunes(values) else GUARD_PASSES
+            except Exception as cause:
+                self._failed(index, cause)
+                return GUARD_RAISES
 
     def _intern_case(self, index: int, footprint: Footprint) -> int:
         """Return the id of a *case*: step `index` paired with the variables that it accesses."""
@@ -559,13 +583,15 @@ class Tables:
         if self._initial_reaction is not None:
             return self._initial_reaction
         self.delta.append(self._unchanged)
-        constant, _ = self.triggered_checks.extend(
-            [(check, *self.checks[check][:3], -1) for check in self._constant]
-        )
         first, middle, last = self._add_triggered_checks(set(range(len(self.value_ids))), {})
-        assert constant + len(self._constant) == first, "the two ranges must be adjacent"
+        # Copy the range: a step that changes every slot shares it.
+        constant = [(check, *self.checks[check][:3], -1) for check in self._constant]
+        start, end = self.triggered_checks.extend(
+            constant + self.triggered_checks.items[first:last]
+        )
+        checks = start, end - (last - middle), end
         self.affects_constraint.append(0)
-        self._initial_reaction = self.reactions.append((-1, 0, 0, 0, 0, constant, middle, last))
+        self._initial_reaction = self.reactions.append((-1, 0, 0, 0, 0, *checks))
         return self._initial_reaction
 
     def _append_node(self, slot: Slot, messages: Messages) -> int:

@@ -22,6 +22,7 @@ import numpy as np
 from roamcheck.checker.engines.compiled.estimate import estimate_total_states
 from roamcheck.checker.engines.compiled.manifest import CheckpointError
 from roamcheck.checker.engines.reference import StopSearch
+from roamcheck.checker.engines.stopping import is_outcome_decided
 from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.liveness.properties import finite_counterexample
 from roamcheck.checker.spark.failures import package_versions
@@ -135,15 +136,16 @@ class DistributedSearch:
         return too_many_states or (self.max_depth is not None and len(self.levels) > self.max_depth)
 
     def is_at_first_violation(self) -> bool:
-        return self.first and bool(self.required_violations())
+        return self.stopping_point() is not None
 
-    def required_violations(self) -> list[Location]:
-        """Return the locations of the violations that affect the exit code."""
-        return [
-            location
-            for prop, location in self.violations.items()
-            if self.model.properties[prop].required
-        ]
+    def stopping_point(self) -> Location | None:
+        """Return the violation or witness at which `first` ends the search, if there is one yet."""
+        traced = set()
+        for prop in sorted(self.violations, key=self.violations.__getitem__):
+            traced.add(self.model.properties[prop].name)
+            if self.first and is_outcome_decided(self.model, traced):
+                return self.violations[prop]
+        return None
 
     def add_initial_states(self) -> None:
         """Check the initial states and write them as level 0."""
@@ -406,9 +408,9 @@ class DistributedSearch:
 
         With `first`, later violations are omitted. The checkpoint keeps them for a resumed search.
         """
-        result = {}
+        result, last = {}, self.stopping_point()
         for index, location in self.violations.items():
-            if not self.is_at_first_violation() or location <= min(self.required_violations()):
+            if last is None or location <= last:
                 prop, (depth, label, predicate) = self.model.properties[index], location
                 initial, steps = self.path(depth, label)
                 path = initial, steps[:-1] if predicate >= AFTER_EXPANSION else steps

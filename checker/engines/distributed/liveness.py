@@ -8,7 +8,7 @@ from itertools import accumulate
 import numpy as np
 
 from roamcheck.checker.engines.compiled.kernels.arrays import U64, Integers
-from roamcheck.checker.engines.compiled.liveness import has_liveness
+from roamcheck.checker.engines.compiled.liveness import batch_edges, has_liveness
 from roamcheck.checker.engines.compiled.store import Chunk
 from roamcheck.checker.engines.system_memory import available
 from roamcheck.checker.interrupts import check_interrupt
@@ -66,7 +66,6 @@ def load_expanded_states(search: DistributedSearch) -> tuple[Chunk, U64]:
 def regenerate_edges(search: DistributedSearch, states: Chunk) -> list[Integers]:
     """Return the source, target and step of each edge; a target outside `states` is -1."""
     local, parts, fired = search.expander.search, [], np.zeros_like(search.fired)
-    needs_effect = np.array([step.needs_effect for step in search.model.steps], bool)
     order = np.argsort(states.fingerprints[:, 0]).astype(np.int32)
     known = states.fingerprints[order, 0]
     may_leave, is_closed = search.bounded or search.levels[-1] > 0, True
@@ -75,13 +74,11 @@ def regenerate_edges(search: DistributedSearch, states: Chunk) -> list[Integers]
         batch = states.part(first, first + BLOCK_STATES)
         fired += local.expand(batch, np.ones(len(batch), np.uint8))
         row, indices = local.candidates.by_row(len(batch))
-        source, step = (row + first).astype(np.int32), local.candidates.step[indices]
         successors = local.candidates.fingerprints[indices, 0]
         positions = np.minimum(np.searchsorted(known, successors), len(known) - 1)
         target = np.where(known[positions] == successors, order[positions], -1)
         is_closed &= bool((target >= 0).all())
-        kept = (source != target) | ~needs_effect[step]
-        parts.append((source[kept], target[kept], step[kept]))
+        parts.append(batch_edges(local, first, row, target, local.candidates.step[indices]))
     if not np.array_equal(fired, search.fired) or not (is_closed or may_leave):
         raise ModelError(f"the model takes other steps on the executors: {NONDETERMINISM_HINT}")
     return [np.concatenate(column) for column in zip(*parts, strict=True)]

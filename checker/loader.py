@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, TypeAlias, TypedDict, Unpack
 
 from roamcheck.model import formats
+from roamcheck.model.compiler.faults.time import TICK_DIVIDES
 from roamcheck.model.compiler.network_compiler import EXPLICIT, PERSISTENT
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.scenario import WORLDS, Scenario
@@ -265,6 +266,8 @@ def load_recording(path: str, target: Target | None = None) -> tuple[System, Rec
     kept = recording.inputs.get("keeps_dict_order")
     variants = [variant.keeping_dict_order(kept) for variant in variants]
     for variant in variants:
+        if tick := recording.inputs.get("tick_microseconds"):
+            variant.branching({f"{TICK_DIVIDES}{tick}": 1})
         variant.branching(
             {EXPLICIT if recording.inputs.get("explicit_duplicates") else PERSISTENT: 1}
         )

@@ -16,8 +16,11 @@ from roamcheck.checker.liveness.properties import (
 from roamcheck.model import formats
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, Bounds
 from roamcheck.model.compiler.execution import DiallingDetected
+from roamcheck.model.compiler.faults.registry import fault_model
+from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.network_layout import WAITING_RECONNECT
 from roamcheck.model.compiler.properties import (
     compile_constraint,
     compile_properties,
@@ -26,6 +29,7 @@ from roamcheck.model.compiler.properties import (
     partially_applied_properties,
 )
 from roamcheck.model.compiler.steps import BranchLimitExceeded
+from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContext, StepKind
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.runtime.log import NodeConfig, log_codec
@@ -49,6 +53,8 @@ LOG_MANIFEST = "network.json"
 UNNAMED = "network"
 RELINKS = "nodes that open or close links"  # a branch limit: 1 once such a node has been seen
 ASSUMPTIONS = ("order", "losses", "duplicates", "early")
+# These are listed only where they differ from their defaults, so that stored digests stay valid.
+FAULT_OPTIONS = ("transport", "crashes", "partitions", "disconnects", "capacity", "latency")
 ALTERNATIVES: dict[str, Any] = {
     "early": ALL,
     "losses": ALL,
@@ -90,6 +96,14 @@ class NetworkSystem(System):
     def assumptions(self) -> dict[str, Any]:
         return {name: json_value(getattr(self.network, name)) for name in ASSUMPTIONS}
 
+    def fault_options(self) -> dict[str, Any]:
+        values = {name: getattr(self.network, name) for name in FAULT_OPTIONS}
+        return {name: json_value(v) for name, v in values.items() if v != getattr(Network, name)}
+
+    def fault_model(self) -> list[str]:
+        validate_keywords(self.network)
+        return fault_model(self.network, self.branch_limits)
+
     def unchecked_assumptions(self) -> dict[str, list[str]]:
         """Return the names in `stubs`, `ignore` and `harmless`, which are taken on trust."""
         kinds = {blueprint.kind for blueprint in self.network.blueprints()}
@@ -109,7 +123,7 @@ class NetworkSystem(System):
             "network": self.name,
             "set": dict(self.params),
             "world": self.world,
-            "assumptions": self.assumptions() | self.unchecked_assumptions(),
+            "assumptions": self.assumptions() | self.fault_options() | self.unchecked_assumptions(),
         }
 
     def sources(self) -> Mapping[str, str] | None:
@@ -234,6 +248,8 @@ class NetworkSystem(System):
             for name, scope in partially_applied_properties(compiler):
                 if name in holding:
                     yield f"{name} was {scope}: a parameter named after a node is that node"
+            if any(event == WAITING_RECONNECT for _, event in compiler.events_seen):
+                yield 'overlapping reconnects were not explored; use transport="tcp"'
             for node, peer in islice(compiler.deferred_timers.items(), 1):
                 yield (
                     f"the timer of {node} for {peer} fired only while no message was in flight"
@@ -264,11 +280,15 @@ class NetworkSystem(System):
             "world": self.world,
             "losses": json_value(self.network.losses) if self.overrides_losses else None,
             "origin": None if self.project is None else json_digest(self.project.origin)[:16],
-            "explicit_duplicates": not any(step.needs_effect for step in trace.model.steps),
+            "explicit_duplicates": not any(
+                step.needs_effect and step.action == "deliver" for step in trace.model.steps
+            ),
             "model_digest": self.digest(),
         }
         if self.network.blueprints():
             inputs["hash_seed"] = os.environ.get("PYTHONHASHSEED", "random")
+        if (tick := model_tick(trace.model)) is not None:
+            inputs["tick_microseconds"] = tick
         if self.excluded_failures:
             inputs["excluded_failures"] = self.excluded_failures
         if self.merges_dicts:
@@ -360,7 +380,7 @@ def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
         if (
             index in unfired
             and step.kind in (StepKind.ENVIRONMENT, StepKind.MAY)
-            and "way" not in arguments
+            and not {"way", "budget"} & arguments.keys()
             # Nodes of one class often differ in whether they ever have an action.
             and not (step.action == "act" and exploration.steps_by_action["act"])
         ):
@@ -377,6 +397,12 @@ def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
 
 
 def json_value(value: object) -> object:
+    if isinstance(value, Mapping):
+        return {str(key): json_value(part) for key, part in value.items()}
+    if isinstance(value, tuple | list):
+        return [*map(json_value, value)]
+    if not isinstance(value, str | int | float | None):
+        return str(value)
     return "ALL" if value == ALL else value
 
 
@@ -391,6 +417,8 @@ def compile_bounds(compiler: NetworkCompiler, excluded_failures: Sequence[str]) 
     if excluded_failures:
         slots = range(len(compiler.nodes))
         bounds.add(NO_EXCEPTION, [Predicate((slot,), has_not_failed) for slot in slots])
+    for fault in compiler.faults:
+        fault.add_bounds(bounds)
     if constraint := compile_constraint(compiler):
         bounds.add(f"within={function_label(compiler.net.within)}", constraint)
     return bounds
@@ -408,6 +436,7 @@ def compile_model(
             properties=properties,
             constraints=tuple(bounds.predicates),
             describe_bounds=bounds.describe,
+            exceeded_bounds=bounds.exceeded,
         )
     except HandlerError as error:
         failure = error

@@ -71,6 +71,10 @@ class System(ABC):
     def heading(self) -> list[str]:
         """Return the lines that name the model and state its assumptions."""
 
+    def fault_model(self) -> list[str]:
+        """Return the phrases that state the assumed faults. A search may refine the tick."""
+        return []
+
     def source_files(self) -> list[str]:
         """Return the paths of the user's files from which the model was loaded."""
         return [self.file] if self.file and os.path.isfile(self.file) else []

@@ -150,6 +150,21 @@ class Disabled:
     slot: InitVar[Slot | None] = None  # deprecated reduction hint, no longer used
 
 
+class Pruned(Disabled):
+    """The result of a step whose `Guard` fails. It has no successor, but counts as enabled."""
+
+    __slots__ = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Guard:
+    """A condition on a step's source state, checked only if `applies` to the value of `slot`."""
+
+    slot: Slot
+    applies: Callable[[Value], bool] = field(compare=False, repr=False)
+    predicate: Predicate
+
+
 @deprecated.former_keywords(
     "within", "guard", "narrows", react="act", fixed="footprint", created="cost"
 )
@@ -179,6 +194,7 @@ class Step:
     )
     is_fair_loss: bool = False  # if it recurs forever, so does a delivery of the same class
     needs_effect: bool = False  # it counts as enabled only where it changes the state
+    guards: tuple[Guard, ...] = field(default=(), repr=False)  # they may read any slot
 
     def __str__(self) -> str:
         return f"{self.action}({', '.join(value for _, value in self.arguments)})"
@@ -277,6 +293,8 @@ class Model:
     bound: str | None = None
     # Names the constraints that have pruned a state, such as "within=small".
     describe_bounds: Callable[[], str] = field(default=lambda: "within", compare=False, repr=False)
+    # The record behind `describe_bounds`: by constraint, the places at which it has pruned.
+    exceeded_bounds: dict[str, set[str]] = field(default_factory=dict, compare=False, repr=False)
 
     @property
     def declares_quiescence(self) -> bool:
@@ -297,7 +315,7 @@ class Model:
                 slot == ignored_slot or self.idle(slot, value) for slot, value in enumerate(state)
             )
         return all(
-            isinstance(after := fire(self, step, state), Disabled) or after == state
+            type(after := fire(self, step, state)) is Disabled or after == state
             for step in self.steps
             if step.kind.is_node_step
         )
@@ -311,6 +329,10 @@ def fire(model: Model, step: Step, state: State) -> State | Disabled:
     """
     if step.only_when_quiescent and not model.quiescent(state, step.serves):
         return Disabled("the network is quiescent")
+    for guard in step.guards:
+        values = (state[slot] for slot in guard.predicate.reads)
+        if guard.applies(state[guard.slot]) and (failure := guard.predicate.check(tuple(values))):
+            return Pruned(failure.conjunct)
     after = list(state)
     if step.cost is not None:
         slot, spend = step.cost

@@ -11,8 +11,9 @@ eventually happens. Losses, duplicates and the entries of `may` need never happe
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields
+from itertools import chain, product
 from math import inf
 from typing import Any, TypeAlias
 
@@ -20,7 +21,7 @@ from roamcheck.spec.class_node import Blueprint
 
 from .iterables import materialize
 
-ALL = inf  # an unlimited budget for losses, duplicates, early or at_most
+ALL = inf  # an unlimited budget or capacity
 
 
 class DefaultBudget(int):
@@ -73,6 +74,33 @@ class Restart(Move):
     """Restart a crashed node."""
 
     who: str
+
+
+@dataclass(frozen=True, slots=True)
+class Partition(Move):
+    """Silently block all messages from group `a` to group `b` and, unless `one_way`, back.
+
+    A group is a node's name or a collection of names. Partitions accumulate.
+    """
+
+    a: Collection[str]
+    b: Collection[str]
+    one_way: bool = False
+
+    def __post_init__(self) -> None:
+        for side in "ab":
+            group = materialize(getattr(self, side), "Partition")
+            is_name = isinstance(group, str) or not isinstance(group, Iterable)
+            object.__setattr__(self, side, (group,) if is_name else tuple(sorted(group, key=str)))
+
+    def directions(self) -> list[tuple[str, str]]:
+        """Return the blocked (sender, receiver) pairs."""
+        return [*product(self.a, self.b), *(() if self.one_way else product(self.b, self.a))]
+
+
+@dataclass(frozen=True, slots=True)
+class Heal(Move):
+    """Wait for a `Partition` move, then remove all the partitions that moves have made."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,6 +208,12 @@ class Network:
     leads_to: Iterable[tuple[Property, Property]] = ()
     harmless: Iterable[str] = ()  # globals that class nodes may change, such as "lib.CACHE"
     describe: Callable[[Any], str] | None = None  # formats a message for traces
+    transport: str = "link"  # "tcp": connections may overlap, and a crash ends them
+    crashes: float | Mapping[str, float] = 0  # in total or by node; each is followed by a restart
+    partitions: float = 0  # splits into two groups, one at a time; each heals
+    disconnects: float = 0  # failures of a live link
+    capacity: float = ALL  # state constraint: the longest queue
+    latency: float | tuple[float, float] | None = None  # seconds, max or (min, max): timed mode
 
     def __post_init__(self) -> None:
         for name in ("nodes", "links", "at_once", "harmless", *NETWORK_LISTS):
@@ -189,6 +223,11 @@ class Network:
         """Return the nodes of each initial state. Invalid entries are left to validation."""
         entries = self.nodes if isinstance(self.nodes, list | tuple) else [self.nodes]
         return [nodes for nodes in entries if isinstance(nodes, Mapping)]
+
+    def all_moves(self) -> list[Any]:
+        """Return the entries of `settles`, `moves` and `may`, without nesting."""
+        groups = (entry if isinstance(entry, list | tuple) else [entry] for entry in self.moves)
+        return [*self.settles, *chain(*groups), *self.may]
 
     def blueprints(self) -> list[Blueprint]:
         """Return the class nodes of all initial states."""

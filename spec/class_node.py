@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 from .errors import ModelError
 from .handlers import MAY_BRANCH, QUERIES
 from .identity import attributes, canonical
-from .outcomes import LATER, take_bounded
-from .sends import Close, Note, Open
+from .outcomes import LATER, HandlerCall, take_bounded
+from .sends import Close, Note, Open, ResetTimer
 
 T = TypeVar("T")
 DEFAULT_SECONDS = 1
@@ -69,14 +69,17 @@ class Node:
             if to != effects.name:
                 self.send(to, message)
 
-    def set_timer(self, name: str, seconds: float = DEFAULT_SECONDS) -> None:
-        """Start a timer that calls `timeout(name)` once."""
+    def set_timer(self, name: str, seconds: float | tuple[float, float] = DEFAULT_SECONDS) -> None:
+        """Start or restart a timer that calls `timeout(name)` once. `seconds` may be (min, max)."""
         effects = handler_effects("set_timer", CONSTRUCTION)
         if not isinstance(name, str):
             effects.refuse(f"a timer's name must be a string, got {name!r}")
         if not callable(getattr(type(self), "timeout", None)):
             effects.refuse("sets a timer, but there is no method `timeout`")
-        effects.timers[name] = seconds
+        effects.timers[name] = tuple(seconds) if isinstance(seconds, list) else seconds
+        may_be_listed = hasattr(type(self), "timers") and effects.event not in CONSTRUCTION
+        if (name in effects.running or may_be_listed) and ResetTimer(name) not in effects.sends:
+            effects.sends.append(ResetTimer(name))
         effects.started += (name,)
 
     def cancel_timer(self, name: str) -> None:
@@ -142,6 +145,7 @@ class Effects(ABC):
         self.name, self.event = name, ""
         self.timers: dict[str, Any] = dict(timers)  # those started with `set_timer`
         self.started: tuple[str, ...] = ()  # the timers that this call started or restarted
+        self.running: tuple[str, ...] = ()  # the timers from before this call
         self.sends: list[Any] = []
         self.refusal: str | None = None
 
@@ -234,11 +238,16 @@ def initialize(
     return {name: initial[name] for name in kind.durable if name in before}
 
 
-def run_handler(effects: Effects, node: Node, event: str, arguments: Iterable[Any]) -> bool:
+def run_handler(
+    effects: Effects, node: Node, event: str, arguments: Iterable[Any], connection: int = 0
+) -> bool:
     """Call a handler, and return False if it defers the event. Its exceptions propagate."""
-    handler, arguments = getattr(type(node), event), tuple(arguments)
+    arguments = tuple(arguments)
+    call = HandlerCall(effects.name, event, arguments, connection)
+    handler = call.bind(getattr(type(node), event))
     if event == "timeout":
         effects.timers.pop(arguments[0], None)
+    effects.running = tuple(effects.timers)
     result = with_effects(effects, event, lambda: handler(node, *arguments))
     if isinstance(result, GeneratorType | CoroutineType | AsyncGeneratorType):
         if isinstance(result, CoroutineType):

@@ -52,7 +52,9 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
     Raises HandlerError if it raises, and ModelError if it is not a pure function.
     """
     guard = MutationGuard(node, where.arguments)
-    call = partial(call_handler, where, getattr(node, where.event), where.arguments, node)
+    call = partial(
+        call_handler, where, where.bind(getattr(node, where.event)), where.arguments, node
+    )
     try:
         outcomes = call()
     except HandlerError:
@@ -93,7 +95,7 @@ def call_on_views(where: HandlerCall, node: Any) -> partial[list[Outcome]]:
     """Return the call with copies of its node and arguments whose set order can be chosen."""
     view = convert_sets(node, SetView, is_node=True)
     arguments = convert_sets(where.arguments, SetView)
-    return partial(call_handler, where, getattr(view, where.event), arguments, view)
+    return partial(call_handler, where, where.bind(getattr(view, where.event)), arguments, view)
 
 
 def outcomes_in_any_order(

@@ -15,13 +15,13 @@ All handlers are optional:
 
     start()                       called initially and after a restart
     receive(sender, message)      a message arrived; `sender` is None if it came from Tell
-    timers()                      return the active timers as {name: seconds}
+    timers()                      return the active timers as {name: seconds or (min, max)}
     timeout(name)                 a timer fired; it restarts if `timers` still lists it
     actions()                     return what the application may do now; it need not do anything
     act(action)                   the application does one of those things
     link_up(other)                `other` opened a link to this node
     opened(other, instead_of)     this node opened a link; `instead_of` is its old peer or None
-    open_failed(other)            Open(other) failed, because `other` is down
+    open_failed(other)            Open(other) failed, because `other` is down or partitioned off
     link_down(other)              the link went down; further sends over it are returned
     returned(other, message)      a message to `other` was not delivered
     restart()                     return the node after a crash; by default, the initial node
@@ -33,8 +33,9 @@ A pure handler returns the next node, or (node, sends). None consumes the event 
 LATER defers the event, which on a FIFO channel also blocks the messages behind it. A
 nondeterministic handler yields its alternatives.
 
-`sends` lists (to, message) pairs, where `to` may be the node itself, and `Note`, `Open` and `Close`
-requests. A message to a former neighbour is passed to `returned`, or lost without that handler.
+`sends` lists (to, message) pairs, where `to` may be the node itself, and `Note`, `Open`, `Close`
+and `ResetTimer` requests. A message to a former neighbour is passed to `returned`, or lost without
+that handler. `receive`, `link_up`, `link_down` and `opened` may take a keyword-only `connection`.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from operator import methodcaller
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, ClassVar, TypeAlias, TypeVar
 
 from .class_node import has_handler
 from .errors import ModelError
@@ -69,11 +70,12 @@ from .sends import FIFO, SendOrder
 from .sends import Close as Close
 from .sends import Note as Note
 from .sends import Open as Open
+from .sends import ResetTimer as ResetTimer
 from .set_order import call_order_free
 from .snapshot import Digested, Snapshot, node_class, unpack
 
 N = TypeVar("N")
-Sends: TypeAlias = Iterable[tuple[str, Any] | Note | Open | Close]
+Sends: TypeAlias = Iterable[tuple[str, Any] | Note | Open | Close | ResetTimer]
 Answer: TypeAlias = N | tuple[N, Sends] | None
 
 
@@ -85,9 +87,10 @@ class NodeState:
     node: Any
     links: frozenset[str]
     up: bool = True
+    clocks: ClassVar[tuple[Any, ...]] = ()  # see ClockedState
 
     def __eq__(self, other: object) -> bool:
-        return type(other) is NodeState and identity(self) == identity(other)
+        return isinstance(other, NodeState) and identity(self) == identity(other)
 
     def __hash__(self) -> int:
         return hash(identity(self))
@@ -102,6 +105,12 @@ class NodeState:
     def without_link(self, other: str) -> NodeState:
         return replace(self, links=self.links - {other})
 
+    def with_clocks(self, clocks: tuple[Any, ...] = ()) -> NodeState:
+        if clocks == self.clocks:
+            return self
+        parts = self.node, self.links, self.up
+        return ClockedState(*parts, clocks) if clocks else NodeState(*parts)
+
     def react(
         self,
         me: str,
@@ -109,6 +118,7 @@ class NodeState:
         *arguments: Any,
         known: Collection[str] | None = None,
         order: SendOrder = FIFO,
+        connection: int = 0,
     ) -> tuple[tuple[NodeState, Any], ...]:
         """Call the handler for `event` and return each outcome as (next state, sends).
 
@@ -116,7 +126,7 @@ class NodeState:
         neighbours. Raises ModelError for an invalid return value, and HandlerError if the handler
         raises.
         """
-        where = HandlerCall(me, event, arguments)
+        where = HandlerCall(me, event, arguments, connection)
         if method_of(self.node, event) is None:
             if event in REQUIRED_HANDLERS:
                 kind = node_class(self.node).__name__
@@ -160,6 +170,17 @@ class NodeState:
         return tuple(outcomes)
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class ClockedState(NodeState):
+    """A node state that also tracks timers. Handlers never see this part.
+
+    In timed mode, `clocks` has (name, earliest, latest) in ticks for each running timer. Otherwise
+    it has (name,) for each timer that was reset an odd number of times.
+    """
+
+    clocks: tuple[Any, ...] = ()  # type: ignore[misc]
+
+
 def node_outcomes(call: HandlerCall, node: Any, order: SendOrder) -> list[Outcome]:
     """Return the outcomes of a handler of either kind of node."""
     if isinstance(node, Snapshot):
@@ -174,6 +195,7 @@ def encode_node_state(state: NodeState) -> str:
 
 
 encoders[NodeState] = encode_node_state
+encoders[ClockedState] = lambda state: encode_node_state(state) + identity(state.clocks)
 
 
 def call_timers(state: NodeState) -> Any:

@@ -4,18 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, fields, is_dataclass
+from functools import lru_cache, partial
+from inspect import signature
 from itertools import islice
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, Final, TypeAlias
 
 from .errors import ModelError
 from .identity import identity
-from .sends import Close, Note, Open, Raised
+from .sends import Close, Note, Open, Raised, ResetTimer
 from .set_order import order_error
 
 Outcome: TypeAlias = tuple[Any, tuple[Any, ...]]  # the next node, and its sends
 
-REQUESTS: Final = (Note, Open, Close, Raised)  # the sends that are not messages
+REQUESTS: Final = (Note, Open, Close, ResetTimer, Raised)  # the sends that are not messages
+CONNECTION_EVENTS: Final = ("receive", "link_up", "link_down", "opened")
 MAX_YIELDS: Final = 10_000  # outcomes or sends that one call may generate
 
 
@@ -39,9 +42,24 @@ class HandlerCall:
     name: str
     event: str
     arguments: tuple[Any, ...] = ()
+    connection: int = 0
+
+    def bind(self, handler: Any) -> Any:
+        """Return the handler with `connection` filled in, if it is a keyword-only parameter."""
+        function = getattr(handler, "__func__", handler)
+        if self.event not in CONNECTION_EVENTS or not takes_connection(function):
+            return handler
+        is_local = self.event == "receive" and self.arguments[0] in (None, self.name)
+        return partial(handler, connection=None if is_local else self.connection)
 
     def __str__(self) -> str:
         return f"{self.name}.{self.event}({', '.join(map(repr, self.arguments))})"
+
+
+@lru_cache(1024)
+def takes_connection(function: Any) -> bool:
+    parameter = signature(function).parameters.get("connection")
+    return parameter is not None and parameter.kind is parameter.KEYWORD_ONLY
 
 
 def parse_outcomes(answer: Any, node: Any, where: HandlerCall | str) -> list[Outcome]:

@@ -35,6 +35,13 @@ class Close:
 
 
 @dataclass(frozen=True, slots=True)
+class ResetTimer:
+    """A request, listed among the sends, to restart a running timer from its full duration."""
+
+    name: str
+
+
+@dataclass(frozen=True, slots=True)
 class Raised:
     """Internal: the only send of an outcome in which the handler raised, when it has others."""
 
@@ -56,6 +63,8 @@ class SendOrder(NamedTuple):
         def queue(send: Any) -> tuple[str, str]:
             if isinstance(send, Note):
                 return "note", str(send.to)
+            if isinstance(send, ResetTimer):
+                return "timer", str(send.name)
             if isinstance(send, Open | Close):
                 return "link", "" if across_receivers else str(send.other)
             if send[0] in self.observed:

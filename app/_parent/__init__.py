@@ -34,11 +34,13 @@ if TYPE_CHECKING:
     from roamcheck.model.network import ALL as ALL
     from roamcheck.model.network import Change as Change
     from roamcheck.model.network import Crash as Crash
+    from roamcheck.model.network import Heal as Heal
     from roamcheck.model.network import LinkDown as LinkDown
     from roamcheck.model.network import LinkUp as LinkUp
     from roamcheck.model.network import Move as Move
     from roamcheck.model.network import Net as Net
     from roamcheck.model.network import Network as Network
+    from roamcheck.model.network import Partition as Partition
     from roamcheck.model.network import Restart as Restart
     from roamcheck.model.network import Tell as Tell
     from roamcheck.model.network import Walk as Walk
@@ -54,6 +56,7 @@ if TYPE_CHECKING:
     from roamcheck.spec.node import Close as Close
     from roamcheck.spec.node import Note as Note
     from roamcheck.spec.node import Open as Open
+    from roamcheck.spec.node import ResetTimer as ResetTimer
     from roamcheck.spec.node import Sends as Sends
 
 __version__ = "0.2.0"  # a test keeps this equal to pyproject.toml
@@ -61,16 +64,18 @@ _IMPORT_TIME = time()  # a user's module that is edited after this must be impor
 
 _EXPORTS = {
     "roamcheck.spec.class_node": ("Node",),
-    "roamcheck.spec.node": ("LATER", "Answer", "Close", "Note", "Open", "Sends"),
+    "roamcheck.spec.node": ("LATER", "Answer", "Close", "Note", "Open", "ResetTimer", "Sends"),
     "roamcheck.model.network": (
         "ALL",
         "Change",
         "Crash",
+        "Heal",
         "LinkDown",
         "LinkUp",
         "Move",
         "Net",
         "Network",
+        "Partition",
         "Restart",
         "Tell",
         "Walk",

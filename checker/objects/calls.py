@@ -122,7 +122,7 @@ class ScriptedCall(Effects):
                     return initialize(self, self.node, arguments[0][0], dict(arguments[0][1]))
                 if call.event in QUERIES:
                     return run_query(self, self.node, call.event)
-                return run_handler(self, self.node, call.event, arguments)
+                return run_handler(self, self.node, call.event, arguments, call.connection)
 
             with definition.stubs:
                 result = definition.guards.run(invoke, self.refuse) if is_guarded else invoke()

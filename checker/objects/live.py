@@ -119,7 +119,7 @@ class LiveNode:
                     initialize(effects, self.node, args, dict(keywords))
                     return True
                 arguments = [packer.for_handler(value, sets={}) for value in call.arguments]
-                return run_handler(effects, self.node, call.event, arguments)
+                return run_handler(effects, self.node, call.event, arguments, call.connection)
         except ModelError as error:
             raise ModelError(f"{call}: {error}") from None
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any
 
-from roamcheck.model.compiler.validation import flatten_moves, validate_keywords
+from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.network import Move, Network, Restart, Tell
 from roamcheck.spec.class_node import Blueprint
 from roamcheck.spec.errors import ModelError
@@ -150,15 +150,15 @@ def pack_moves(entry: Any, views: Views) -> Any:
 def guard_roots(network: Network) -> Iterator[object]:
     """Yield the values that the network passes to its nodes, and its property functions."""
     yield from ((blueprint.args, blueprint.kwargs) for blueprint in network.blueprints())
-    moves = [*flatten_moves(network.moves)[0], *network.may]
-    yield from ((move.message,) for move in moves if isinstance(move, Tell))
+    yield from ((move.message,) for move in network.all_moves() if isinstance(move, Tell))
     yield from (*network.always, *network.at_rest, *network.at_last, *network.sometimes)
     yield from (network.within, *(function for pair in network.leads_to for function in pair))
 
 
 def may_restart(network: Network) -> bool:
-    moves = [*flatten_moves(network.moves)[0], *network.may, *network.settles]
-    return any(isinstance(move, Restart) or not isinstance(move, Move) for move in moves)
+    return bool(network.crashes) or any(
+        isinstance(move, Restart) or not isinstance(move, Move) for move in network.all_moves()
+    )
 
 
 def observes_send_order(network: Network) -> bool:

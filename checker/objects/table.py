@@ -257,7 +257,7 @@ def node_paths(definition: NodeDefinition, form: Any, timers: Any) -> dict[str, 
 
 
 def call_key(call: HandlerCall) -> str:
-    return call.event + identity(call.arguments)
+    return f"{call.event}{identity(call.arguments)}{call.connection}"
 
 
 def result_key(result: Transition | NodeFailure | None) -> object:

@@ -8,6 +8,7 @@ from inspect import isabstract, signature
 from roamcheck.spec.class_node import Node
 from roamcheck.spec.handlers import ACTION_PARAMETERS, PARAMETERS
 from roamcheck.spec.lint import calls_method, misspelled_handlers
+from roamcheck.spec.outcomes import HandlerCall
 
 
 def node_class_errors(kind: type[Node]) -> Iterator[str]:
@@ -37,7 +38,9 @@ def node_class_errors(kind: type[Node]) -> Iterator[str]:
     for event in sorted(defined):
         parameters = ", ".join(filter(None, ("self", handlers[event])))
         try:
-            signature(getattr(kind, event)).bind(*parameters.split())
+            signature(HandlerCall(name, event, (None,)).bind(getattr(kind, event))).bind(
+                *parameters.split()
+            )
         except TypeError:
             yield f"{name}.{event}: wrong signature; expected def {event}({parameters})"
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from roamcheck.model.compiler.dialling import enqueue
-from roamcheck.model.compiler.network_compiler import MOVE_SUFFIX
+from roamcheck.model.compiler.moves import MOVE_SUFFIX
 from roamcheck.model.interface import State, Step, step_input
 
 from .recording import RecordedStep

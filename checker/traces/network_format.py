@@ -34,7 +34,7 @@ HEADER_TYPES: dict[str, tuple[type, ...]] = {
     **dict.fromkeys(("network", "property", "digest"), (str,)),
     **dict.fromkeys(("set", "breach"), (dict,)),
     **dict.fromkeys(("length", "initial"), (int,)),
-    **dict.fromkeys(("loop", "seed"), (int, NoneType)),
+    **dict.fromkeys(("loop", "seed", "tick_microseconds"), (int, NoneType)),
     **dict.fromkeys(("world", "file", "engine", "model_digest"), (str, NoneType)),
     **dict.fromkeys(("exact_digests", "keeps_dict_order", "excluded_failures"), (list, NoneType)),
     "losses": (int, str, NoneType),

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from roamcheck.model.interface import Disabled, Step, StepKind
 from roamcheck.spec.errors import HandlerError
 
-from .execution import Outcome, StepExecution
+from .execution import Outcome
 from .steps import SlotValues, StepFactory
 
 
@@ -21,7 +21,7 @@ def action_steps(factory: StepFactory, node: str) -> Iterator[Step]:
             yield Disabled(f"{node} is running and lists an action")
         for action in actions:
             try:
-                branches = [*StepExecution(layout, slots).call_branching(node, "act", action)]
+                branches = [*layout.begin_step(slots).call_branching(node, "act", action)]
             except HandlerError as error:  # the other actions are still possible
                 yield Outcome(slots, {}, action, error=error)
             else:

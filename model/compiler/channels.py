@@ -1,10 +1,10 @@
-"""Unordered channels, stored as sorted tuples so that equal multisets are equal states."""
+"""What channels hold. Unordered ones are sorted tuples, so equal multisets are equal states."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
-from typing import Any
+from dataclasses import dataclass, replace
+from typing import Any, NamedTuple
 
 from roamcheck.model.interface import Value
 from roamcheck.spec.identity import (
@@ -22,6 +22,51 @@ class Removal:
     """Appended to an unordered channel to remove one copy of `message`."""
 
     message: Any
+
+
+@dataclass(frozen=True, slots=True)
+class Timed:
+    """A message or link request in timed mode, with the ticks until it may and must be served."""
+
+    item: Any
+    earliest: int
+    latest: int
+
+
+@dataclass(frozen=True, slots=True)
+class Ended:
+    """A TCP connection whose end the receiver has not noticed, with what it can still read."""
+
+    number: int
+    messages: tuple[Any, ...]
+
+
+class Arrival(NamedTuple):
+    """A message at the end of its channel."""
+
+    message: Any
+    connection: int | None = None  # the receiver's number for it, over TCP
+    is_blocked: bool = False  # by a partition
+    is_urgent: bool = False  # its deadline has come
+
+
+def payload(item: Any) -> Any:
+    """Return a queued message or request without its counters."""
+    return item.item if type(item) is Timed else item
+
+
+def with_payload(item: Any, new: Any) -> Any:
+    """Return `new` with the counters of a queued item, if it has any."""
+    return replace(item, item=new) if type(item) is Timed else new
+
+
+def is_ready(item: Any) -> bool:
+    """Return whether a queued item's minimum delay has passed."""
+    return type(item) is not Timed or not item.earliest
+
+
+def is_overdue(item: Any) -> bool:
+    return type(item) is Timed and not item.latest
 
 
 def append_unordered(value: Value, items: tuple[Any, ...]) -> tuple[Any, ...]:

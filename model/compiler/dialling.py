@@ -9,6 +9,8 @@ from roamcheck.model.interface import Value
 from roamcheck.model.network import Change
 from roamcheck.spec.node import Close, Open
 
+from .channels import payload, with_payload
+
 # The peers to close, the peers to open and, only if there are any, the peers to close afterwards.
 # Plain tuples, because requests enter the digests of stored traces.
 Request = tuple[tuple[str, ...], ...]
@@ -33,11 +35,31 @@ def enqueue(queue: Value, requests: Iterable[Request]) -> Queue:
     """Append each request, unless it equals the latest pending one that names any of its peers."""
     assert isinstance(queue, tuple)
     for request in requests:
-        peers = set(chain(*request))
-        related = (other for other in reversed(queue) if not peers.isdisjoint(chain(*other)))
-        if next(related, None) != request:
+        peers, pending = set(chain(*payload(request))), map(payload, reversed(queue))
+        related = (other for other in pending if not peers.isdisjoint(chain(*other)))
+        if next(related, None) != payload(request):
             queue = (*queue, request)
     return queue
+
+
+def parts_of(request: Request) -> Request:
+    """Return the peers to close, to open, and to close afterwards."""
+    return (*payload(request), ())[:3]
+
+
+def without_close(queue: Queue, peer: str) -> Queue:
+    """Return the queue with each pending `Close(peer)` cancelled."""
+    kept = []
+    for request in queue:
+        closes, opens, afterwards = parts_of(request)
+        sends: list[Open | Close] = [
+            *map(Close, closes),
+            *map(Open, opens),
+            *map(Close, afterwards),
+        ]
+        if remaining := [send for send in sends if send != Close(peer)]:
+            kept.append(with_payload(request, make_request(remaining)))
+    return tuple(kept)
 
 
 def serve(
@@ -45,10 +67,10 @@ def serve(
 ) -> tuple[Change, Queue]:
     """Return the link changes of the node's first Open/Close request, and the remaining queue.
 
-    `links` holds its current peers and `down` the crashed nodes. A link changes at most once per
-    step; further changes to it stay at the head of the queue.
+    `links` holds its current peers and `down` the unreachable nodes. A link changes at most once
+    per step; further changes to it stay at the head of the queue.
     """
-    closes, opens, afterwards = (tuple(dict.fromkeys(peers)) for peers in (*queue[0], ())[:3])
+    closes, opens, afterwards = (tuple(dict.fromkeys(peers)) for peers in parts_of(queue[0]))
     redials = [peer for peer in opens if peer in closes and peer in links]
     dials = [peer for peer in opens if peer not in links and peer != node]
     deferred = [peer for peer in afterwards if peer in (*redials, *dials)]
@@ -59,4 +81,4 @@ def serve(
         failed_opens=[(node, peer) for peer in dials if peer in down],
     )
     rest = make_request([*map(Open, redials), *map(Close, deferred)])
-    return change, (rest, *queue[1:]) if any(rest) else queue[1:]
+    return change, (with_payload(queue[0], rest), *queue[1:]) if any(rest) else queue[1:]

@@ -7,7 +7,8 @@ own process executes the same code on a state that contains only that node.
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from dataclasses import replace
+from typing import Any, NamedTuple, Self
 
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import Change
@@ -16,8 +17,9 @@ from roamcheck.spec.errors import (
     RebuildModel,
 )
 from roamcheck.spec.node import Close, Note, Open
-from roamcheck.spec.sends import Raised
+from roamcheck.spec.sends import Raised, ResetTimer
 
+from .channels import payload
 from .dialling import make_request
 from .layout import ORIGIN, Channel, NodeLayout, SlotName
 from .validation import require_node
@@ -37,6 +39,7 @@ class Outcome(NamedTuple):
     fairness_key: Hashable = None  # tells the step's fairness classes apart; None: it has one
     events: Sequence[Event] = ()
     error: Exception | None = None  # the step raises this instead
+    is_urgent: bool = False  # time cannot pass while this is possible
 
 
 class StepExecution:
@@ -52,54 +55,71 @@ class StepExecution:
         error: Exception | None = None,
     ) -> None:
         self.layout, self.values = layout, dict(values)
+        self.source = values  # as the step found them
         self.appended = {name: [*items] for name, items in (appended or {}).items()}
         self.sync_queue = [*sync_queue]  # undelivered messages on synchronous links
         self.events = [*events]
         self.error = error  # of a handler that raised in this branch only
 
-    def fork(self) -> StepExecution:
+    def fork(self) -> Self:
         """Return an independent copy, for another nondeterministic branch."""
-        return StepExecution(
+        branch = type(self)(
             self.layout, self.values, self.appended, self.sync_queue, self.events, self.error
         )
+        branch.source = self.source
+        return branch
 
-    def outcome(self, fairness_key: Hashable = None) -> Outcome:
+    def outcome(self, fairness_key: Hashable = None, is_urgent: bool = False) -> Outcome:
         """Return the step's result. Each `fairness_key` gets its own fairness obligation."""
+        for fault in self.layout.faults:
+            fault.finish(self)
         appended = {name: items for name, items in self.appended.items() if items}
-        return Outcome(self.values, appended, fairness_key, self.events, self.error)
+        return Outcome(self.values, appended, fairness_key, self.events, self.error, is_urgent)
 
     # ---- nodes -----------------------------------------------------------------------------------
 
     def call_branching(
-        self, node: str, event: str, *arguments: Any, settle: bool = True
+        self,
+        node: str,
+        event: str,
+        *arguments: Any,
+        settle: bool = True,
+        connection: int | None = None,
     ) -> Iterator[StepExecution]:
-        """Call a handler and yield a branch per outcome. `settle` also delivers synchronous
-        sends.
-        """
-        outcomes = self.layout.react(node, self.values[node], event, *arguments)
-        self.events.append((node, event, arguments))
+        """Yield a branch per outcome of a handler. `settle` also delivers synchronous sends."""
+        outcomes = self.layout.react(
+            node, self.values[node], event, *arguments, connection=connection or 0
+        )
+        self.record(node, event, arguments, connection)
         for remaining, (state, sends) in enumerate(outcomes, 1 - len(outcomes)):
             branch = self.fork() if remaining else self
             branch.values[node] = state
             branch.send(node, sends)
             yield from branch.deliver_synchronous() if settle else (branch,)
 
-    def call_unrouted(self, node: str, event: str, *arguments: Any) -> Sequence[Any]:
-        """Call a deterministic handler and return its sends. Crashed or absent nodes are
-        skipped.
-        """
+    def record(
+        self, node: str, event: str, arguments: tuple[Any, ...], connection: int | None
+    ) -> None:
+        if connection is not None:
+            self.events.append((node, "connection", (connection,)))
+        self.events.append((node, event, arguments))
+
+    def call_unrouted(
+        self, node: str, event: str, *arguments: Any, connection: int | None = None
+    ) -> Sequence[Any]:
+        """Return the sends of a deterministic handler. Crashed or absent nodes are skipped."""
         state = self.values.get(node)
         if state is None or not state.up:
             return ()
-        self.events.append((node, event, arguments))
+        self.record(node, event, arguments, connection)
         self.values[node], sends = self.layout.react_deterministically(
-            node, self.values[node], event, *arguments
+            node, self.values[node], event, *arguments, connection=connection or 0
         )
         return sends  # type: ignore[no-any-return]
 
-    def call(self, node: str, event: str, *arguments: Any) -> None:
+    def call(self, node: str, event: str, *arguments: Any, connection: int | None = None) -> None:
         """Call a deterministic handler and route its sends."""
-        self.send(node, self.call_unrouted(node, event, *arguments))
+        self.send(node, self.call_unrouted(node, event, *arguments, connection=connection))
 
     def append(self, name: SlotName, *items: Any) -> None:
         """Record items to append to a slot."""
@@ -128,6 +148,8 @@ class StepExecution:
                 if not self.layout.has_handler(send.to, "noted"):
                     raise ModelError(f"{node} sends {send}, but {send.to} has no method `noted`")
                 self.append(send.to, ("noted", send.word))
+            elif isinstance(send, ResetTimer):
+                self.events.append((node, "reset_timer", (send.name,)))
             elif isinstance(send, Raised):
                 self.error, self.sync_queue = self.error or send.error, []
             elif not isinstance(send, Open | Close):
@@ -150,7 +172,10 @@ class StepExecution:
             else:  # a receiver that never replies need not be read by the step
                 self.append(to, ("receive", node, message))
         elif (node, to) in self.layout.slot:  # otherwise the message is lost
-            self.append((node, to), message)
+            self.put_on_channel((node, to), message)
+
+    def put_on_channel(self, channel: Channel, message: object) -> None:
+        self.append(channel, message)
 
     def deliver_synchronous(self) -> Iterator[StepExecution]:
         """Deliver the messages on synchronous links in order, and yield each resulting branch.
@@ -169,6 +194,23 @@ class StepExecution:
 
     # ---- links -----------------------------------------------------------------------------------
 
+    def connection(self, node: str, other: str) -> int | None:
+        """Return the node's number for its newest connection, if the transport has numbers."""
+        return None
+
+    def is_live(self, node: str, other: str) -> bool:
+        """Return whether a node is linked to `other`, and the link has not failed unnoticed."""
+        return self.values[node].linked(other) and not self.values.get(("fallen", node, other))
+
+    def can_reach(self, node: str, other: str) -> bool:
+        """Return whether dialling would succeed."""
+        flags = ("blocked", node, other), ("blocked", other, node)
+        return self.values[other].up and not any(map(self.values.get, flags))
+
+    def has_traffic(self, channel: Channel) -> bool:
+        """Return whether a timer that is named after a peer must wait for this channel."""
+        return bool(self.values[channel])
+
     def pending_detection(
         self, change: Change, ends: Sequence[Channel] | None = None
     ) -> Disabled | None:
@@ -180,6 +222,9 @@ class StepExecution:
             ends = [end for u, v, *_ in (*change.falls, *change.opens) for end in ((u, v), (v, u))]
         for u, v in ends:
             if self.values.get(("fallen", u, v)):
+                for dialler, peer, *_ in change.opens:
+                    if {dialler, peer} == {u, v}:
+                        self.layout.on_waiting_reconnect(dialler)
                 return Disabled(f"{u} has detected that its link to {v} is down")
         return None
 
@@ -211,7 +256,13 @@ class StepExecution:
             for message in (
                 in_flight if self.layout.policy.returns_in_flight and not is_graceful else ()
             ):
-                self.return_to_sender(node, other, message)
+                self.return_to_sender(node, other, payload(message))
+
+    def crash(self, name: str) -> Iterator[StepExecution]:
+        """Stop a node, discard its link requests, and yield each resulting branch."""
+        self.values[name] = replace(self.values[name], up=False)
+        self.values["wish", name, ""] = ()
+        yield self
 
     def reset(self, name: str) -> None:
         """Replace a node's state by its state after a restart."""
@@ -224,6 +275,10 @@ class StepExecution:
         """Mark the node's end of its link to `other` as up."""
         if node in self.values:
             self.values[node] = self.values[node].with_link(other)
+
+    def apply_request(self, change: Change) -> Iterator[StepExecution]:
+        """As `apply_change`, for the effect of a node's own `Close` and `Open`."""
+        return self.apply_change(change)
 
     def apply_change(self, change: Change) -> Iterator[StepExecution]:
         """Apply a move's effect, and yield each resulting branch."""
@@ -279,9 +334,15 @@ class StepExecution:
         for name, to, *instead in change.opens:
             self.link(name, to)
             self.link(to, name)
-            self.call(to, "link_up", name)
+            self.call(to, "link_up", name, connection=self.connection(to, name))
             previous_peer = next((v for u, v in closed if u == name), None)
-            self.call(name, "opened", to, *(instead or [previous_peer]))
+            self.call(
+                name,
+                "opened",
+                to,
+                *(instead or [previous_peer]),
+                connection=self.connection(name, to),
+            )
         for name, to in change.failed_opens:
             self.call(name, "open_failed", to)
         for name, to, instead_of in change.follows:

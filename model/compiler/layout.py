@@ -61,6 +61,7 @@ class NodeLayout(ABC):
     """
 
     objects = NO_OBJECTS
+    faults: Sequence[Any] = ()  # see `faults/base.py`
     calls_start = True  # on a node that a change has reset
 
     def __init__(
@@ -76,6 +77,10 @@ class NodeLayout(ABC):
         self.return_channels = [(name[1], name[2]) for name in names if has_tag(name, "back")]
         self.half_open_ends = [(name[1], name[2]) for name in names if has_tag(name, "fallen")]
 
+    @abstractmethod
+    def begin_step(self, values: Mapping[SlotName, Any]) -> Any:
+        """Return a `StepExecution` on these slot values."""
+
     # ---- nodes -----------------------------------------------------------------------------------
 
     @abstractmethod
@@ -84,7 +89,7 @@ class NodeLayout(ABC):
 
     @abstractmethod
     def react(
-        self, node_name: str, state: NodeState, event: str, *arguments: Any
+        self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
     ) -> tuple[tuple[NodeState, Any], ...]:
         """Call a handler and return each outcome as (state, sends); none if it defers."""
 
@@ -105,10 +110,10 @@ class NodeLayout(ABC):
         """Return a node's state after a restart."""
 
     def react_deterministically(
-        self, node_name: str, state: NodeState, event: str, *arguments: Any
+        self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
     ) -> tuple[NodeState, Any]:
         """Return a handler's only outcome. Raises ModelError if it has several."""
-        outcomes = self.react(node_name, state, event, *arguments)
+        outcomes = self.react(node_name, state, event, *arguments, connection=connection)
         if len(outcomes) != 1:
             raise ModelError(
                 f"{node_name}.{event} has {len(outcomes)} alternative outcomes, but only start,"
@@ -153,6 +158,10 @@ class NodeLayout(ABC):
     def volatile_slots(self, name: str) -> list[SlotName]:
         """Return the other slots that are cleared when a node loses its state."""
 
+    def fault_reads(self, purpose: str, *pairs: Channel) -> list[SlotName]:
+        """Return the slots that the faults add to a step's reads; see `Fault.reads`."""
+        return [s for fault in self.faults for pair in pairs for s in fault.reads(purpose, *pair)]
+
     # ---- links -----------------------------------------------------------------------------------
 
     def synchronous_closure(self, *names: str) -> list[str]:
@@ -176,6 +185,10 @@ class NodeLayout(ABC):
         later = [end for end in both if end not in falls] + cut
         later = [end for end in later if ("fallen", *end) in self.slot]
         return [end for end in (*both, *cut) if end not in later], later
+
+    def on_waiting_reconnect(self, node_name: str) -> None:
+        """Called when a node cannot open a link because an end has not noticed the old one fail."""
+        return
 
     def is_returnable(self, message: Any) -> bool:
         """Return whether an undelivered message is queued for its sender's `returned`."""

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from dataclasses import fields, replace
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from functools import cache, cached_property, partial
 from typing import Any
 
@@ -20,14 +20,9 @@ from roamcheck.model.interface import (
 from roamcheck.model.network import (
     ALL,
     Change,
-    Crash,
     DefaultBudget,
     Move,
     Network,
-    Restart,
-    Tell,
-    Walk,
-    change_of,
 )
 from roamcheck.spec.errors import (
     HandlerError,
@@ -38,25 +33,25 @@ from roamcheck.spec.node import NodeState
 from roamcheck.spec.snapshot import NO_OBJECTS, ObjectLayer
 
 from .actions import action_steps
-from .budget import BudgetCost, NetworkBudget
-from .dialling import Queue, serve
+from .budget import BudgetCost
+from .channels import is_overdue
+from .dialling import Queue, parts_of, serve
 from .execution import Outcome, StepExecution
+from .faults.registry import FAULTS
 from .hints import ReductionHints
-from .layout import BUDGET, GROUND, ORIGIN, Accesses, without_origin
+from .layout import BUDGET, Accesses, has_tag, without_origin
+from .moves import apply_move, move_accesses, move_label, move_outcomes
 from .network_layout import NetworkLayout
 from .steps import (
     NO_BRANCHING,
-    Arguments,
+    Act,
     BranchLimitExceeded,
     BranchLimits,
     SlotValues,
     StepFactory,
 )
-from .text import stable_str
+from .timers import UntimedTimeouts, timed_timeouts
 
-# Other modules recognize built-in steps by these actions, so such a function move gets a suffix.
-RESERVED_ACTIONS = ("deliver", "lose", "timeout", "notice", "relink", "repeat", "doubt", "hear")
-MOVE_SUFFIX = " (move)"
 # Branch limits that force an encoding of unlimited duplicates; see `keeps_delivered`.
 EXPLICIT, PERSISTENT = "explicit duplicates", "persistent messages"
 RESETS = "moves that reset a node"  # a branch limit, set once the ORIGIN slot is needed
@@ -65,6 +60,8 @@ RESETS = "moves that reset a node"  # a branch limit, set once the ORIGIN slot i
 class NetworkCompiler(NetworkLayout):
     """Builds the steps and initial states of a user-defined network."""
 
+    fault_types: Sequence[Any] = FAULTS
+
     def __init__(
         self,
         net: Network,
@@ -72,8 +69,8 @@ class NetworkCompiler(NetworkLayout):
         has_dialling: bool = False,
         objects: ObjectLayer = NO_OBJECTS,
     ) -> None:
-        super().__init__(net, has_dialling, RESETS in branch_limits)
         self.branch_limits, self.objects = branch_limits, objects
+        super().__init__(net, has_dialling, RESETS in branch_limits)
         self.deferred_timers: dict[str, str] = {}  # by node, a peer timer that waited for a message
         self.factory = StepFactory(self, branch_limits, self.keeps_delivered)
 
@@ -89,7 +86,7 @@ class NetworkCompiler(NetworkLayout):
         if not self.channels_are_sets or EXPLICIT in self.branch_limits:
             return False
         observers = (net.at_rest, net.at_last, net.leads_to, net.rests, self.breakable_links)
-        return PERSISTENT in self.branch_limits or not any(observers)
+        return PERSISTENT in self.branch_limits or not (any(observers) or net.capacity < ALL)
 
     def observe_channels(self) -> None:
         """Request a model rebuild if delivered messages stay on channels (`keeps_delivered`).
@@ -110,9 +107,7 @@ class NetworkCompiler(NetworkLayout):
             yield from self.factory.detect_disconnect((u, v), (("node", u), ("of", v)))
         for name in self.nodes:
             if self.has_handler(name, "timers"):
-                yield from self.timeout(name, early=False)
-                if net.early:
-                    yield from self.timeout(name, early=True)
+                yield from self.timeouts(name)
             if self.has_handler(name, "act"):
                 yield from action_steps(self.factory, name)
             if self.policy.has_dialling:
@@ -125,77 +120,26 @@ class NetworkCompiler(NetworkLayout):
                 yield from self.factory.deliver(
                     channel, duplicate=True, cost=self.budget_cost("duplicates")
                 )
+        for fault in self.faults:
+            yield from fault.steps(self.factory)
 
     # ---- timers and dialling ---------------------------------------------------------------------
 
-    def timeout(self, node: str, early: bool) -> Iterator[Step]:
-        """Yield the steps that fire a node's timers.
+    def timeouts(self, node: str) -> Iterator[Step]:
+        """Yield the steps that fire a node's timers."""
+        if self.net.latency is not None:
+            yield from timed_timeouts(self.factory, node)
+            return
+        timeouts = partial(UntimedTimeouts, self.factory, node, self.on_busy_timer)
+        yield from timeouts(is_early=False).steps()
+        if self.net.early:
+            yield from timeouts(is_early=True).steps(self.budget_cost("early"))
 
-        A timer named after a neighbour fires only while no message is in flight between the two.
-        The `early` steps fire it in the opposite case.
-        """
-        adjacent = [
-            channel
-            for v in self.possible_peers[node]
-            if v != node
-            for channel in ((node, v), (v, node))
-        ]
-        channels = [channel for channel in adjacent if channel in self.slot]
-        reads, appends = self.handler_accesses(node)
-
-        crashed, no_timer = Disabled(f"{node} is running"), Disabled(f"{node} has an active timer")
-        deferred = self.factory.deferral(node, "timeout")
-
-        def is_busy(slots: SlotValues, name: str) -> bool:
-            return name != node and any(slots[channel] for channel in channels if name in channel)
-
-        def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
-            outcomes: list[Outcome] = []
-            timers = self.timers(slots[node])
-            for name in timers:
-                try:
-                    outcomes.extend(expire(slots, name))
-                except HandlerError as error:  # the node's other timers can still fire
-                    outcomes.append(Outcome(slots, {}, name, error=error))
-            if outcomes:
-                yield from outcomes
-            elif not timers:
-                yield no_timer if slots[node].up else crashed
-            elif any(is_busy(slots, name) == early for name in timers):
-                yield deferred
-            elif early:
-                yield Disabled(f"a message is in flight between {node} and a peer that it awaits")
-            else:
-                yield Disabled(f"no message is in flight between {node} and {' or '.join(timers)}")
-
-        def expire(slots: SlotValues, name: str) -> Iterator[Outcome]:
-            busy = is_busy(slots, name)
-            if busy:
-                self.observe_channels()
-                if isinstance(self.net.early, DefaultBudget):
-                    self.deferred_timers[node] = name
-            if busy == early:
-                for after in StepExecution(self, slots).call_branching(node, "timeout", name):
-                    yield after.outcome(name)
-
-        def dynamic_footprint(state: NodeState) -> Footprint | Disabled:
-            timers = self.timers(state)
-            if timers == {}:
-                return no_timer if state.up else crashed
-            adjacent = [
-                channel
-                for channel in channels
-                if any(name != node and name in channel for name in timers)
-            ]
-            return self.factory.footprint(([*reads, *adjacent], appends))
-
-        action, kind = (
-            ("timeout too early", StepKind.LOSS) if early else ("timeout", StepKind.PROTOCOL)
-        )
-        cost, serves = (self.budget_cost("early"), None) if early else (None, node)
-        accesses, arguments = ([*reads, *channels], appends), (("node", node),)
-        steps = self.factory.make_steps(action, arguments, kind, act, accesses, None, serves, cost)
-        yield from self.factory.with_dynamic_footprint(steps, node, dynamic_footprint)
+    def on_busy_timer(self, node: str, peer: str) -> None:
+        """Called when a timer that is named after a peer has to wait for a message in flight."""
+        self.observe_channels()
+        if isinstance(self.net.early, DefaultBudget):
+            self.deferred_timers[node] = peer
 
     def relink(self, node: str) -> Iterator[Step]:
         """Yield the steps that serve the node's first `Close` and `Open` request.
@@ -209,24 +153,32 @@ class NetworkCompiler(NetworkLayout):
             if not slots[requests]:
                 yield idle
                 return
-            down = [name for name in self.nodes if name in slots and not slots[name].up]
-            change, rest = serve(node, slots[requests], slots[node].links, down)
-            execution = StepExecution(self, {**slots, requests: rest})
+            execution, queue = self.begin_step(slots), slots[requests]
+            down = [peer for peer in parts_of(queue[0])[1] if not execution.can_reach(node, peer)]
+            change, execution.values[requests] = serve(node, queue, slots[node].links, down)
+            is_urgent = is_overdue(queue[0]) and not change.failed_opens
             if disabled := execution.pending_detection(change):
                 yield disabled
             else:
-                yield from (after.outcome() for after in execution.apply_change(change))
+                yield from (
+                    after.outcome(None, is_urgent) for after in execution.apply_request(change)
+                )
 
         @cache
         def dynamic_footprint(queue: Queue) -> Footprint | Disabled:
             if not queue:
                 return idle
-            links = [(node, peer) for peers in queue[0] for peer in peers]
+            links = [(node, peer) for peers in parts_of(queue[0]) for peer in peers]
             reads, appends = self.change_accesses(Change(falls=links, opens=links))
             return self.factory.footprint(([requests, *reads], appends))
 
         steps = self.factory.make_steps(
-            "relink", (("node", node),), StepKind.PROTOCOL, act, self.all_accesses()
+            "relink",
+            (("node", node),),
+            StepKind.PROTOCOL,
+            act,
+            self.all_accesses(),
+            serves=requests,
         )
         yield from self.factory.with_dynamic_footprint(steps, requests, dynamic_footprint)
 
@@ -259,7 +211,7 @@ class NetworkCompiler(NetworkLayout):
                     arguments = (*arguments, ("move", f"{prefix}{index + 1}"))
                 labels.add((action, arguments))
                 if isinstance(move, Move) and kind is not StepKind.PROTOCOL:
-                    act, accesses = partial(self.move_outcomes, move), self.move_accesses(move)
+                    act, accesses = self.move_action(move)
                     yield from self.factory.make_steps(
                         action, arguments, kind, act, accesses, cost=cost
                     )
@@ -277,40 +229,12 @@ class NetworkCompiler(NetworkLayout):
             return f"the move returns a Change (it returns {result!r})"
         return result
 
-    def move_outcomes(
-        self, move: Move, slots: SlotValues, _: object
-    ) -> Iterator[Outcome | Disabled]:
-        """Yield the outcomes of a built-in environment action, or why it is disabled."""
-        execution = StepExecution(self, slots)
-        if disabled := unmet_precondition(move, execution):
-            yield disabled
-        elif outcomes := [after.outcome() for after in self.apply_move(move, execution)]:
-            yield from outcomes
-        elif isinstance(move, Tell):
-            yield self.factory.deferral(move.to, "receive")
+    def move_action(self, move: Move) -> tuple[Act, Accesses]:
+        """Return the implementation of a built-in move."""
+        own = next(filter(None, (fault.move_action(move) for fault in self.faults)), None)
+        return own or (partial(move_outcomes, self.factory, move), move_accesses(self, move))
 
-    def move_accesses(self, move: Move) -> Accesses:
-        """Return the slots that a built-in move reads, and those that it appends to."""
-        if not isinstance(move, Crash | Restart):
-            return self.change_accesses(change_of(move))
-        reads, appends = self.handler_accesses(move.who)
-        return [*reads, ("wish", move.who, "") if isinstance(move, Crash) else ORIGIN], appends
-
-    def apply_move(self, move: Move, execution: StepExecution) -> Iterator[StepExecution]:
-        """Yield each branch of a built-in move, or none if it is disabled."""
-        if unmet_precondition(move, execution):
-            return
-        match move:
-            case Restart(who):
-                execution.reset(who)
-                execution.values[who] = replace(execution.values[who], up=True)
-                yield from execution.call_branching(who, "start")
-            case Crash(who):
-                execution.values[who] = replace(execution.values[who], up=False)
-                execution.values["wish", who, ""] = ()
-                yield execution
-            case _:
-                yield from execution.apply_change(change_of(move))
+    apply_move = staticmethod(apply_move)
 
     def evaluate_move(self, move: Callable[[Any], object], argument: object) -> Change | str:
         """Call a user-defined move, and return its change or why it is disabled.
@@ -358,19 +282,19 @@ class NetworkCompiler(NetworkLayout):
     def started_states(self) -> Iterator[tuple[Value, ...]]:
         """Yield each state that calling `start` on all nodes can produce."""
         for slots in self.states_before_start():
-            branches = StepExecution(self, slots).start([*self.nodes])
+            branches = self.begin_step(slots).start([*self.nodes])
             if not branches:
                 raise ModelError(
                     "start() sends over an at_once link to a node that returns LATER, so the"
                     " network cannot start; accept the message, or use an ordinary link"
                 )
-            for execution in branches:
-                if execution.error is not None:
-                    raise execution.error
+            for outcome in map(StepExecution.outcome, branches):
+                if outcome.error is not None:
+                    raise outcome.error
                 yield tuple(
-                    spec.append(execution.values[name], tuple(execution.appended[name]))
-                    if execution.appended.get(name)
-                    else execution.values[name]
+                    spec.append(outcome.values[name], tuple(outcome.appended[name]))
+                    if name in outcome.appended
+                    else outcome.values[name]
                     for name, spec in zip(self.names, self.slot_specs(), strict=True)
                 )
 
@@ -381,31 +305,6 @@ class NetworkCompiler(NetworkLayout):
                 return not self.timers(replace(value, up=True))
             except HandlerError:
                 return False  # the node's timeout step reports it
-        return not value or isinstance(value, NetworkBudget) or self.names[slot] in (GROUND, ORIGIN)
-
-
-def unmet_precondition(move: Move, execution: StepExecution) -> Disabled | None:
-    """Return why a built-in move cannot start, or None."""
-    nodes = execution.values
-    match move:
-        case Restart(node) if nodes[node].up:
-            return Disabled(f"{node} has crashed")
-        case Tell(node) | Crash(node) | Walk(node) if not nodes[node].up:
-            return Disabled(f"{node} is running")
-        case Walk(node, leaves, joins):
-            if leaves is not None and leaves not in nodes[node].links:
-                return Disabled(f"{node} is linked to {leaves}")
-            if joins in nodes[node].links:
-                return Disabled(f"{node} is not linked to {joins}")
-            return execution.pending_detection(change_of(move))
-    return None
-
-
-def move_label(move: Any) -> tuple[str, Arguments]:
-    """Return the action and the arguments that name a move in traces."""
-    if not isinstance(move, Tell | Walk | Crash | Restart):
-        name = getattr(move, "__name__", "happens")
-        return name + MOVE_SUFFIX * (name in RESERVED_ACTIONS), ()
-    values = [(field.name, getattr(move, field.name)) for field in fields(move)]
-    arguments = tuple((name, stable_str(value)) for name, value in values if value is not None)
-    return type(move).__name__.lower(), arguments
+        name = self.names[slot]
+        is_queue = name in self.channels or has_tag(name, "back", "fallen", "wish", "ended")
+        return not (is_queue and value)

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, cached_property, partial
 from inspect import signature
-from itertools import permutations
+from itertools import combinations, permutations
+from types import MappingProxyType
 from typing import Any
 
 from roamcheck.model.interface import SlotSpec, Value, extend
@@ -22,7 +23,7 @@ from roamcheck.model.network import (
     Walk,
 )
 from roamcheck.spec.errors import ModelError
-from roamcheck.spec.handlers import handler_error
+from roamcheck.spec.handlers import METHODS, handler_error
 from roamcheck.spec.identity import attributes, identity, memoize, node_identity
 from roamcheck.spec.mutation import MutationGuard
 from roamcheck.spec.node import NodeState, call_actions, call_timers, method_of
@@ -32,6 +33,7 @@ from roamcheck.spec.set_order import call_order_free
 from .budget import NetworkBudget
 from .channels import append_distinct, append_unordered
 from .dialling import enqueue
+from .execution import StepExecution
 from .layout import (
     BUDGET,
     GROUND,
@@ -53,10 +55,16 @@ from .validation import (
 )
 
 MAX_REACTIONS = 10_000  # memoized handler calls
+MONITOR_EVENTS = {"sent", "arrived", "noted"}
+WAITING_RECONNECT = "waiting reconnect"  # a pseudo event in `events_seen`
 
 
 class NetworkLayout(NodeLayout):
     """Derives the slots that a `Network` needs. Raises ModelError if the network is invalid."""
+
+    execution_class = StepExecution
+    fault_types: Sequence[Any] = ()  # those that a network may use
+    branch_limits: Mapping[str, int] = MappingProxyType({})
 
     def __init__(self, net: Network, has_dialling: bool = False, has_resets: bool = False) -> None:
         self.net, self.initial_nodes = net, validate_network(net)
@@ -64,7 +72,7 @@ class NetworkLayout(NodeLayout):
         self.moves, self.predecessors = flatten_moves(net.moves)
         self.events_seen: set[tuple[str, str]] = set()  # (node, handler), defined or not
         self.may = list(net.may)
-        nodes, moves = dict(self.initial_nodes[0]), (*net.settles, *self.moves, *self.may)
+        nodes, moves = dict(self.initial_nodes[0]), net.all_moves()
         for move in moves:
             for name in nodes_of_move(move):
                 require_node(name, nodes, f"the move {move}")
@@ -79,10 +87,13 @@ class NetworkLayout(NodeLayout):
             opened = closed = all_links
         self.links = {name: frozenset(peers) for name, peers in adjacency(nodes, links).items()}
         self.possible_peers = adjacency(nodes, [*links, *opened])
-        self.breakable_links = both_directions(closed)
+        failing = self.possible_links(self.participants) if net.disconnects else []
+        self.breakable_links = both_directions([*closed, *failing])
+        self.faults = [kind(self) for kind in self.fault_types if kind.is_used(net)]
+        self.fault_slots = {name: v for fault in self.faults for name, v in fault.slots().items()}
 
         # `run` always sets `has_dialling`, and cannot rebuild the model when a node is reset.
-        has_resets = has_resets or (has_dialling and has_function_moves)
+        has_resets = has_resets or bool(net.crashes) or (has_dialling and has_function_moves)
         self.origin_nodes = [
             name
             for name in nodes
@@ -102,11 +113,26 @@ class NetworkLayout(NodeLayout):
         )
         super().__init__(nodes, self.slot_names(nodes, policy), policy, monitors)
 
+    @cached_property
+    def participants(self) -> list[str]:
+        """The nodes that fault budgets apply to: all except the pure monitors."""
+
+        def is_monitor(name: str) -> bool:
+            events = {event for event in (*METHODS, "act") if self.has_handler(name, event)}
+            return bool(events & MONITOR_EVENTS) and events <= {*MONITOR_EVENTS, "restart"}
+
+        return [name for name in self.initial_nodes[0] if not is_monitor(name)]
+
+    def possible_links(self, nodes: Iterable[str]) -> list[Channel]:
+        """Return each pair of these nodes that can ever be linked, in one direction."""
+        return [(u, v) for u, v in combinations(nodes, 2) if v in self.possible_peers[u]]
+
     def slot_names(self, nodes: Collection[str], policy: LinkPolicy) -> list[SlotName]:
         """Return the slots that the network needs, in the order of the state vector."""
         net = self.net
         ends = [(u, v) for u in nodes for v in self.possible_peers[u]]
-        half_open = self.breakable_links if net.world == "real" else frozenset()
+        has_flags = net.world == "real" and net.transport == "link"
+        half_open = self.breakable_links if has_flags else frozenset()
         receivers = {name for name in nodes if self.has_handler(name, "receive")}
         # A synchronous link needs a channel only for messages sent while it is half-open.
         unbuffered = policy.synchronous - half_open
@@ -119,6 +145,7 @@ class NetworkLayout(NodeLayout):
             *(("back", *channel) for channel in returns),
             *(("fallen", *end) for end in ends if end in half_open),
             *(("wish", name, "") for name in nodes if policy.has_dialling),
+            *self.fault_slots,
             *([GROUND] if net.ground is not None else []),
             *([BUDGET] if self.moves or any(0 < n < ALL for n in budgets) else []),
             *([ORIGIN] if self.origin_nodes else []),
@@ -146,7 +173,7 @@ class NetworkLayout(NodeLayout):
         moves = tuple(range(len(self.moves)))
         early = 0 if isinstance(net.early, DefaultBudget) else net.early  # digests include types
         budget = NetworkBudget(moves, net.at_most, net.losses, net.duplicates, early)
-        shared: dict[SlotName, Any] = dict.fromkeys(self.names, ())
+        shared: dict[SlotName, Any] = dict.fromkeys(self.names, ()) | self.fault_slots
         shared |= {name: False for name in self.names if has_tag(name, "fallen")}
         shared |= {
             name: value
@@ -161,6 +188,12 @@ class NetworkLayout(NodeLayout):
             yield shared | {name: NodeState(node, self.links[name]) for name, node in nodes.items()}
 
     # ---- handlers and moves ----------------------------------------------------------------------
+
+    def begin_step(self, values: Mapping[SlotName, Any]) -> StepExecution:
+        return self.execution_class(self, values)
+
+    def on_waiting_reconnect(self, node_name: str) -> None:
+        self.events_seen.add((node_name, WAITING_RECONNECT))
 
     def has_handler(self, name: str, method: str) -> bool:
         """Return whether the node has this handler in at least one initial state."""
@@ -179,11 +212,12 @@ class NetworkLayout(NodeLayout):
         }
 
     def react(
-        self, node_name: str, state: NodeState, event: str, *arguments: Any
+        self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
     ) -> tuple[tuple[NodeState, Any], ...]:
         """Return `NodeState.react` for this network, memoized by the identity of its inputs."""
         self.events_seen.add((node_name, event))
-        key = node_name, event, self.policy.has_dialling, identity(state), *map(identity, arguments)
+        state, has_dialling = state.with_clocks(), self.policy.has_dialling
+        key = node_name, event, has_dialling, connection, identity(state), *map(identity, arguments)
         if (outcomes := self.reactions.get(key)) is not None:
             return outcomes
         if len(self.reactions) >= MAX_REACTIONS:
@@ -195,6 +229,7 @@ class NetworkLayout(NodeLayout):
                 *arguments,
                 known=self.possible_peers[node_name],
                 order=self.send_orders[node_name],
+                connection=connection,
             )
         except RecursionError:
             if not self.has_handler(node_name, "returned"):
@@ -212,7 +247,7 @@ class NetworkLayout(NodeLayout):
     def timers(self, state: Any) -> Mapping[str, float]:
         has_timers = state.up and method_of(state.node, "timers") is not None
         try:
-            timers = self.timers_of(state) if has_timers else {}
+            timers = self.timers_of(state.with_clocks()) if has_timers else {}
         except (Exception, SystemExit) as error:
             where = f"{type(state.node).__name__}.timers()"
             raise handler_error(where, state.node.timers, (), error) from error
@@ -329,6 +364,7 @@ class NetworkLayout(NodeLayout):
             *(to for to, _ in change.tells),
             *change.forgets,
         )
+        extra = self.fault_reads("relink", *pairs, *[(v, u) for u, v in pairs])
         pairs += [channel for channel in self.policy.synchronous if channel[0] in involved]
         flags = [("fallen", *channel) for u, v in pairs for channel in ((u, v), (v, u))]
         channels = [channel for channel in self.channels if channel[0] in involved]
@@ -336,7 +372,9 @@ class NetworkLayout(NodeLayout):
         returns = [("back", *channel) for channel in now]
         reset = [name for actor in change.forgets for name in (ORIGIN, *self.volatile_slots(actor))]
         reset += [end for end in later if end[0] in change.forgets]
-        return [*involved, *now, *flags, *reset], [*channels, *requests, *returns, *self.observers]
+        extra += self.fault_reads("send", *channels)
+        reads: list[SlotName] = [*involved, *now, *flags, *reset, *extra]
+        return reads, [*channels, *requests, *returns, *self.observers]
 
     def volatile_slots(self, name: str) -> list[SlotName]:
         """Return the queues that a reset clears: link requests and undelivered messages."""
@@ -351,11 +389,14 @@ class NetworkLayout(NodeLayout):
         self, name: SlotName, append_to_channel: Callable[..., Value]
     ) -> Callable[..., Value]:
         """Return the function that appends to a slot."""
+        append = append_to_channel if name in self.channels else extend
         if isinstance(name, str):
-            return partial(self.append_to_node, name)
-        if has_tag(name, "wish"):
-            return enqueue
-        return append_to_channel if name in self.channels else extend
+            append = partial(self.append_to_node, name)
+        elif has_tag(name, "wish"):
+            append = enqueue
+        for fault in self.faults:
+            append = fault.append_function(name, append)
+        return append
 
     @cache  # noqa: B019  # the layout lives as long as its model
     def slot_specs(self) -> tuple[SlotSpec, ...]:
@@ -399,6 +440,8 @@ def slot_label(name: SlotName) -> str:
             return f"{u}→{v}"
         case ("wish", u, _):
             return f"(links of {u})"
+        case (tag, u, ""):
+            return f"{tag} {u}"
         case (tag, u, v):
             return f"{tag} {u}→{v}"
     return f"({name[0]})"

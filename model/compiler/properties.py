@@ -23,6 +23,8 @@ from roamcheck.spec.snapshot import node_class, unpack
 from roamcheck.spec.violation import Violation
 
 from .bounds import OUTSIDE_CONSTRAINT
+from .channels import payload
+from .layout import has_tag
 from .network_compiler import NetworkCompiler
 from .text import stable_str
 
@@ -346,11 +348,15 @@ def down(compiler: NetworkCompiler, values: Sequence[Any]) -> frozenset[str]:
 def under_way(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[str, str, Any], ...]:
     """Return the messages in flight, as (sender, receiver, message)."""
     compiler.observe_channels()
-    return tuple(
-        (*channel, unpack(message))
-        for channel in compiler.channels
-        for message in values[compiler.slot[channel]]
-    )
+    slot = compiler.slot
+    queues = [
+        (name[1:], ended.messages)
+        for name in compiler.fault_slots
+        if has_tag(name, "ended")
+        for ended in values[slot[name]]
+    ]
+    queues += [(channel, values[slot[channel]]) for channel in compiler.channels]
+    return tuple([(u, v, unpack(payload(item))) for (u, v), items in queues for item in items])
 
 
 NET_ATTRIBUTES = {getter.__name__: getter for getter in (nodes, links, down, under_way)}

@@ -11,7 +11,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Seq
 from dataclasses import replace
 from functools import lru_cache, partial
 from types import MappingProxyType
-from typing import Any
+from typing import Any, NamedTuple
 
 from roamcheck.model.interface import (
     Disabled,
@@ -31,7 +31,7 @@ from roamcheck.spec.errors import (
 )
 from roamcheck.spec.identity import ExactTuple, distinct, is_same, memoize
 
-from .channels import Removal
+from .channels import Arrival, Removal, is_ready, payload
 from .execution import Outcome, StepExecution
 from .hints import StepKey
 from .layout import BUDGET, GROUND, Accesses, Channel, NodeLayout, SlotName, nonempty_guard
@@ -56,6 +56,15 @@ class BranchLimitExceeded(RebuildModel):
     """
 
 
+class Action(NamedTuple):
+    """A protocol action before it is split into steps. It serves the items in the slot `source`."""
+
+    label: str
+    source: Slot
+    footprint: Footprint
+    outcomes: Callable[[tuple[Any, ...]], Outcomes]  # takes (slots read, head, *their values)
+
+
 class StepFactory:
     """Creates steps over a layout, and collects their dynamic footprints.
 
@@ -71,6 +80,7 @@ class StepFactory:
         self.layout, self.policy = layout, layout.policy
         self.branch_limits, self.keeps_delivered = branch_limits, keeps_delivered
         self.dynamic_footprints: dict[StepKey, tuple[Slot, DynamicFootprint]] = {}
+        self.actions: list[Action] = []
 
     def make_steps(
         self,
@@ -131,15 +141,20 @@ class StepFactory:
             detail = None if isinstance(outcome, Disabled) else outcome.fairness_key
             return ExactTuple(("deliver" if is_fair_loss else action, subject, detail))
 
+        footprint = self.footprint(accesses, takes)
+        source = None if serves is None else self.layout.slot.get(serves)
+        if source is not None and kind is StepKind.PROTOCOL:
+            label = f"{action}({', '.join(value for _, value in arguments)})"
+            self.actions.append(Action(label, source, footprint, outcomes))
         for choice in range(limit):
             yield Step(
                 action,
                 (*arguments, ("way", str(choice + 1))) if choice else arguments,
                 kind,
                 partial(choose, choice),
-                self.footprint(accesses, takes),
+                footprint,
                 cost=None if cost is None else (self.layout.slot[BUDGET], cost),
-                serves=None if serves is None else self.layout.slot.get(serves),
+                serves=source,
                 fairness_class=partial(fairness_class, choice),
                 is_fair_loss=is_fair_loss,
                 needs_effect=action == "deliver" and self.keeps_delivered,
@@ -190,37 +205,55 @@ class StepFactory:
         With `duplicate`, the message also stays in flight.
         """
         u, v = channel
-        deferred = self.deferral(v, "receive")
         keeps_message = duplicate or self.keeps_delivered
         takes_head = self.policy.is_fifo and not duplicate
+        is_one_class = takes_head and not self.policy.has_unlimited_losses
 
-        def act(slots: SlotValues, message: Any) -> Iterator[Outcome | Disabled]:
-            if slots.get(("fallen", u, v)):
-                yield Disabled(f"the link between {u} and {v} is up")
-                return
-            execution = StepExecution(self.layout, slots)
+        def act(slots: SlotValues, item: Any) -> Iterator[Outcome | Disabled]:
+            if isinstance(arrival := self.arrive(slots, channel, item), Disabled):
+                return iter([arrival])
+            execution = self.layout.begin_step(slots)
             if not takes_head and not keeps_message:
-                execution.append(channel, Removal(message))
-            fairness_key = None if takes_head and not self.policy.has_unlimited_losses else message
-            if not slots[v].up:
-                yield execution.outcome(fairness_key)
-                return
-            execution.notify_arrival(u, v, message)
-            if ("in doubt", u, v) in self.layout.slot:
-                execution.append(("in doubt", u, v), message)
-            branches = execution.call_branching(v, "receive", u, message)
-            outcomes = [after.outcome(fairness_key) for after in branches]
-            yield from outcomes or (deferred,)
+                execution.append(channel, Removal(item))
+            return self.receive(
+                execution, channel, arrival, None if is_one_class else arrival.message
+            )
 
         reads, appends = self.layout.handler_accesses(v, u)
         kind = StepKind.LOSS if duplicate else StepKind.PROTOCOL
         action = "deliver again later" if duplicate else "deliver"
-        accesses = [*reads, ("fallen", u, v)], [*appends, ("in doubt", *channel)]
+        reads = [*reads, ("fallen", u, v), *self.layout.fault_reads("deliver", channel)]
+        accesses = reads, [*appends, ("in doubt", *channel)]
         ends = (("from", u), ("to", v))
         if takes_head:
             yield from self.make_steps(action, ends, kind, act, accesses, channel, channel, cost)
         else:
             yield from self.steps_per_message(channel, action, kind, act, accesses, channel, cost)
+
+    def arrive(self, slots: SlotValues, channel: Channel, item: Any) -> Arrival | Disabled:
+        """Return how an item of a channel arrives, or why it cannot."""
+        if slots.get(("fallen", *channel)):
+            return Disabled(f"the link between {channel[0]} and {channel[1]} is up")
+        arrival = Arrival(item)
+        for fault in self.layout.faults:
+            if isinstance(result := fault.arrive(slots, channel, arrival), Disabled):
+                return result
+            arrival = result
+        return arrival
+
+    def receive(
+        self, execution: StepExecution, channel: Channel, arrival: Arrival, fairness_key: Any = None
+    ) -> Iterator[Outcome | Disabled]:
+        """Yield the outcomes of a delivery. A partition or a crashed receiver drops the message."""
+        (u, v), (message, connection, is_blocked, is_urgent) = channel, arrival
+        branches: Iterable[StepExecution] = [execution]
+        if execution.values[v].up and not is_blocked:
+            execution.notify_arrival(u, v, message)
+            if ("in doubt", u, v) in self.layout.slot:
+                execution.append(("in doubt", u, v), message)
+            branches = execution.call_branching(v, "receive", u, message, connection=connection)
+        outcomes = [after.outcome(fairness_key, is_urgent) for after in branches]
+        yield from outcomes or (self.deferral(v, "receive"),)
 
     def lose(self, channel: Channel, cost: Cost | None) -> Iterator[Step]:
         """Yield the steps that lose a message; with `loss_told`, its sender gets it back."""
@@ -228,7 +261,10 @@ class StepFactory:
         link_is_down = Disabled(f"the link between {u} and {v} is up")
         is_empty = Disabled(nonempty_guard(channel))
 
-        def report_loss(execution: StepExecution, message: Any) -> Iterator[Outcome]:
+        def report_loss(execution: StepExecution, item: Any) -> Iterator[Outcome]:
+            if not is_ready(item):
+                return
+            message = payload(item)
             if is_reported:
                 execution.call(u, "returned", v, message)
             yield from (after.outcome(message) for after in execution.deliver_synchronous())
@@ -240,7 +276,7 @@ class StepFactory:
                 return
             for k, message in enumerate(messages):
                 if not k or not is_same(message, messages[k - 1]):
-                    execution = StepExecution(self.layout, slots)
+                    execution = self.layout.begin_step(slots)
                     execution.values[channel] = messages[:k] + messages[k + 1 :]
                     yield from report_loss(execution, message)
 
@@ -248,7 +284,7 @@ class StepFactory:
             if slots.get(("fallen", u, v)):
                 yield link_is_down
             else:
-                execution = StepExecution(self.layout, slots)
+                execution = self.layout.begin_step(slots)
                 execution.append(channel, Removal(message))
                 yield from report_loss(execution, message)
 
@@ -320,7 +356,7 @@ class StepFactory:
         u, v = channel
 
         def act(slots: SlotValues, head: Any) -> Iterator[Outcome]:
-            execution = StepExecution(self.layout, slots)
+            execution = self.layout.begin_step(slots)
             execution.call(u, "returned", v, head)
             yield from (after.outcome() for after in execution.deliver_synchronous())
 
@@ -338,7 +374,7 @@ class StepFactory:
             if not slots[flag]:
                 yield disabled
                 return
-            execution = StepExecution(self.layout, {**slots, flag: False})
+            execution = self.layout.begin_step({**slots, flag: False})
             execution.disconnect([channel])
             yield from (after.outcome() for after in execution.deliver_synchronous())
 
@@ -398,7 +434,7 @@ class StepFactory:
                 if not slots[name].up:
                     yield Disabled(f"{name} is running")
                     return
-            execution = StepExecution(self.layout, slots)
+            execution = self.layout.begin_step(slots)
             if change.ground is not None:
                 execution.values[GROUND] = change.ground
             ends = None if awaited_ends is None else ends_to_await(change)

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import fields, is_dataclass
 from typing import Any
 
-from roamcheck.model.network import ALL, CHANGE_LISTS, NETWORK_LISTS, Change, Move, Network
+from roamcheck.model.network import CHANGE_LISTS, NETWORK_LISTS, Change, Move, Network
 from roamcheck.spec.errors import ModelError
 from roamcheck.spec.handlers import METHODS
 from roamcheck.spec.lint import (
@@ -16,7 +16,9 @@ from roamcheck.spec.lint import (
 from roamcheck.spec.outcomes import require_hashable
 from roamcheck.spec.snapshot import Snapshot
 
-CHOICES = {"order": ("fifo", "any"), "world": ("real", "ideal")}
+from .fault_options import fault_option_errors, is_budget
+
+CHOICES = {"order": ("fifo", "any"), "world": ("real", "ideal"), "transport": ("link", "tcp")}
 BUDGETS = ("at_most", "losses", "duplicates", "early")
 
 
@@ -96,8 +98,7 @@ def validate_keywords(net: Network) -> None:
             raise ModelError(f"{name}={getattr(net, name)!r}: choose from {', '.join(choices)}")
     for name in BUDGETS:
         value = getattr(net, name)
-        is_count = isinstance(value, int) and not isinstance(value, bool) and value >= 0
-        if not is_count and value != ALL:
+        if not is_budget(value):
             raise ModelError(f"{name} must be a non-negative integer or ALL, got {value!r}")
     for name in (*NETWORK_LISTS, "at_once", "harmless", *(() if net.links is None else ("links",))):
         value = getattr(net, name)
@@ -118,6 +119,8 @@ def validate_keywords(net: Network) -> None:
         raise ModelError(
             "nodes must be a mapping like {'a': A(), 'b': B()}, or a list of such mappings"
         )
+    for problem in fault_option_errors(net, [*map(str, next(iter(initial_nodes), ()))]):
+        raise ModelError(problem)
 
 
 def validate_change(change: Change, move: str, nodes: Collection[str], has_ground: bool) -> None:
@@ -146,7 +149,7 @@ def flatten_moves(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:
         if not all(isinstance(move, Move) or callable(move) for move in sequence):
             raise ModelError(
                 f"{entry!r} is not a valid move: expected Tell, Walk, LinkUp, LinkDown, Crash,"
-                " Restart or a function"
+                " Restart, Partition, Heal or a function"
             )
         for position, move in enumerate(sequence):
             predecessors.append(len(flat) - 1 if position else None)

@@ -12,6 +12,7 @@ from dataclasses import replace
 from types import ModuleType
 from typing import Any
 
+from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.layout import (
     BUDGET,
     GROUND,
@@ -181,8 +182,11 @@ class World(NodeLayout):
         """Every node handles every message, except that publishers receive only on framed links."""
         return name not in self.publisher or self.framed
 
+    def begin_step(self, values: Mapping[SlotName, Any]) -> StepExecution:
+        return StepExecution(self, values)
+
     def react(
-        self, node_name: str, state: Any, event: str, *arguments: Any
+        self, node_name: str, state: Any, event: str, *arguments: Any, connection: int = 0
     ) -> tuple[tuple[Any, Any], ...]:
         """Call a handler directly: the bundled nodes are deterministic and need no validation."""
         result = getattr(state, event)(*arguments)

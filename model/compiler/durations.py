@@ -1,0 +1,35 @@
+"""Parse and format latencies and timer durations, which are rounded to microseconds."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from numbers import Number
+from typing import Any
+
+from roamcheck.spec.errors import ModelError
+
+MICROSECONDS = 1_000_000  # in a second
+UNITS = ((MICROSECONDS, "s"), (1_000, "ms"), (1, "µs"))
+
+
+def parse_duration(value: Any, name: str, is_maximum: bool = False) -> tuple[int, int]:
+    """Return (min, max) in microseconds for a pair of seconds or one number. Raises ModelError.
+
+    One number is an exact duration or, with `is_maximum`, the end of a range that begins at 0.
+    """
+    pair = value if isinstance(value, tuple | list) else (0 if is_maximum else value, value)
+    if all(isinstance(part, Number) and not isinstance(part, bool) for part in pair):
+        with suppress(TypeError, ValueError, OverflowError):
+            low, high = (round(part * MICROSECONDS) for part in pair)
+            if pair[0] >= 0 and low <= high and high > 0:
+                return low, high
+    raise ModelError(
+        f"{name} must be seconds or (min, max), with 0 <= min <= max and a finite max of at least"
+        f" a microsecond; got {value!r}"
+    )
+
+
+def format_microseconds(*bounds: int) -> str:
+    """Return a duration or range in one unit, such as "0–10 ms"."""
+    size, unit = next((entry for entry in UNITS if max(bounds) >= entry[0]), UNITS[0])
+    return f"{'–'.join(f'{bound / size:.12g}' for bound in dict.fromkeys(bounds))} {unit}"

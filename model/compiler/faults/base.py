@@ -1,0 +1,84 @@
+"""`Fault`: what an optional part of the network's semantics can add or change."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+from roamcheck.model.compiler.bounds import Bounds
+from roamcheck.model.compiler.channels import Arrival
+from roamcheck.model.compiler.execution import StepExecution
+from roamcheck.model.compiler.layout import Accesses, Channel, SlotName
+from roamcheck.model.compiler.network_layout import NetworkLayout
+from roamcheck.model.compiler.steps import Act, SlotValues, StepFactory
+from roamcheck.model.interface import Disabled, Step, Value
+from roamcheck.model.network import ALL, Move, Network
+
+Append = Callable[[Any, tuple[Any, ...]], Value]
+
+
+class Fault(ABC):
+    """Every method but `is_used` has a default that changes nothing."""
+
+    def __init__(self, layout: NetworkLayout) -> None:
+        self.layout, self.net = layout, layout.net  # the layout has no slots yet
+
+    @staticmethod
+    @abstractmethod
+    def is_used(net: Network) -> bool: ...
+
+    @staticmethod
+    def assumption(net: Network, branch_limits: Mapping[str, int]) -> str | None:
+        """Return the phrase that results print for it."""
+        return None
+
+    # ---- what it adds ----------------------------------------------------------------------------
+
+    def slots(self) -> Mapping[SlotName, Value]:
+        """Return its slots with their initial values."""
+        return {}
+
+    def steps(self, factory: StepFactory) -> Iterable[Step]:
+        return ()
+
+    def move_action(self, move: Move) -> tuple[Act, Accesses] | None:
+        """Return the implementation of a move, if it is one of its own."""
+        return None
+
+    def add_bounds(self, bounds: Bounds) -> None:
+        """Add its state constraints."""
+        return
+
+    # ---- how it changes other steps --------------------------------------------------------------
+
+    def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
+        """Return the further slots that a step must read, if the layout has them.
+
+        The step may "send" or "deliver" from u to v, "relink" the two, "observe" whether messages
+        from u to v are in flight, or "crash" or restart u (then v is u).
+        """
+        return ()
+
+    def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival | Disabled:
+        """Return how a message arrives, or why it cannot yet."""
+        return arrival
+
+    def append_function(self, name: SlotName, inner: Append) -> Append:
+        """Return the function that appends to a slot, given the one so far."""
+        return inner
+
+    def finish(self, execution: StepExecution) -> None:
+        """Adjust the result of any step. Calling this twice must have the same effect as once."""
+        return
+
+
+def at_most(budget: float, singular: str, plural: str) -> str:
+    """Return a budget in words, such as "at most 1 crash"."""
+    if budget == ALL:
+        return f"any number of {plural}"
+    return f"at most {budget} {singular if budget == 1 else plural}"
+
+
+def used_up(budget: str) -> Disabled:
+    return Disabled(f"the `{budget}` budget is not used up", permanent=True)

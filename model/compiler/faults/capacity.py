@@ -1,0 +1,43 @@
+"""`capacity`: a state constraint on the length of every queue. Nothing is dropped or blocked."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, Bounds
+from roamcheck.model.interface import Predicate
+from roamcheck.model.network import ALL, Network
+from roamcheck.spec.violation import Violation
+
+from .base import Fault
+
+QUEUES = {
+    "back": "the messages returning from {1} to {0}",
+    "wish": "the link requests of {0}",
+    "ended": "the ended connections from {0} to {1}",
+}
+
+
+class Capacity(Fault):
+    @staticmethod
+    def is_used(net: Network) -> bool:
+        return net.capacity != ALL
+
+    @staticmethod
+    def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
+        return f"queues stay within capacity={net.capacity}"
+
+    def add_bounds(self, bounds: Bounds) -> None:
+        for name, slot in self.layout.slot.items():
+            match name:
+                case (u, v):
+                    place = f"{u}→{v}"
+                case (tag, u, v) if tag in QUEUES:
+                    place = QUEUES[tag].format(u, v)
+                case _:
+                    continue
+            bounds.add(f"capacity={self.net.capacity}", [Predicate((slot,), self.check)], place)
+
+    def check(self, values: tuple[Any, ...]) -> Violation | None:
+        return OUTSIDE_CONSTRAINT if len(values[0]) > self.net.capacity else None

@@ -1,0 +1,63 @@
+"""The `disconnects` budget: a live link may go down. Each end notices that on its own."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from functools import partial
+
+from roamcheck.model.compiler.execution import Outcome
+from roamcheck.model.compiler.layout import Accesses, NodeLayout, SlotName
+from roamcheck.model.compiler.steps import SlotValues, StepFactory
+from roamcheck.model.interface import Disabled, Step, StepKind, Value
+from roamcheck.model.network import Change, Network
+
+from .base import Fault, at_most, used_up
+
+REMAINING = ("disconnects",)
+
+
+class Disconnects(Fault):
+    @staticmethod
+    def is_used(net: Network) -> bool:
+        return bool(net.disconnects)
+
+    @staticmethod
+    def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
+        return at_most(net.disconnects, "disconnect", "disconnects")
+
+    def slots(self) -> Mapping[SlotName, Value]:
+        return {REMAINING: self.net.disconnects}
+
+    def steps(self, factory: StepFactory) -> Iterator[Step]:
+        for a, b in self.layout.possible_links(self.layout.participants):
+            reads, appends = cut_accesses(self.layout, a, b)
+            yield from factory.make_steps(
+                "disconnect",
+                (("a", a), ("b", b), ("budget", "disconnects")),
+                StepKind.MAY,
+                partial(self.disconnect, a, b),
+                ([REMAINING, *reads], appends),
+            )
+
+    def disconnect(
+        self, a: str, b: str, slots: SlotValues, _: object
+    ) -> Iterator[Outcome | Disabled]:
+        if not slots[REMAINING]:
+            return iter([used_up("disconnects")])
+        return cut_outcomes(self.layout, a, b, {**slots, REMAINING: slots[REMAINING] - 1})
+
+
+def cut_accesses(layout: NodeLayout, a: str, b: str) -> Accesses:
+    reads, appends = layout.change_accesses(Change(cuts=[(a, b)]))
+    return [a, b, *reads], appends
+
+
+def cut_outcomes(
+    layout: NodeLayout, a: str, b: str, slots: SlotValues
+) -> Iterator[Outcome | Disabled]:
+    """Yield the outcomes of a failure of the link between two nodes."""
+    execution = layout.begin_step(slots)
+    if execution.is_live(a, b) and execution.is_live(b, a):
+        yield from (after.outcome() for after in execution.apply_change(Change(cuts=[(a, b)])))
+    else:
+        yield Disabled(f"the link between {a} and {b} is up")

@@ -1,0 +1,109 @@
+"""`Partition`, `Heal` and the `partitions` budget: directions that are silently blocked."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cached_property, partial
+from itertools import combinations
+
+from roamcheck.model.compiler.channels import Arrival
+from roamcheck.model.compiler.execution import Outcome
+from roamcheck.model.compiler.layout import Accesses, Channel, SlotName
+from roamcheck.model.compiler.moves import move_label
+from roamcheck.model.compiler.steps import Act, SlotValues, StepFactory
+from roamcheck.model.interface import Disabled, Step, StepKind, Value
+from roamcheck.model.network import Heal, Move, Network, Partition
+from roamcheck.spec.errors import ModelError
+
+from .base import Fault, at_most, used_up
+
+# A direction's slot holds the causes of its blocking as bits, because they heal separately.
+BY_MOVE, BY_BUDGET = 1, 2
+STATUS = ("partitions",)  # the remaining budget, and the causes of the current partitions
+BUDGETED = ("budget", "partitions")
+MAX_SPLIT_NODES = 10  # n nodes have about 1.5 × 2^n splits
+
+
+class Partitions(Fault):
+    @staticmethod
+    def is_used(net: Network) -> bool:
+        return bool(net.partitions) or any(isinstance(m, Partition | Heal) for m in net.all_moves())
+
+    @staticmethod
+    def assumption(net: Network, branch_limits: Mapping[str, int]) -> str | None:
+        ending = "which heals" if net.partitions == 1 else "one at a time, and each heals"
+        count = at_most(net.partitions, "partition", "partitions")
+        return f"{count} (symmetric or one-way), {ending}" if net.partitions else None
+
+    @cached_property
+    def splits(self) -> list[Partition]:
+        return [*all_splits(self.layout.participants)] if self.net.partitions else []
+
+    @cached_property
+    def flags(self) -> list[SlotName]:
+        """The slots of the directions that can be blocked."""
+        scripted = [move for move in self.net.all_moves() if isinstance(move, Partition)]
+        return sorted({flag for move in (*scripted, *self.splits) for flag in self.flags_of(move)})
+
+    def flags_of(self, move: Partition) -> list[SlotName]:
+        peers = self.layout.possible_peers
+        return [("blocked", u, v) for u, v in move.directions() if v in peers[u]]
+
+    def slots(self) -> Mapping[SlotName, Value]:
+        return {**dict.fromkeys(self.flags, 0), STATUS: (self.net.partitions, 0)}
+
+    def move_action(self, move: Move, cause: int = BY_MOVE) -> tuple[Act, Accesses] | None:
+        if isinstance(move, Partition):
+            return partial(block, cause), ([STATUS, *self.flags_of(move)], [])
+        if isinstance(move, Heal):
+            return partial(heal, cause), ([STATUS, *self.flags], [])
+        return None
+
+    def steps(self, factory: StepFactory) -> Iterator[Step]:
+        for move in (*self.splits, Heal()) if self.splits else ():
+            action, arguments = move_label(move)
+            kind = StepKind.ENVIRONMENT if isinstance(move, Heal) else StepKind.MAY
+            implementation = self.move_action(move, BY_BUDGET)
+            assert implementation is not None
+            yield from factory.make_steps(action, (*arguments, BUDGETED), kind, *implementation)
+
+    def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
+        return [("blocked", u, v)] if purpose in ("deliver", "relink") else []
+
+    def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival | Disabled:
+        return arrival._replace(is_blocked=bool(slots.get(("blocked", *channel))))
+
+
+def block(cause: int, slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
+    """Block every direction whose slot the step reads."""
+    remaining, causes = slots[STATUS]
+    if cause == BY_BUDGET and not remaining:
+        yield used_up("partitions")
+    elif cause == BY_BUDGET and causes & cause:
+        yield Disabled("the previous partition has healed")
+    else:
+        flags = {name: value | cause for name, value in slots.items() if name != STATUS}
+        yield Outcome({**flags, STATUS: (remaining - (cause == BY_BUDGET), causes | cause)}, {})
+
+
+def heal(cause: int, slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
+    remaining, causes = slots[STATUS]
+    if causes & cause:
+        flags = {name: value & ~cause for name, value in slots.items() if name != STATUS}
+        yield Outcome({**flags, STATUS: (remaining, causes & ~cause)}, {})
+    else:
+        yield Disabled("there is a partition to heal")
+
+
+def all_splits(nodes: Sequence[str]) -> Iterator[Partition]:
+    """Yield each division of the nodes into two groups: symmetric, then one-way."""
+    if len(nodes) > MAX_SPLIT_NODES:
+        raise ModelError(
+            f"partitions supports at most {MAX_SPLIT_NODES} nodes, got {len(nodes)}; list"
+            " Partition(...) moves instead"
+        )
+    groups = [group for size in range(1, len(nodes)) for group in combinations(nodes, size)]
+    for one_way in (False, True):
+        for group in groups:
+            if one_way or nodes[0] in group:
+                yield Partition(group, [node for node in nodes if node not in group], one_way)

@@ -1,0 +1,209 @@
+"""Timed mode: timers, messages and link requests count down in ticks. There is no global clock.
+
+The tick is the greatest common divisor of all durations. All bounds are closed, so integer time
+reaches the same node states as real time (digitization). The tick step appends to each timed slot,
+which ages itself, so that its memo tables stay small. Guards make it wait for overdue events.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Iterator, Mapping
+from dataclasses import replace
+from enum import Enum
+from functools import cached_property, partial
+from math import gcd
+from typing import Any
+
+from roamcheck.model.compiler.channels import Arrival, Ended, Removal, Timed
+from roamcheck.model.compiler.durations import MICROSECONDS, format_microseconds, parse_duration
+from roamcheck.model.compiler.execution import Outcome, StepExecution
+from roamcheck.model.compiler.layout import Channel, SlotName, has_tag
+from roamcheck.model.compiler.network_layout import NetworkLayout
+from roamcheck.model.compiler.steps import Action, BranchLimitExceeded, SlotValues, StepFactory
+from roamcheck.model.interface import (
+    Disabled,
+    Footprint,
+    Guard,
+    Model,
+    Predicate,
+    Step,
+    StepContext,
+    StepKind,
+    Value,
+)
+from roamcheck.model.network import Network
+from roamcheck.spec.errors import HandlerError, ModelError
+from roamcheck.spec.identity import ExactTuple
+from roamcheck.spec.node import NodeState
+from roamcheck.spec.violation import Violation
+
+from .base import Append, Fault
+
+MAX_TICKS = 10_000  # in one duration
+TICK_DIVIDES = "the tick divides "  # with a number of microseconds, a key of the branch limits
+
+
+class Signal(Enum):
+    TICK = "tick"
+
+
+TICK = Signal.TICK  # appended to a slot to let one tick pass
+
+
+def tick_length(net: Network, branch_limits: Iterable[str]) -> int:
+    """Return the tick in microseconds, given the durations that have been seen so far."""
+    seen = (key.removeprefix(TICK_DIVIDES) for key in branch_limits if key.startswith(TICK_DIVIDES))
+    return gcd(*parse_duration(net.latency, "latency", is_maximum=True), *map(int, seen))
+
+
+def model_tick(model: Model) -> int | None:
+    """Return a model's tick in microseconds, or None if it is not timed."""
+    seconds = dict(model.steps[-1].arguments).get("seconds") if model.steps else None
+    return None if seconds is None else round(float(seconds) * MICROSECONDS)
+
+
+class Time(Fault):
+    def __init__(self, layout: NetworkLayout) -> None:
+        super().__init__(layout)
+        self.tick = tick_length(self.net, layout.branch_limits)
+        self.latency = self.in_ticks(self.net.latency, "latency", is_maximum=True)
+
+    @staticmethod
+    def is_used(net: Network) -> bool:
+        return net.latency is not None
+
+    @staticmethod
+    def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
+        latency = format_microseconds(*parse_duration(net.latency, "latency", is_maximum=True))
+        return f"latency {latency}, tick {format_microseconds(tick_length(net, branch_limits))}"
+
+    def in_ticks(self, duration: object, name: str, is_maximum: bool = False) -> tuple[int, int]:
+        """Return (earliest, latest). Requests a rebuild if the duration needs a finer tick."""
+        low, high = parse_duration(duration, name, is_maximum)
+        if (finer := gcd(self.tick, low, high)) != self.tick:
+            raise BranchLimitExceeded(1, f"{TICK_DIVIDES}{finer}")
+        if high > MAX_TICKS * self.tick:
+            raise ModelError(
+                f"{name} lasts {high // self.tick:,} ticks of {format_microseconds(self.tick)}, but"
+                f" at most {MAX_TICKS:,} are allowed; use rounder numbers"
+            )
+        return low // self.tick, high // self.tick
+
+    @cached_property
+    def timed_slots(self) -> list[SlotName]:
+        layout = self.layout
+        nodes = [name for name in layout.nodes if layout.has_handler(name, "timers")]
+        queues = [name for name in layout.names if has_tag(name, "wish", "ended")]
+        return [*nodes, *layout.channels, *queues]
+
+    # ---- starting and ageing counters ------------------------------------------------------------
+
+    def append_function(self, name: SlotName, inner: Append) -> Append:
+        if name not in self.timed_slots:
+            return inner
+        is_channel = name in self.layout.channels
+        earliest = self.latency[0] if is_channel and name[0] != name[1] else 0
+
+        def append(value: Any, items: tuple[Any, ...]) -> Value:
+            if items[0] is TICK:  # an unordered channel must be sorted again
+                return inner((), aged(value)) if is_channel else aged(value)
+            if isinstance(name, str):  # a note may change a node's timers
+                return self.with_timers(name, value, inner(value, items))
+            stamp = partial(Timed, earliest=earliest, latest=self.latency[1])
+            return inner(value, tuple(m if isinstance(m, Removal) else stamp(m) for m in items))
+
+        return append
+
+    def with_timers(
+        self, node: str, before: NodeState, after: Any, events: Container[Any] = ()
+    ) -> Value:
+        """Return `after` with its newly listed or restarted timers started, and no others."""
+        running = {
+            clock[0]: clock
+            for clock in (() if (node, "restart", ()) in events else before.clocks)
+            if all((node, event, clock[:1]) not in events for event in ("timeout", "reset_timer"))
+        }
+        clocks = tuple(
+            running.get(name) or (name, *self.in_ticks(duration, f"timer {name!r} of {node}"))
+            for name, duration in sorted(self.layout.timers(after).items())
+        )
+        return after.with_clocks(clocks)  # type: ignore[no-any-return]
+
+    def finish(self, execution: StepExecution) -> None:
+        values = execution.values
+        for name, value in [*values.items()]:
+            if isinstance(name, str):
+                before = execution.source[name]
+                values[name] = self.with_timers(name, before, value, execution.events)
+            elif has_tag(name, "fallen") and value and ("back", *name[1:]) not in self.layout.slot:
+                # Nothing can observe these messages, and a periodic sender would pile them up.
+                values[name[1:]] = ()
+                execution.appended.pop(name[1:], None)
+
+    def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
+        return {"send": [("fallen", u, v)], "relink": [(u, v)]}.get(purpose, [])  # type: ignore[return-value]
+
+    def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival | Disabled:
+        timed = arrival.message
+        if timed.earliest:
+            return Disabled(f"the minimum latency from {channel[0]} to {channel[1]} has passed")
+        return arrival._replace(message=timed.item, is_urgent=not timed.latest)
+
+    # ---- the tick --------------------------------------------------------------------------------
+
+    def steps(self, factory: StepFactory) -> Iterator[Step]:
+        slots = tuple(sorted(self.layout.slot[name] for name in self.timed_slots))
+
+        def tick(context: StepContext) -> None:
+            for slot in slots:
+                context.send(slot, TICK)
+
+        yield Step(
+            "tick",
+            (("seconds", str(self.tick / MICROSECONDS)),),
+            StepKind.PROTOCOL,
+            tick,
+            Footprint(appends=slots),
+            needs_effect=True,
+            guards=tuple(deadline(action) for action in factory.actions if action.source in slots),
+        )
+
+
+def deadline(action: Action) -> Guard:
+    """Return the guard that stops time while the action is enabled for an overdue item."""
+    takes, reads = action.footprint.takes, action.footprint.reads
+    overdue = Violation(f"{action.label} is not overdue")
+
+    def check(values: tuple[Any, ...]) -> Violation | None:
+        head = None if takes is None else values[-1][0]
+        try:
+            outcomes = action.outcomes(ExactTuple((reads, head, *values[: len(reads)])))
+        except HandlerError:  # the action's own step reports it
+            return overdue
+        is_urgent = any(isinstance(each, Outcome) and each.is_urgent for each in outcomes)
+        return overdue if is_urgent else None
+
+    predicate = Predicate(reads if takes is None else (*reads, takes), check)
+    return Guard(action.source, has_overdue_item, predicate)
+
+
+def has_overdue_item(value: Any) -> bool:
+    if isinstance(value, NodeState):
+        return any(not latest for _, _, latest in value.clocks)
+    return any(
+        has_overdue_item(item.messages) if isinstance(item, Ended) else not item.latest
+        for item in value
+    )
+
+
+def aged(value: Any) -> Any:
+    """Return a timed slot's value one tick later. Counters stop at 0."""
+    match value:
+        case Timed(item, earliest, latest):
+            return Timed(item, max(0, earliest - 1), max(0, latest - 1))
+        case Ended():
+            return replace(value, messages=aged(value.messages))
+        case NodeState():
+            clocks = ((name, max(0, lo - 1), max(0, hi - 1)) for name, lo, hi in value.clocks)
+            return value.with_clocks(tuple(clocks))
+    return tuple(map(aged, value))

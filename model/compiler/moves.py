@@ -1,0 +1,86 @@
+"""The built-in moves that act on nodes: Tell, Walk, Crash and Restart. Also every move's label."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import fields, replace
+from typing import Any
+
+from roamcheck.model.interface import Disabled
+from roamcheck.model.network import Crash, Heal, Move, Partition, Restart, Tell, Walk, change_of
+
+from .execution import Outcome, StepExecution
+from .layout import ORIGIN, Accesses, NodeLayout
+from .steps import Arguments, SlotValues, StepFactory
+from .text import stable_str
+
+# Other modules recognize built-in steps by these actions, so such a function move gets a suffix.
+RESERVED_ACTIONS = ("deliver", "lose", "timeout", "notice", "relink", "repeat", "doubt", "hear")
+MOVE_SUFFIX = " (move)"
+
+
+def move_outcomes(
+    factory: StepFactory, move: Move, slots: SlotValues, _: object = None
+) -> Iterator[Outcome | Disabled]:
+    """Yield the outcomes of a move, or why it is disabled."""
+    execution = factory.layout.begin_step(slots)
+    if disabled := unmet_precondition(move, execution):
+        yield disabled
+    elif outcomes := [after.outcome() for after in apply_move(move, execution)]:
+        yield from outcomes
+    elif isinstance(move, Tell):
+        yield factory.deferral(move.to, "receive")
+
+
+def move_accesses(layout: NodeLayout, move: Move) -> Accesses:
+    """Return the slots that a move reads, and those that it appends to."""
+    if not isinstance(move, Crash | Restart):
+        return layout.change_accesses(change_of(move))
+    reads, appends = layout.handler_accesses(move.who)
+    own = ("wish", move.who, "") if isinstance(move, Crash) else ORIGIN
+    return [*reads, own, *layout.fault_reads("crash", (move.who, move.who))], appends
+
+
+def apply_move(move: Move, execution: StepExecution) -> Iterator[StepExecution]:
+    """Yield each branch of a move, or none if it is disabled."""
+    if unmet_precondition(move, execution):
+        return
+    match move:
+        case Restart(who):
+            execution.reset(who)
+            execution.values[who] = replace(execution.values[who], up=True)
+            yield from execution.call_branching(who, "start")
+        case Crash(who):
+            yield from execution.crash(who)
+        case _:
+            yield from execution.apply_change(change_of(move))
+
+
+def unmet_precondition(move: Move, execution: StepExecution) -> Disabled | None:
+    """Return why a built-in move cannot start, or None."""
+    nodes = execution.values
+    match move:
+        case Restart(node) if nodes[node].up:
+            return Disabled(f"{node} has crashed")
+        case Tell(node) | Crash(node) | Walk(node) if not nodes[node].up:
+            return Disabled(f"{node} is running")
+        case Walk(node, leaves, joins):
+            if leaves is not None and leaves not in nodes[node].links:
+                return Disabled(f"{node} is linked to {leaves}")
+            if joins in nodes[node].links:
+                return Disabled(f"{node} is not linked to {joins}")
+            return execution.pending_detection(change_of(move))
+    return None
+
+
+def move_label(move: Any) -> tuple[str, Arguments]:
+    """Return the action and the arguments that name a move in traces."""
+    if isinstance(move, Partition):
+        groups = ("a", ",".join(move.a)), ("b", ",".join(move.b))
+        return "partition", (*groups, ("one_way", str(bool(move.one_way))))
+    if not isinstance(move, Tell | Walk | Crash | Restart | Heal):
+        name = getattr(move, "__name__", "happens")
+        return name + MOVE_SUFFIX * (name in RESERVED_ACTIONS), ()
+    values = [(field.name, getattr(move, field.name)) for field in fields(move)]
+    arguments = tuple((name, stable_str(value)) for name, value in values if value is not None)
+    return type(move).__name__.lower(), arguments

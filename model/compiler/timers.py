@@ -1,0 +1,107 @@
+"""The steps that fire a node's timers, with or without time."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
+from roamcheck.spec.errors import HandlerError
+from roamcheck.spec.node import NodeState
+
+from .execution import Outcome
+from .layout import Accesses, Channel, NodeLayout
+from .steps import Cost, SlotValues, StepFactory
+
+
+class FlippedName(str):
+    """A timer's name as the other of its two fairness keys; see `faults/timer_resets.py`."""
+
+    __slots__ = ()
+
+
+def expire(layout: NodeLayout, slots: SlotValues, node: str, timer: str) -> list[Outcome]:
+    """Return the outcomes of one timeout."""
+    key = FlippedName(timer) if (timer,) in slots[node].clocks else timer
+    try:
+        branches = layout.begin_step(slots).call_branching(node, "timeout", timer)
+        return [after.outcome(key) for after in branches]
+    except HandlerError as error:  # the node's other timers can still fire
+        return [Outcome(slots, {}, key, error=error)]
+
+
+def timed_timeouts(factory: StepFactory, node: str) -> Iterator[Step]:
+    """Yield the steps that fire the timers whose minimum duration has passed."""
+
+    def act(slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
+        ready = [(name, latest) for name, earliest, latest in slots[node].clocks if not earliest]
+        if not ready:
+            yield Disabled(f"a timer of {node} has run for its minimum duration")
+        for name, latest in ready:
+            for outcome in expire(factory.layout, slots, node, name):
+                yield outcome._replace(is_urgent=not latest)
+
+    accesses, arguments = factory.layout.handler_accesses(node), (("node", node),)
+    return factory.make_steps("timeout", arguments, StepKind.PROTOCOL, act, accesses, serves=node)
+
+
+class UntimedTimeouts:
+    """Fires a node's timers at any moment, whatever their durations.
+
+    A timer named after a neighbour fires only while no message is in flight between the two. With
+    `is_early`, the steps fire it in the opposite case. `on_busy(node, timer)` reports that case.
+    """
+
+    def __init__(
+        self, factory: StepFactory, node: str, on_busy: Callable[[str, str], None], is_early: bool
+    ) -> None:
+        self.factory, self.layout, self.node = factory, factory.layout, node
+        self.on_busy, self.is_early = on_busy, is_early
+        self.channels: dict[str, list[Channel]] = {  # by peer
+            peer: [end for end in ((node, peer), (peer, node)) if end in self.layout.slot]
+            for peer in self.layout.nodes
+            if peer != node
+        }
+        self.reads, self.appends = self.layout.handler_accesses(node)
+
+    def steps(self, cost: Cost | None = None) -> Iterator[Step]:
+        action = "timeout too early" if self.is_early else "timeout"
+        kind, serves = (StepKind.LOSS, None) if self.is_early else (StepKind.PROTOCOL, self.node)
+        arguments, accesses = (("node", self.node),), self.accesses(*self.channels)
+        steps = self.factory.make_steps(
+            action, arguments, kind, self.act, accesses, None, serves, cost
+        )
+        return self.factory.with_dynamic_footprint(steps, self.node, self.dynamic_footprint)
+
+    def accesses(self, *timers: str) -> Accesses:
+        channels = [end for peer, ends in self.channels.items() if peer in timers for end in ends]
+        observed = self.layout.fault_reads("observe", *channels)
+        return [*self.reads, *channels, *observed], self.appends
+
+    def dynamic_footprint(self, state: NodeState) -> Footprint | Disabled:
+        if timers := self.layout.timers(state):
+            return self.factory.footprint(self.accesses(*timers))
+        return self.no_timer(state)
+
+    def no_timer(self, state: NodeState) -> Disabled:
+        return Disabled(f"{self.node} {'has an active timer' if state.up else 'is running'}")
+
+    def is_busy(self, slots: SlotValues, timer: str) -> bool:
+        channels = self.channels.get(timer)
+        if not channels or not any(map(self.layout.begin_step(slots).has_traffic, channels)):
+            return False
+        self.on_busy(self.node, timer)
+        return True
+
+    def act(self, slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
+        node, timers = self.node, self.layout.timers(slots[self.node])
+        ready = [name for name in timers if self.is_busy(slots, name) == self.is_early]
+        if outcomes := [each for name in ready for each in expire(self.layout, slots, node, name)]:
+            yield from outcomes
+        elif not timers:
+            yield self.no_timer(slots[node])
+        elif ready:
+            yield self.factory.deferral(node, "timeout")
+        elif self.is_early:
+            yield Disabled(f"a message is in flight between {node} and a peer that it awaits")
+        else:
+            yield Disabled(f"no message is in flight between {node} and {' or '.join(timers)}")

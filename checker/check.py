@@ -22,6 +22,8 @@ from .system import System
 from .traces.replay import build_trace
 from .verdict import (
     LIVENESS_KINDS,
+    NO_FAIR_EXECUTION,
+    NO_INITIAL_STATE,
     Counterexample,
     Exploration,
     Holds,
@@ -166,6 +168,9 @@ def make_result(
     for name, verdict in (system.all_verdicts(verdicts) | dict(verdicts)).items():
         if isinstance(verdict, Holds) and unmatched.get(name):
             verdict = Holds(unmatched[name])
+        if model is not None and verdict in (NO_FAIR_EXECUTION, NO_INITIAL_STATE):
+            assert isinstance(verdict, Unknown)
+            verdict = Unknown(f"{verdict.why}: {model.describe_bounds()}")
         trace, path = None, path_of(verdict)
         if path is not None and model is not None:
             try:
@@ -181,7 +186,7 @@ def make_result(
             trace,
             bool(trace) and name in shortest,
             required,
-            bounded=stats.bounded and isinstance(verdict, Holds | Unreachable),
+            bounds=stats.bounds if isinstance(verdict, Holds | Unreachable) else None,
         )
     warnings = tuple(system.warnings(model, exploration))
     return Result(system, engine, properties, stats, model, warnings, tuple(disagreements))

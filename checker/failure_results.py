@@ -32,7 +32,7 @@ def best_result(earlier: PropertyResult, later: PropertyResult) -> PropertyResul
         later.trace is None or earlier.trace.length < later.trace.length
     ):
         return earlier
-    if later.verdict == NO_FAIR_EXECUTION:
+    if isinstance(later.verdict, Unknown) and later.verdict.why.startswith(NO_FAIR_EXECUTION.why):
         reason = "every fair execution raises an exception or leaves the bounds"
         return replace(later, verdict=Unknown(reason))
     if later.trace is not None or isinstance(later.verdict, Unknown):

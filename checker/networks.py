@@ -102,7 +102,11 @@ class NetworkSystem(System):
 
     def fault_model(self) -> list[str]:
         validate_keywords(self.network)
-        return fault_model(self.network, self.branch_limits)
+        return [listed(self.assumptions()), *fault_model(self.network, self.branch_limits)]
+
+    def fault_model_lines(self) -> list[str]:
+        channels, *faults = self.fault_model()
+        return [f"world {self.world}; {channels}", f"fault model: {'; '.join(faults)}"]
 
     def unchecked_assumptions(self) -> dict[str, list[str]]:
         """Return the names in `stubs`, `ignore` and `harmless`, which are taken on trust."""
@@ -136,15 +140,12 @@ class NetworkSystem(System):
         return sorted({*map(str, files)})
 
     def heading(self) -> list[str]:
-        def listed(values: Mapping[str, Any]) -> str:
-            return ", ".join(f"{name}={value}" for name, value in values.items())
-
         call = f"{self.name}({listed(self.params)})" if self.params else self.name
         unchecked = [
             f"unchecked assumption, {key}: {', '.join(names)}"
             for key, names in self.unchecked_assumptions().items()
         ]
-        return [call, f"world {self.world}; {listed(self.assumptions())}", *unchecked]
+        return [call, *self.fault_model_lines(), *unchecked]
 
     # ---- checking --------------------------------------------------------------------------------
 
@@ -315,6 +316,12 @@ class NetworkSystem(System):
             overrides_losses=self.overrides_losses or "losses" in assumptions,
         )
 
+    def without_capacity(self) -> Self:
+        if self.network.capacity == ALL:
+            return self
+        validate_keywords(self.network)
+        return self.assuming(capacity=ALL)
+
     def on_sockets(self) -> Self:
         return self.assuming(world="real")
 
@@ -364,6 +371,10 @@ class NetworkSystem(System):
         for name, value in ALTERNATIVES.items():
             if getattr(self.network, name) != value:
                 yield f"{name} = {json_value(value)}", self.assuming(**{name: value})
+
+
+def listed(values: Mapping[str, Any]) -> str:
+    return ", ".join(f"{name}={value}" for name, value in values.items())
 
 
 def kept_orders(trace: Trace) -> set[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -71,8 +72,21 @@ class PropertyResult:
     shortest: bool = False  # True only if the engine guarantees it
     required: bool = True  # whether it affects the exit code
     discovery: Discovery | None = None
-    bounded: bool = False  # the verdict covers only the states inside `Stats.bounds`
+    bounds: str | None = None  # `Stats.bounds`, if they limit this verdict
     excludes_exceptions: bool = False  # it covers no execution beyond a step that raises
+
+    @property
+    def bounded(self) -> bool:
+        """Whether the verdict covers only the states inside `bounds`."""
+        return self.bounds is not None
+
+    @property
+    def capacity_note(self) -> str | None:
+        """What the verdict means, if a queue exceeded the network's `capacity`."""
+        if self.bounds is None or "capacity=" not in self.bounds:
+            return None
+        bounds = re.sub(r" \((exceeded on .*)\)(.*)", r"\2; \1", self.bounds)
+        return f"{'no violation' if self.ok else 'not reached'} in runs that stay within {bounds}"
 
     @property
     def failure(self) -> StepFailure | None:
@@ -118,13 +132,13 @@ class PropertyResult:
             reason = str(self.trace.displayed_violation or "")
         if self.failure is not None and not str(self.failure.error):  # such as a bare `assert`
             reason = getattr(self.failure.trace.steps[-1].error, "place", reason)
-        if self.excludes_exceptions:
-            reason = "; ".join(filter(None, (reason, "excludes executions that raise")))
-        return (
-            display_status(self.status) + " (bounded)" * self.bounded,
-            length,
-            reason or "",
+        details = (
+            reason,
+            self.capacity_note,
+            "excludes executions that raise" * self.excludes_exceptions,
         )
+        verdict = display_status(self.status) + " (bounded)" * self.bounded
+        return verdict, length, "; ".join(filter(None, details))
 
     def caption(self) -> str:
         """Return a title for the trace, such as "a shortest counterexample, 5 steps"."""
@@ -152,8 +166,8 @@ class PropertyResult:
             record["excludes_exceptions"] = True
         if self.ok and self.reason:
             record["vacuous"] = True
-        if isinstance(self.verdict, HoldsWithin):
-            record["bound"] = self.reason
+        if isinstance(self.verdict, HoldsWithin) or self.capacity_note:
+            record["bound"] = self.capacity_note or self.reason
         if self.discovery is not None:
             record["found_in_example"] = self.discovery.example
             record["found_length"] = self.discovery.length
@@ -197,7 +211,7 @@ class Result:
             return self.properties[name]
         if name == NO_EXCEPTION:  # listed only when violated
             if self.stats.complete:
-                return PropertyResult(Holds(), bounded=self.stats.bounded)
+                return PropertyResult(Holds(), bounds=self.stats.bounds)
             return PropertyResult(HoldsWithin(self.stats.extent()))
         choices = ", ".join(self.properties) or "none: the model has none"
         raise UsageError(f"unknown property {name!r}; choose from {choices}")

@@ -56,7 +56,7 @@ class Stats:
 
     @property
     def bounded(self) -> bool:
-        """Whether a state constraint, such as `within`, pruned anything."""
+        """Whether a state constraint, such as `within` or `capacity`, pruned anything."""
         return self.bounds is not None
 
     @property

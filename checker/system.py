@@ -75,13 +75,26 @@ class System(ABC):
         """Return the phrases that state the assumed faults. A search may refine the tick."""
         return []
 
+    def fault_model_lines(self) -> list[str]:
+        """Return the part of the heading that states the fault model."""
+        return []
+
+    def without_capacity(self) -> Self:
+        """Return the system with unbounded queues, for commands that follow single executions."""
+        return self
+
     def source_files(self) -> list[str]:
         """Return the paths of the user's files from which the model was loaded."""
         return [self.file] if self.file and os.path.isfile(self.file) else []
 
     def describe(self) -> dict[str, Any]:
-        """Return the model's name, file and settings, as JSON."""
-        return {**dict.fromkeys(DESCRIPTION_KEYS), "file": self.file, **self.settings()}
+        """Return the model's name, file, settings and fault model, as JSON."""
+        return {
+            **dict.fromkeys(DESCRIPTION_KEYS),
+            "file": self.file,
+            **self.settings(),
+            "fault_model": self.fault_model() or None,
+        }
 
     @property
     def lowering(self) -> Lowering | None:

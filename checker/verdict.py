@@ -95,7 +95,9 @@ class Unreachable:
 
 Verdict = Holds | HoldsWithin | Violated | Unknown | NotApplicable | Reachable | Unreachable
 Shown, Never = Reachable, Unreachable  # former names, which the pytest fixture exposed
-NO_FAIR_EXECUTION = Unknown("every fair execution leaves the `within` constraint")
+# A result appends the names of the bounds to these two.
+NO_FAIR_EXECUTION = Unknown("every fair execution leaves the bounds")
+NO_INITIAL_STATE = Unknown("no initial state is inside the bounds")
 # A simulation was cut off before quiescence. No trace can demonstrate this violation.
 NOT_QUIESCENT = Violation("it has not come to rest", describes_failure=True)
 
@@ -165,7 +167,7 @@ def decide_verdicts(
             )
         if complete and not model.declares_quiescence:
             if not counts.states:
-                return Unknown("no initial state satisfies the `within` constraint")
+                return NO_INITIAL_STATE
             if prop.kind in LIVENESS_KINDS and not has_fair_execution:
                 return NO_FAIR_EXECUTION
             if prop.kind is PropertyKind.QUIESCENT and not counts.quiescent:

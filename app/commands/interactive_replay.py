@@ -8,11 +8,13 @@ from functools import partial
 
 from roamcheck.checker.failures import INDENT
 from roamcheck.checker.system import System
+from roamcheck.checker.traces.elapsed import format_seconds
 from roamcheck.checker.traces.replay import (
     Execution,
     build_trace,
     enabled_steps,
     path_in,
+    position_in,
     why_disabled,
 )
 from roamcheck.checker.traces.trace import Trace
@@ -36,7 +38,9 @@ class Session:
 
     @property
     def prompt(self) -> str:
-        return f"[{self.position}/{self.trace.length}] "
+        time = self.trace.steps[self.position - 1].time if self.position else None
+        clock = "" if time is None else f", t = {format_seconds(time)}"
+        return f"[{self.position}/{self.trace.length}{clock}] "
 
     @property
     def state(self) -> State:
@@ -49,16 +53,20 @@ class Session:
     def execute_in(self, line: str, model: Model) -> str:
         if model is not self.trace.model:  # a network is rebuilt as it discovers more branches
             rebuilt = build_trace(self.system, model, path_in(model, self.trace), engine="")
-            self.trace = replace(self.trace, model=model, steps=rebuilt.steps)
+            moved, loop = partial(position_in, model, self.trace), self.trace.loop_start
+            self.position, loop = moved(self.position), loop and moved(loop)
+            self.trace = replace(self.trace, model=model, steps=rebuilt.steps, loop_start=loop)
         command, _, argument = map(str.strip, line.strip().partition(" "))
         match command:
             case "" | "n" | "next":
-                return (
-                    self.go(self.position + 1) if self.position < self.trace.length else self.end()
-                )
+                later = [s.number for s in self.trace.merged_steps if s.number > self.position]
+                return self.go(later[0]) if later else self.end()
             case "p" | "prev" | "previous":
+                earlier = [s.number for s in self.trace.merged_steps if s.number < self.position]
                 return (
-                    self.go(self.position - 1) if self.position else "already at the initial state"
+                    self.go(max(earlier, default=0))
+                    if self.position
+                    else "already at the initial state"
                 )
             case "g" | "go":
                 is_number = NUMBER.fullmatch(argument)
@@ -81,13 +89,14 @@ class Session:
         return f"unknown command {command!r}; h lists the commands"
 
     def go(self, number: int) -> str:
-        """Go to the state after step `number`, and describe that step."""
+        """Go to the state after step `number`, and describe that step or run of ticks."""
         if number > self.trace.length:
             return f"the trace has only {self.trace.length} steps"
         self.position = number
         if number == 0:
             return "initial state"
-        return "\n".join(self.system.presenter.step_lines(self.trace.steps[number - 1]))
+        step = replace(self.trace, steps=self.trace.steps[:number]).merged_steps[-1]
+        return "\n".join(self.system.presenter.step_lines(step))
 
     def end(self) -> str:
         trace, loop = self.trace, self.trace.loop_start
@@ -106,7 +115,10 @@ class Session:
             if slot == name or (not name and value != ()):
                 lines += [
                     slot,
-                    *(INDENT + line for line in self.system.presenter.slot_lines(value)),
+                    *(
+                        INDENT + line
+                        for line in self.system.presenter.labelled_slot_lines(slot, value)
+                    ),
                 ]
         return "\n".join(lines)
 

@@ -137,6 +137,22 @@ def print_combinations(summary: Row, names: list[str], properties: list[str]) ->
     if any(row["states"] and not row["complete"] for row in combinations):
         title += "; + not all states were explored"
     print_section(title, [*names, "states", *properties], rows)
+    print_fault_models(combinations, names)
+
+
+def print_fault_models(combinations: list[Row], names: list[str]) -> None:
+    """Print the faults that all combinations assumed, then those in which they differ."""
+    known = [row for row in combinations if row["fault_model"] is not None]
+    counts = Counter(phrase for row in known for phrase in row["fault_model"])
+    common = [phrase for phrase, count in counts.items() if count == len(known)]
+    if common:
+        report.prose(f"fault model: {'; '.join(common)}")
+    if len(common) < len(counts):
+        others = ("; ".join(p for p in row["fault_model"] if p not in common) for row in known)
+        rows = [[*text_cells(row, names), text] for row, text in zip(known, others, strict=True)]
+        print_section(
+            "fault model by combination", [*names, "also assumes" if common else "assumes"], rows
+        )
 
 
 def format_verdict(row: Row | None, combination: Row) -> str:

@@ -13,13 +13,30 @@ from typing import NamedTuple
 
 from roamcheck.checker.html import escape
 from roamcheck.checker.text import escape_controls
-from roamcheck.checker.traces.fates import DELIVERED, DROPPED, FATE_TEXTS, LOST, RETURNED
+from roamcheck.checker.traces.fates import (
+    BLOCKED,
+    CUT_OFF,
+    DELIVERED,
+    DROPPED,
+    FATE_TEXTS,
+    HELD,
+    LOST,
+    RETURNED,
+)
 
+from .fault_marks import ConnectionBar, connection_bars, draw_partitions
 from .view import Arrow, Row, TraceView, truncate
 
 Point = tuple[float, float]
 NEARBY_ARROWS = 12  # how many earlier and later arrows a label avoids; keeps the layout fast
-FATE_LABELS = {LOST: "lost", DROPPED: "dropped", RETURNED: "returned"}
+FATE_LABELS = {
+    LOST: "lost",
+    DROPPED: "dropped",
+    RETURNED: "returned",
+    BLOCKED: "dropped",
+    CUT_OFF: "cut off",
+    HELD: "held",
+}
 # Arrowheads by id and size: message, highlighted message, return, next hop, wrong next hop.
 MARKERS = "".join(
     f'<marker id="{name}" viewBox="0 0 10 10" refX="9" refY="5" markerWidth="{size}"'
@@ -131,6 +148,7 @@ class Chart:
         self.tips = [self.place_tip(arrow) for arrow in view.arrows]
         self.labels: dict[int, tuple[str, Box]] = {}  # by arrow
         self.place_labels()
+        self.connections = [*map(self.draw_connection, connection_bars(view.topologies, self.x))]
 
     def y(self, step: float) -> float:
         """Return the vertical centre of a step's row."""
@@ -228,8 +246,9 @@ class Chart:
         arrows = self.view.arrows
         order = sorted(range(len(arrows)), key=lambda index: arrows[index].is_highlighted)
         labels = [self.group(index, draw_text(*label)) for index, label in self.labels.items()]
+        faults = [*draw_partitions(self.view.topologies, self.x, self.y), *self.connections]
         body = "".join(
-            [*self.draw_lifelines(), *map(self.draw_arrow, order), *self.badges, *labels]
+            [*faults, *self.draw_lifelines(), *map(self.draw_arrow, order), *self.badges, *labels]
         )
         size = f'width="{self.width}" height="{self.height}"'
         view_box = f'viewBox="0 0 {self.width} {self.height}"'
@@ -245,24 +264,43 @@ class Chart:
             frame = f'x="2" y="{top + 2}" width="{self.width - 4}" height="{height - 4}"'
             yield f'<rect class="cycle" {frame} rx="6"/>'
 
+    def draw_connection(self, bar: ConnectionBar) -> str:
+        """Return a connection's bar, with the node's number for it where there is room."""
+        text = f"#{bar.number}"
+        boxes = (Box(bar.x + 13 * bar.side, self.y(bar.opened) + dy, 20, 14) for dy in (10, 24))
+        box = self.space.reserve_first_free(boxes)
+        return bar.svg(self.y) + (draw_text(text, box, "number") if box else "")
+
+    def draw_time(self, y: float, time: str) -> str:
+        """Return a rule across the chart with the elapsed time, and reserve the label's space."""
+        text = f"t = {time}"
+        box = self.box_inside(0, y, text_width(text))
+        self.space.reserve(box)
+        rule = f'<path class="tick" d="M{box.width + 4:.0f} {y:.0f}H{self.width}"/>'
+        return rule + draw_text(text, box)
+
     def draw_step(self, number: int, row: Row) -> str:
         """Return the badge of a step that consumes no message, and reserve its space."""
         y = self.y(number)
+        if row.is_tick:
+            return self.draw_time(y, row.time)
         if row.link is not None:
             left, right = (self.x[end] for end in row.link)
             x, line = (left + right) / 2, f'd="M{left} {y}H{right}"'
             self.space.reserve(Box(x, y - 7, 60, 26))
             label = Box(x, y - 13, 60, 14)
             if row.is_link_up:
-                return f'<path class="link-up" {line}/>{draw_text("link up", label)}'
-            text = draw_text("link down", label, "bad")
+                text = draw_text(row.link_label or "link up", label)
+                return f'<path class="link-up" {line}/>{text}'
+            text = draw_text(row.link_label or "link down", label, "bad")
             return f'<path class="link-down" {line}/>{draw_cross(x, y)}{text}'
-        if not row.is_local or row.actor not in self.x:
+        if not row.is_local or (row.actor not in self.x and not row.badge):
             return ""
         text = truncate(row.badge or row.brief.removeprefix(f"{row.actor} "), 30)
         while text_width(text) + 18 > self.width:
             text = truncate(text, len(text) - 1)
-        box = self.box_inside(self.x[row.actor], y, text_width(text) + 14, 22)
+        x = self.x[row.actor] if row.actor in self.x else self.width / 2
+        box = self.box_inside(x, y, text_width(text) + 14, 22)
         self.space.reserve(box)
         corner = f'x="{box.x - box.width / 2:.0f}" y="{y - 10:.0f}"'
         pill = f'<rect {corner} width="{box.width:.0f}" height="20" rx="10"/>'
@@ -291,7 +329,7 @@ class Chart:
         title = f"{message.sender} → {message.receiver}: {arrow.full} {FATE_TEXTS[message.fate]}"
         markup = f'<title>{escape(title)}</title><path class="hit" {path}/>'
         markup += f'<path class="shaft" {path}{head}/>'
-        if message.fate in FATE_LABELS:
+        if message.fate in FATE_LABELS and message.ended_at is not None:
             markup += draw_cross(x2, y2)
         if message.returned_at is not None:
             direction, y = 1 if x2 > x1 else -1, self.y(message.returned_at) + 5

@@ -5,11 +5,12 @@ The URL encodes the whole execution, so the browser's history and bookmarks work
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache
 from html import escape
+from itertools import count
 from threading import Lock
 from typing import Any
 from urllib.parse import urlencode
@@ -21,16 +22,19 @@ from roamcheck.checker.outlook import LIVENESS_KINDS, SUPPORTED_KINDS, Lookahead
 from roamcheck.checker.result import Result
 from roamcheck.checker.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.system import T
-from roamcheck.checker.traces.fates import channel_slots
+from roamcheck.checker.traces.elapsed import is_tick
+from roamcheck.checker.traces.links import LinkSlots
 from roamcheck.checker.traces.replay import (
     Execution,
     build_trace,
     execute_step,
+    indices_in,
     path_in,
+    position_in,
     why_disabled,
     with_violation,
 )
-from roamcheck.checker.traces.trace import Trace, TraceStep, live_node
+from roamcheck.checker.traces.trace import Trace, TraceStep, live_node, with_times
 from roamcheck.checker.verdict import Violated
 from roamcheck.model.interface import (
     Disabled,
@@ -56,6 +60,7 @@ from .view import Row, TraceView
 LOOKAHEAD_BUDGET = 200_000  # transitions tried per next step, so that pages load quickly
 MAX_SEARCH_STATES = 200_000  # when searching for a condition
 MAX_NEXT_STEPS = 40
+MAX_TICKS_PER_CLICK = 1_000
 MAX_RESTORED_NODES = 4_096
 
 
@@ -83,6 +88,7 @@ class Explorer:
         self.traces = {name: t for name, t in result.traces.items() if not t.is_witness}
         # Addresses name steps by these numbers, which survive a rebuild of the model.
         self.step_ids: dict[Hashable, int] = {}
+        self.steps_by_id: dict[int, Step] = {}
         self.digests = digests or {}  # of the model's files when it was loaded
         self.restore = lru_cache(MAX_RESTORED_NODES)(live_node)  # conditions only read them
         if result.failure is None:
@@ -97,6 +103,7 @@ class Explorer:
             self.step_ids.setdefault((step.action, step.arguments), len(self.step_ids))
             for step in model.steps
         ]
+        self.steps_by_id |= zip(self.ids, model.steps, strict=True)
         self.counterexamples = {name: path_in(model, trace) for name, trace in self.traces.items()}
         self.graph = LazyGraph(self.model)
         max_states = max(200, LOOKAHEAD_BUDGET // max(1, len(self.model.steps)))
@@ -114,8 +121,10 @@ class Explorer:
         def attempt(model: Model) -> T:
             if model is not self.model:
                 self.load(model)
-            indices = {step_id: index for index, step_id in enumerate(self.ids)}
-            steps = tuple(indices.get(step_id, -1) for step_id in address.steps)
+            try:
+                steps = indices_in(model, (self.steps_by_id[number] for number in address.steps))
+            except KeyError:
+                steps = (-1,)  # `trace` refuses it
             return render(Execution(steps, address.initial), selected)
 
         with self.lock:
@@ -148,30 +157,36 @@ class Explorer:
         trace = self.trace(path, selected)
         states, state = trace.vectors, trace.vectors[-1]
         successors = [*self.successor_steps(trace)][:MAX_NEXT_STEPS]
-        view = view_of(trace, successors)
+        first_visit = states.index(state)
+        is_cycle = trace.violation is None and first_visit < len(path.steps)
+        view = view_of(replace(trace, loop_start=first_visit) if is_cycle else trace, successors)
         # No later step undoes the violation of a safety property.
         has_failed = (
             selected in self.first_violations(states)
             and self.lookaheads[selected].property.kind not in LIVENESS_KINDS
         )
-        marks = {
-            s.index: "must fail" if s.error or has_failed else self.outlook_label(s.after, selected)
+        marks = [
+            "must fail" if s.error or has_failed else self.outlook_label(s.after, selected)
             for s in successors
-        }
+        ]
         if trace.violation is None:
-            view = self.with_progress_headline(view, path, selected, list(marks.values()))
+            view = self.with_progress_headline(
+                view,
+                path,
+                selected,
+                [m for s, m in zip(successors, marks, strict=True) if s.count == 1],
+            )
             view = self.with_earlier_violation(view, states)
-        first_visit = states.index(state)
-        if trace.violation is None and first_visit < len(path.steps):
+        if is_cycle:
             detail = f"This is the same state as after step {first_visit}."
             sentence = f"After {len(path.steps)} steps, the execution has completed a cycle."
-            view = replace(
-                view, sentence=sentence, detail=detail, loop=first_visit, is_failure=False
-            )
+            view = replace(view, sentence=sentence, detail=detail, is_failure=False)
         return page.render_page(
             view,
             self.render_sidebar(path, selected, error, states),
-            self.render_next_steps(path, state, selected, view.next_rows, marks),
+            self.render_next_steps(
+                path, state, selected, zip(successors, view.next_rows, marks, strict=True)
+            ),
             self.render_navigation(path, selected),
             edit_notice(self.digests),
         )
@@ -189,8 +204,9 @@ class Explorer:
         ):
             if self.counterexamples.get(name) == path:
                 known = self.traces[name]
+                loop = known.loop_start and position_in(self.model, known, known.loop_start)
                 with suppress(ReplayMismatch):
-                    return with_violation(trace, name, known.loop_start, known.violation)
+                    return with_violation(trace, name, loop, known.violation)
             if name in (NO_EXCEPTION, *self.lookaheads):
                 with suppress(ReplayMismatch):
                     return with_violation(trace, name, None, None)
@@ -200,10 +216,25 @@ class Explorer:
         """Yield the steps that can follow the trace, numbered as rows of the chart."""
         state, has_failed = trace.vectors[-1], trace.steps and trace.steps[-1].error
         indices = [] if has_failed else self.graph.enabled(self.graph.node_of(state))
-        for number, index in enumerate(indices, trace.length + 2):
-            step = execute_step(self.system.presenter, self.model, number, index, state)
-            assert isinstance(step, TraceStep)
-            yield step
+        numbers = count(trace.length + 2)
+        for index in sorted(indices, key=lambda index: not is_tick(self.model.steps[index])):
+            step = execute_step(self.system.presenter, self.model, 0, index, state)
+            if isinstance(step, TraceStep):  # not a tick that waits for an event that is due
+                for option in (step, *self.longer_wait(step)):
+                    yield from with_times([replace(option, number=next(numbers))], trace.time or 0)
+
+    def longer_wait(self, tick: TraceStep) -> Iterator[TraceStep]:
+        """Yield a tick repeated until other steps are enabled, if that takes several."""
+        enabled = self.graph.enabled(self.graph.node_of(tick.before))
+        while is_tick(tick.step) and tick.count < MAX_TICKS_PER_CLICK:
+            if tick.error or self.graph.enabled(self.graph.node_of(tick.after)) != enabled:
+                break
+            later = execute_step(tick.presenter, self.model, 0, tick.index, tick.after)
+            if isinstance(later, Disabled) or later.error:
+                break
+            tick = replace(tick, after=later.after, count=tick.count + 1)
+        if tick.count > 1:
+            yield tick
 
     def nodes(self, state: State) -> dict[str, Any]:
         """Return the node objects by name, for conditions to read."""
@@ -239,16 +270,16 @@ class Explorer:
         path: Execution,
         state: State,
         selected: str,
-        rows: Sequence[Row],
-        marks: Mapping[int, str],
+        choices: Iterable[tuple[TraceStep, Row, str]],
     ) -> str:
         """Return HTML with a link for each enabled step, and the list of disabled ones."""
         lines = []
-        for index, row in zip(marks, rows, strict=True):
-            href = escape(self.address(Execution((*path.steps, index), path.initial), selected))
-            css_class = {"must fail": "bad", "safe": "safe"}.get(marks[index], "")
+        for step, row, mark in choices:
+            steps_taken = path.steps + (step.index,) * step.count
+            href = escape(self.address(Execution(steps_taken, path.initial), selected))
+            css_class = {"must fail": "bad", "safe": "safe"}.get(mark, "")
             label = escape(row.brief)
-            badge = f' <i class="{css_class}">{marks[index]}</i>'
+            badge = f' <i class="{css_class}">{mark}</i>'
             lines.append(
                 f'<li><a href="{href}"><b>+</b><span><em>{label}</em>{badge}</span></a></li>'
             )
@@ -260,16 +291,18 @@ class Explorer:
         return steps + (details if disabled else "")
 
     def disabled_steps(self, state: State) -> Iterator[str]:
-        """Yield each disabled move, and each blocked delivery of a message in flight, with why."""
-        channels, _ = channel_slots(self.model, state)
-        occupied = {channel for slot, channel in channels.items() if state[slot]}
+        """Yield each disabled move or tick, and each delivery that must wait, with why."""
+        slots = LinkSlots.of(self.model)
+        occupied = slots.queues(state)
         for step in self.model.steps:
             arguments = dict(step.arguments)
             if arguments.keys() & {"way", "which"}:  # further branches of an earlier step
                 continue
-            channel = arguments.get("from"), arguments.get("to")
-            is_pending = step.action == "deliver" and channel in occupied
-            is_move = step.kind in (StepKind.ENVIRONMENT, StepKind.MAY)
+            is_pending = (
+                step.action in ("deliver", "deliver ended")
+                and slots.source_queue(step, state) in occupied
+            )
+            is_move = is_tick(step) or step.kind in (StepKind.ENVIRONMENT, StepKind.MAY)
             if (is_move or is_pending) and (guard := why_disabled(self.model, step, state)):
                 yield f"{step}: unmet guard: {guard}"
 

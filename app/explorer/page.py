@@ -18,6 +18,10 @@ from .chart import MARKERS, Chart, fit_chart
 from .view import Topology, TraceView
 
 ASSETS = files(__package__)
+CONNECTION_LEGEND = (
+    "A bar beside a lifeline is a connection, with that node's number for it; it is dashed from"
+    " when the connection ends until the node notices. "
+)
 LEGEND = (
     "✕ marks a message that never arrives. Use the arrow keys to step. Click a node for its"
     " state, or a message for its fields."
@@ -61,22 +65,26 @@ def stylesheet() -> str:
 
 
 def render_page(
-    view: TraceView, side: str, end: str, setting: str | None = None, notice: str = ""
+    view: TraceView, side: str, end: str, navigation: str = "", notice: str = ""
 ) -> str:
-    """Fill in the page template. `side`, `end` and `setting` are already HTML."""
+    """Fill in the page template. `side`, `end` and `navigation` are already HTML."""
     lanes, last = len(view.lanes), view.last
     chart = fit_chart(view)
     narrow = max(60, min(100, 348 // max(1, lanes)))
     legend = f"Thick lines carry {view.subject}. " if view.subject else ""
     if view.point_of_no_return is not None:
         legend = f"◆ After this step the violation is unavoidable. {legend}"
+    if any(topology.blocked for topology in view.topologies):
+        legend += "The network is partitioned in the shaded rows. "
+    if any(topology.connections for topology in view.topologies):
+        legend += CONNECTION_LEGEND
     sizes = f"--lanes:{lanes};--wide:{chart.pitch}px;--narrow:{narrow}px;--row:{chart.row_height}px"
     sizes += f";--ahead:{len(view.next_rows)}"
     parts = {
         "TITLE": escape(view.title),
         "SENTENCE": escape(view.sentence or view.title),
         "DETAIL": escape(view.detail),
-        "SETTING": escape(view.setting) if setting is None else setting,
+        "SETTING": "<br>".join(filter(None, (escape(view.setting), navigation))),
         "BAD": "bad" * view.is_failure,
         "NOTICE": notice and f'<p class="notice" role="alert">{escape(notice)}</p>',
         "SIDE": side,
@@ -121,11 +129,11 @@ def idle_nodes_note(view: TraceView) -> str:
 
 def step_items(view: TraceView) -> Iterator[str]:
     """Yield a clickable list item for each step."""
-    for number, row in enumerate(view.rows):
-        mark = " <i>◆ critical step</i>" if number == view.point_of_no_return else ""
+    for index, (number, row) in enumerate(zip(view.step_numbers, view.rows, strict=True)):
+        mark = " <i>◆ critical step</i>" if index == view.point_of_no_return else ""
         markup = f"<b>{number or ''}</b><span><em>{escape(row.brief)}</em>{mark}</span>"
         title = escape(row.headline)
-        yield f'<li><button data-step="{number}" title="{title}">{markup}</button></li>'
+        yield f'<li><button data-step="{index}" title="{title}">{markup}</button></li>'
 
 
 # ---- data for page.js ----------------------------------------------------------------------------
@@ -151,6 +159,7 @@ def script_data(view: TraceView) -> dict[str, Any]:
                 "codeKeys": row.code_keys,
                 "lines": row.code_summary,
                 "actor": row.actor,
+                "time": row.time,
                 "isLocal": row.is_local,
                 "state": {
                     name: table
@@ -167,6 +176,7 @@ def script_data(view: TraceView) -> dict[str, Any]:
         previous_tables, previous_net = current_tables, current_net
     return {
         "steps": steps,
+        "numbers": view.step_numbers,
         "code": view.code,
         "loop": view.loop,
         "order": view.order,
@@ -199,5 +209,7 @@ def topology_data(topology: Topology) -> dict[str, Any]:
         "at": topology.attachments,
         "hops": topology.hops,
         "halfOpen": topology.half_open,
+        "blocked": topology.blocked,
+        "connections": topology.connections,
         "down": topology.crashed,
     }

@@ -29,6 +29,19 @@ def event_text(text: str) -> str:
     return re.sub(r"^(\S*) \{", r"\1  {", escape_controls(text))
 
 
+def affected_nodes(view: TraceView, index: int) -> list[str]:
+    """Return a row's actor, and the nodes that it connects, disconnects, partitions or heals."""
+    row, before, after = (
+        view.rows[index],
+        view.topologies[max(index - 1, 0)],
+        view.topologies[index],
+    )
+    pairs = sorted({*before.blocked} ^ {*after.blocked})
+    if row.link and row.link_label:
+        pairs.append(row.link)
+    return [*filter(None, [row.actor]), *(node for pair in pairs for node in pair)]
+
+
 def log(view: TraceView) -> str:
     """Return the two header lines, then two lines for each step of a node."""
     clocks: dict[str, dict[str, int]] = defaultdict(dict)
@@ -38,7 +51,8 @@ def log(view: TraceView) -> str:
         ended = [a.message for a in view.arrows if a.message.ended_at == number]
         arriving = [message for message in ended if message.fate == DELIVERED]
         sending = [a.message.sender for a in view.arrows if a.message.sent_at == number]
-        for node in dict.fromkeys([*filter(None, [row.actor]), *sending]):
+        text = event_text(f"{row.headline} (t = {row.time})" if row.time else row.headline)
+        for node in dict.fromkeys([*affected_nodes(view, number), *sending]):
             clock, host = clocks[node], host_name(node)
             for message in arriving:
                 if message.receiver == node:
@@ -46,5 +60,5 @@ def log(view: TraceView) -> str:
                         clock[name] = max(clock.get(name, 0), count)
             clock[host] = clock.get(host, 0) + 1
             sent[node, number] = dict(clock)
-            lines += [event_text(row.headline), f"{host} {json.dumps(clock, ensure_ascii=False)}"]
+            lines += [text, f"{host} {json.dumps(clock, ensure_ascii=False)}"]
     return "\n".join(lines)

@@ -4,18 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import accumulate
 
 from roamcheck.checker.outlook import Lookahead
-from roamcheck.checker.traces.fates import (
-    DELIVERED,
-    DELIVERIES,
-    LOST,
-    TrackedMessage,
-    is_delivery_to_crashed_node,
-)
+from roamcheck.checker.traces.fates import TrackedMessage, consume_message
+from roamcheck.checker.traces.links import ConnectionEnd, LinkSlots
 from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.model.interface import Model, Property, PropertyKind, State
-from roamcheck.spec.identity import is_same
 
 MAX_LANES = 9  # lifelines that fit on a page
 Table = list[tuple[str, list[str]]]  # each field's name, and a line per item in it
@@ -33,11 +28,15 @@ class Row:
     changes: tuple[str, ...] = ()
     code_keys: tuple[str, ...] = ()  # the executed pseudocode lines, as keys of `TraceView.code`
     code_summary: str = ""  # their line numbers
-    badge: str = ""  # the text on the actor's lifeline; by default taken from `brief`
+    badge: str = ""  # on the actor's lifeline, or centred without one; by default from `brief`
     is_link_up: bool = False
+    link_label: str = ""  # by default "link up" or "link down"
+    steps: int = 1  # consecutive ticks share a row
+    time: str = ""  # elapsed after the step, in timed mode
+    is_tick: bool = False
 
 
-INITIAL_ROW = Row("Initial state", "Initial state")
+INITIAL_ROW = Row("Initial state", "Initial state", steps=0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,11 +61,16 @@ class Topology:
     hops: Mapping[str, Mapping[str, list[str]]] = field(default_factory=dict)
     crashed: tuple[str, ...] = ()
     half_open: tuple[tuple[str, str], ...] = ()  # see `half_open_ends`
+    blocked: tuple[tuple[str, str], ...] = ()  # the directions that a partition blocks
+    connections: tuple[ConnectionEnd, ...] = ()  # over tcp
 
 
 @dataclass(frozen=True, slots=True)
 class TraceView:
-    """A trace prepared for drawing. Index 0 of rows, topologies and tables is the initial state."""
+    """A trace prepared for drawing. Index 0 of rows, topologies and tables is the initial state.
+
+    Positions, also those in the arrows' messages, count rows rather than steps.
+    """
 
     title: str  # child-above-parent · mft-pubsub · delivered
     sentence: str  # the page's headline
@@ -92,8 +96,13 @@ class TraceView:
 
     @property
     def last(self) -> int:
-        """The number of the last step."""
+        """The index of the last row."""
         return len(self.rows) - 1
+
+    @property
+    def step_numbers(self) -> list[int]:
+        """The number of each row's last step."""
+        return [*accumulate(row.steps for row in self.rows)]
 
 
 def active_nodes(arrows: Sequence[Arrow], rows: Sequence[Row], named: set[str]) -> set[str]:
@@ -128,15 +137,8 @@ def half_open_ends(model: Model, state: State, nodes: Sequence[str]) -> tuple[tu
 def extend_to_next_steps(messages: Sequence[TrackedMessage], steps: Sequence[TraceStep]) -> None:
     """End each message in flight at the first of the explorer's next steps that consumes it."""
     for step in steps:
-        if step.consumed is None or step.action not in (*DELIVERIES, "lose"):
-            continue
-        channel = step.arguments["from"], step.arguments["to"]
-        is_lost = step.action == "lose" or is_delivery_to_crashed_node(step.step, step.before)
-        for message in messages:
-            is_pending = message.ended_at is None and (message.sender, message.receiver) == channel
-            if is_pending and is_same(message.payload, step.consumed):
-                message.ended_at, message.fate = step.number, LOST if is_lost else DELIVERED
-                break
+        pending = [message for message in messages if message.ended_at is None]
+        consume_message(LinkSlots.of(step.model), step, pending)
 
 
 def property_of(trace: Trace) -> Property | None:

@@ -9,9 +9,12 @@ from itertools import islice, pairwise
 from time import monotonic
 from typing import Any
 
+from roamcheck.checker.traces.links import LinkSlots
 from roamcheck.checker.traces.paths import prefixes
 from roamcheck.checker.verdict import Progress
 from roamcheck.model.compiler.budget import NetworkBudget
+from roamcheck.model.compiler.channels import payload
+from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.spec.snapshot import Snapshot
 
 from .memo_tables import MemoTables
@@ -26,7 +29,12 @@ def fastest_growing(tables: MemoTables) -> str:
     """Name the variable or node field that gained most values lately, and so may be unbounded."""
     recent = len(tables.values) // 2  # values are numbered in the order of discovery
     best, description = (-1, -1), ""
-    for spec, interned in zip(tables.model.layout.slots, tables.value_ids, strict=True):
+    links = LinkSlots.of(tables.model)
+    for slot, spec in enumerate(tables.model.layout.slots):
+        interned = tables.value_ids[slot]
+        is_queue = slot in links.channels | links.returns | links.ended or spec.name.startswith(
+            "(links of "
+        )
         parts: dict[str, dict[Any, int]] = {}
         snapshots: dict[int, Snapshot] = {}
         for value_id in interned.values():
@@ -37,6 +45,8 @@ def fastest_growing(tables: MemoTables) -> str:
                 for field in filter(lambda field: field.compare, fields(node)):
                     values = parts.setdefault(f"field {field.name} of {spec.name}", {})
                     values.setdefault(getattr(node, field.name), value_id)
+            elif is_queue and isinstance(value, tuple):  # counters are finite
+                parts.setdefault(spec.name, {}).setdefault(tuple(map(payload, value)), value_id)
             elif not isinstance(value, NetworkBudget):
                 parts.setdefault(spec.name, {})[value] = value_id
         stride = len(snapshots) // MAX_SNAPSHOTS + 1
@@ -52,6 +62,10 @@ def fastest_growing(tables: MemoTables) -> str:
                     f"{name} has had {'at least ' * (stride > 1)}{len(values):,} values,"
                     f" such as {examples}",
                 )
+                if is_queue:
+                    description += "; Network(capacity=N) bounds queues"
+                if is_queue and model_tick(tables.model) is None:
+                    description += ", and latency=SECONDS keeps timers from outrunning messages"
     return description
 
 

@@ -111,6 +111,7 @@ def result_columns(result: Result) -> Row:
         if prop.failed and prop.trace is not None
     ]
     row = {
+        "fault_model": record["fault_model"],
         "digest": record["digest"],
         "outcome": OUTCOMES.get(result.exit_code),
         "exit_code": int(result.exit_code),

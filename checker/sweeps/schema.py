@@ -67,6 +67,7 @@ JOBS = pa.schema(
     [
         *IDENTITY,
         ("reading_values", _TEXT_MAP),
+        ("fault_model", _TEXTS),
         ("digest", pa.string()),
         ("outcome", pa.string()),
         ("exit_code", pa.int32()),

@@ -24,9 +24,10 @@ class Change:
 
     slot: str  # "b2", "b2→b3" or "(overlay)"
     description: str  # "T(s3) (1, 3) → (1, 2)"
+    shown: str = ""  # replaces the description, except in JSON
 
     def __str__(self) -> str:
-        text = display_change(self.description)
+        text = self.shown or display_change(self.description)
         return text if self.slot.startswith("(") else f"{self.slot}: {text}"
 
 

@@ -60,8 +60,18 @@ def display_violation(violation: Violation) -> Violation:
     """Return a copy of the violation for display. Never store it or compare it."""
     values = violation.values
     if violation.conjunct in _DISPLAY_TEXTS:  # a user's node may also be called "turn"
-        values = tuple(("cycle" if name == "turn" else name, text) for name, text in values)
+        values = tuple(
+            ("cycle", merge_ticks(text)) if name == "turn" else (name, text)
+            for name, text in values
+        )
     return Violation(display_text(violation.conjunct), values)
+
+
+def merge_ticks(cycle: str) -> str:
+    """Shorten consecutive ticks in a list of steps to "3 × tick(0.1)"."""
+    return re.sub(
+        r"\b(tick\([\d.e+-]+\))(?:, \1)+", lambda run: f"{run[0].count(run[1])} × {run[1]}", cycle
+    )
 
 
 def display_change(description: str) -> str:

@@ -14,10 +14,12 @@ from roamcheck.checker.text import escape_controls
 from roamcheck.model.interface import State
 from roamcheck.spec.identity import attributes
 from roamcheck.spec.messages import KINDS
+from roamcheck.spec.node import ClockedState
 from roamcheck.spec.snapshot import Packet, Snapshot
 
 from . import fates
-from .fates import DROPPED, FATE_TEXTS, RETURNED
+from .fates import CUT_OFF, DELIVERED, DROPPED, FATE_TEXTS, HELD, RETURNED
+from .fault_text import connection_suffix
 from .paths import prefixes
 from .trace import Presenter, Trace, TraceStep
 
@@ -64,7 +66,10 @@ def format_step(trace: Trace, number: int) -> str:
             if before != after:
                 values += [(f"{name} before", before), (f"{name} after", after)]
     for label, value in values:
-        lines += [INDENT + label, *(f"{INDENT}  {line}" for line in presenter.slot_lines(value))]
+        lines += [
+            INDENT + label,
+            *(f"{INDENT}  {line}" for line in presenter.labelled_slot_lines(label, value)),
+        ]
     return "\n".join(map(escape_controls, lines))
 
 
@@ -80,6 +85,7 @@ def step_records(trace: Trace) -> list[dict[str, Any]]:
                 {"slot": change.slot, "what": change.description} for change in step.changes
             ],
             "sends": fates.send_records(messages, step.number),
+            **({} if step.time is None else {"time": step.time}),
         }
         for step in trace.steps
     ]
@@ -116,32 +122,34 @@ def mermaid(trace: Trace) -> str:
         f"participant {ids[n]}" + (f" as {escape_mermaid(n)}" if ids[n] != n else "") for n in names
     ]
     everyone = f"{ids[names[0]]},{ids[names[-1]]}"
-    for step in trace.steps:
-        if trace.loop_start == step.number - 1:
+    for step in trace.merged_steps:
+        if trace.loop_start == step.number - step.count:
             lines.append("loop forever")
         if (payload := presenter.transmitted(step)) is not None:
             source, target = ids[step.arguments["from"]], ids[step.arguments["to"]]
-            arrow = (
-                "-x"
-                if fates.is_delivery_to_crashed_node(step.step, step.before)
-                else MERMAID_ARROWS.get(step.action)
-            )
+            fate = fates.input_fate(step)
+            arrow = MERMAID_ARROWS.get(step.action) if fate == DELIVERED else "-x"
+            suffix = f" {FATE_TEXTS[fate]}" if fate == fates.BLOCKED else connection_suffix(step)
             link = f"{source}{arrow}{target}" if arrow else f"{target}--x{source}"  # a return
-            lines.append(
-                f"{link}: {step.number}. {escape_mermaid(presenter.format_message(payload))}"
-            )
+            text = escape_mermaid(presenter.format_message(payload) + suffix)
+            lines.append(f"{link}: {step.number}. {text}")
         else:
             over = ",".join(ids[name] for name in actors(step)) or everyone
             lines.append(f"Note over {over}: {step.number}. {escape_mermaid(str(step))}")
         for message in messages:
             returns_at_once = message.fate == RETURNED and message.returned_at == message.ended_at
-            if message.ended_at == step.number and (message.fate == DROPPED or returns_at_once):
+            if message.ended_at == step.number and (
+                message.fate in (DROPPED, CUT_OFF) or returns_at_once
+            ):
                 text = escape_mermaid(
                     f"{presenter.format_message(message.payload)} {FATE_TEXTS[message.fate]}"
                 )
                 lines.append(f"{ids[message.sender]}-x{ids[message.receiver]}: {text}")
     if trace.loop_start is not None:
         lines.append("end")
+    for message in (message for message in messages if message.fate == HELD):
+        text = escape_mermaid(f"{presenter.format_message(message.payload)} {FATE_TEXTS[HELD]}")
+        lines.append(f"{ids[message.sender]}--){ids[message.receiver]}: {text}")
     if trace.violation is not None:
         parts = (
             f"{trace.outcome}: {trace.displayed_violation}",
@@ -162,6 +170,8 @@ def actors(step: TraceStep) -> list[str]:
     arguments = step.arguments
     if "link" in arguments:
         return arguments["link"].split("–")
+    if step.action in ("disconnect", "connection timeout") and "a" in arguments:
+        return [arguments["a"], arguments["b"]]
     actor = [arguments[key] for key in ACTOR_ARGUMENTS if key in arguments][:1]
     return [*actor, arguments["to"]] if "to" in arguments else actor
 
@@ -181,6 +191,8 @@ def itf(trace: Trace) -> str:
     ]
     for step in trace.steps:
         states[step.number]["#meta"]["action"] = str(step.step)
+        if step.time is not None:
+            states[step.number]["#meta"]["time"] = step.time
     data: dict[str, Any] = {
         "#meta": {
             "format": "ITF",
@@ -225,6 +237,9 @@ def itf_value(value: Any, presenter: Presenter) -> Any:
                 for field in fields(value)
             },
         }
+    if isinstance(value, ClockedState):  # a map, because an ITF list has items of one type
+        clocks = itf_value({name: due for name, *due in value.clocks}, presenter)
+        return itf_value(value.with_clocks(), presenter) | {"clocks": clocks}
     if is_dataclass(value) and not isinstance(value, type):
         return {
             field.name: presenter.itf_field(value, field.name)

@@ -6,29 +6,36 @@ Pages, diagrams and `--json` all use the result.
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import takewhile
 from typing import Any, Protocol
 
+from roamcheck.model.compiler.execution import Event
+from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.encoding import to_data
 from roamcheck.model.interface import Model, State, Step
 from roamcheck.spec.identity import identity, index_of, is_same
 from roamcheck.spec.messages import KINDS
 from roamcheck.spec.node import NodeState, method_of
-from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-Channel = tuple[str, str]
-NODE_TYPES = (NodeState, Broker, Subscriber, Publisher)
+from .links import DELIVERIES as DELIVERIES
+from .links import LinkSlots, QueueKey
+
 DELIVERED, LOST, RETURNED, DROPPED, IN_FLIGHT = "taken", "lost", "returned", "gone", "under way"
+BLOCKED, HELD, CUT_OFF = "blocked", "held", "cut off"
 FATE_TEXTS = {  # each completes "PUB e1 from b1 to b2 …"
     DELIVERED: "arrived",
     LOST: "was lost",
     RETURNED: "was returned to its sender",
     DROPPED: "is dropped with the link",
     IN_FLIGHT: "is still in flight",
+    BLOCKED: "is dropped by the partition",
+    HELD: "is held by the partition",
+    CUT_OFF: "is cut off with its connection",
 }
-DELIVERIES = ("deliver", "deliver again later")
 
 
 @dataclass(slots=True)
@@ -43,6 +50,12 @@ class TrackedMessage:
     fate: str = IN_FLIGHT
     returned_at: int | None = None  # the step in which the sender got it back
     description: str | None = None  # from `Network(describe=...)`
+    connection: int | None = None  # the receiver's number for it, over tcp
+
+    def matches(self, queue: QueueKey, payload: Any) -> bool:
+        return (self.sender, self.receiver, self.connection) == queue and is_same(
+            self.payload, payload
+        )
 
     @property
     def content(self) -> Any:
@@ -58,6 +71,12 @@ class ExecutedStep(Protocol):
 
     @property
     def step(self) -> Step: ...
+
+    @property
+    def model(self) -> Model: ...
+
+    @property
+    def events(self) -> Sequence[Event]: ...
 
     @property
     def consumed(self) -> Any: ...
@@ -87,6 +106,7 @@ def send_records(messages: Sequence[TrackedMessage], step: int) -> list[dict[str
             "ended": message.ended_at,
             "back": message.returned_at,
             **({"description": message.description} if message.description else {}),
+            **({} if message.connection is None else {"connection": message.connection}),
         }
         for message in messages
         if message.sent_at == step
@@ -104,86 +124,82 @@ def track_messages(
     `is_returnable` says whether the sender gets a message back when its link goes down. That
     happens in the same step, unless the channel has a slot for pending returns.
     """
-    channels_by_key, return_slots = channel_slots(model, initial)
-    in_flight: dict[Channel, list[TrackedMessage]] = defaultdict(list)
-    messages: list[TrackedMessage] = []
-
-    def send(channel: Channel, payload: Any, number: int) -> None:
-        message = TrackedMessage(*channel, payload, number)
-        in_flight[channel].append(message)
-        messages.append(message)
-
-    for slot, channel in channels_by_key.items():
-        for payload in slot_messages(initial[slot]):
-            send(channel, payload, 0)
+    slots = LinkSlots.of(model)
+    messages = [
+        TrackedMessage(u, v, payload, 0, connection=number)
+        for (u, v, number), payloads in slots.queues(initial).items()
+        for payload in payloads
+    ]
+    in_flight = [*messages]
     for executed in steps:
-        consumed = consume_message(executed, in_flight)
+        consumed = consume_message(slots, executed, in_flight)
         if executed.error is not None:  # the channels are unchanged
             break
-        for slot, channel in channels_by_key.items():
-            before, after = (
-                slot_messages(executed.before[slot]),
-                slot_messages(executed.after[slot]),
-            )
-            if consumed is not None and channel == (consumed.sender, consumed.receiver):
-                del before[index_of(before, consumed.payload)]
-            if is_same(before, after):
-                continue
-            for payload in multiset_difference(before, after):
-                message = next(m for m in in_flight[channel] if is_same(m.payload, payload))
-                in_flight[channel] = [other for other in in_flight[channel] if other is not message]
-                message.ended_at, message.fate = executed.number, DROPPED
-                if channel not in return_slots.values() and is_returnable(message):
-                    message.fate, message.returned_at = RETURNED, executed.number
-            for payload in multiset_difference(after, before):
-                same_channel = (
-                    consumed is not None
-                    and channel == (consumed.sender, consumed.receiver) != channel[::-1]
-                )
-                repeated = (
-                    same_channel and consumed is not None and is_same(consumed.payload, payload)
-                )
-                send(
-                    channel,
-                    payload,
-                    consumed.sent_at if repeated and consumed is not None else executed.number,
-                )
-        for slot, channel in return_slots.items():
-            before, after = (
-                slot_messages(executed.before[slot]),
-                slot_messages(executed.after[slot]),
-            )
-            for payload in multiset_difference(after, before):  # the return is now pending
-                for message in first_unreturned(messages, channel, payload, DROPPED):
-                    message.fate = RETURNED
-            for payload in multiset_difference(before, after):  # the sender gets it back
-                for message in first_unreturned(messages, channel, payload, RETURNED):
-                    message.returned_at = executed.number
+        sent, now = [], executed.number
+        for key, removed, added in queue_changes(slots, executed):
+            u, v, number = key
+            for payload in removed:  # a connection loses its newest messages
+                candidates = [
+                    m for m in in_flight if m.ended_at is None and m.matches(key, payload)
+                ]
+                message = candidates[0 if number is None else -1]
+                message.ended_at, message.fate = now, DROPPED if number is None else CUT_OFF
+                if (
+                    number is None
+                    and (u, v) not in slots.returns.values()
+                    and is_returnable(message)
+                ):
+                    message.fate, message.returned_at = RETURNED, now
+            for payload in added:
+                sent.append(TrackedMessage(u, v, payload, now, connection=number))
+                if consumed and u != v and consumed.matches(key, payload):  # a duplicate
+                    sent[-1].sent_at = consumed.sent_at
+        fate = CUT_OFF if slots.live else DROPPED
+        sent += (TrackedMessage(*send, now, now, fate) for send in discarded_sends(slots, executed))
+        messages += sent
+        in_flight = [message for message in (*in_flight, *sent) if message.ended_at is None]
+        track_returns(slots, executed, messages)
+    held = slots.held(steps[-1].after if steps else initial)
+    for message in in_flight:
+        if (message.sender, message.receiver) in held:
+            message.fate = HELD
     return messages
 
 
-def channel_slots(model: Model, initial: State) -> tuple[dict[int, Channel], dict[int, Channel]]:
-    """Return two maps from a position in the state vector to its (sender, receiver) pair.
-
-    The first covers messages in flight, the second undelivered ones going back to their sender.
-    """
-    named = zip(model.layout.slots, initial, strict=True)
-    nodes = [spec.name for spec, value in named if isinstance(value, NODE_TYPES)]
-    channels_by_key = {f"{u}→{v}": (u, v) for u in nodes for v in nodes}
-    names = {spec.name: slot for slot, spec in enumerate(model.layout.slots)}
-    forward = {names[name]: channel for name, channel in channels_by_key.items() if name in names}
-    returns = {
-        names[f"{prefix} {name}"]: channel
-        for prefix in ("returned", "back")
-        for name, channel in channels_by_key.items()
-        if f"{prefix} {name}" in names
-    }
-    return forward, returns
+def queue_changes(
+    slots: LinkSlots, executed: ExecutedStep
+) -> Iterator[tuple[QueueKey, list[Any], list[Any]]]:
+    """Yield each queue with the messages that a step removes, other than its input, and adds."""
+    before, after = slots.queues(executed.before), slots.queues(executed.after)
+    source = slots.source_queue(executed.step, executed.before)
+    for key in after | before:
+        old, new = before.get(key, []), after.get(key, [])
+        if key == source and identity(executed.consumed) in map(identity, old):
+            del old[index_of(old, executed.consumed)]
+        common = len([*takewhile(bool, map(is_same, old, new))])
+        old, new = old[common:], new[common:]
+        yield key, [*multiset_difference(old, new)], [*multiset_difference(new, old)]
 
 
-def slot_messages(value: Any) -> list[Any]:
-    """Return a mutable copy of the messages in a channel slot."""
-    return list(value)
+def discarded_sends(slots: LinkSlots, executed: ExecutedStep) -> Iterator[tuple[str, str, Any]]:
+    """Yield (sender, receiver, message) for the sends that a dead link keeps out of the state."""
+    if slots.live or model_tick(executed.model):
+        for node, event, arguments in executed.events:
+            if event == "discarded":
+                yield node, arguments[0], arguments[1]
+
+
+def track_returns(slots: LinkSlots, executed: ExecutedStep, messages: list[TrackedMessage]) -> None:
+    """Update the messages that a step queues for their sender, or hands back to it."""
+    before: Any = executed.before
+    after: Any = executed.after
+    for slot, channel in slots.returns.items():
+        for payload in multiset_difference(after[slot], before[slot]):
+            for message in first_unreturned(messages, channel, payload, DROPPED):
+                message.fate = RETURNED
+        for payload in multiset_difference(before[slot], after[slot]):
+            for message in first_unreturned(messages, channel, payload, RETURNED):
+                message.returned_at = executed.number
 
 
 def multiset_difference(items: Sequence[Any], subtracted: Sequence[Any]) -> Iterator[Any]:
@@ -196,22 +212,23 @@ def multiset_difference(items: Sequence[Any], subtracted: Sequence[Any]) -> Iter
 
 
 def consume_message(
-    executed: ExecutedStep, in_flight: dict[Channel, list[TrackedMessage]]
+    slots: LinkSlots, executed: ExecutedStep, in_flight: Sequence[TrackedMessage]
 ) -> TrackedMessage | None:
-    """Remove and return the message that the step delivers or loses, and record its fate."""
-    arguments = dict(executed.step.arguments)
-    if executed.consumed is None or executed.step.action not in (*DELIVERIES, "lose"):
+    """Return the message that the step delivers or loses, and record its fate."""
+    if (key := slots.source_queue(executed.step, executed.before)) is None:
         return None
-    channel = arguments["from"], arguments["to"]
-    message = next((m for m in in_flight[channel] if is_same(m.payload, executed.consumed)), None)
+    message = next((m for m in in_flight if m.matches(key, executed.consumed)), None)
     if message is not None:
-        in_flight[channel] = [other for other in in_flight[channel] if other is not message]
-        message.ended_at = executed.number
-        lost = executed.step.action == "lose" or is_delivery_to_crashed_node(
-            executed.step, executed.before
-        )
-        message.fate = LOST if lost else DELIVERED
+        message.ended_at, message.fate = executed.number, input_fate(executed)
     return message
+
+
+def input_fate(executed: ExecutedStep) -> str:
+    """Return what becomes of the message that a step consumes."""
+    step, before = executed.step, executed.before
+    if LinkSlots.of(executed.model).is_blocked_delivery(step, before):
+        return BLOCKED
+    return LOST if step.action == "lose" or is_delivery_to_crashed_node(step, before) else DELIVERED
 
 
 def first_unreturned(

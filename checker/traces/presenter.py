@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext, redirect_stdout
 from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.checker.failures import INDENT, summarize
 from roamcheck.model.compiler.budget import NetworkBudget
+from roamcheck.model.compiler.channels import payload
+from roamcheck.model.compiler.execution import Event
+from roamcheck.model.compiler.timers import FlippedName
 from roamcheck.model.compiler.validation import BUDGETS
 from roamcheck.model.interface import Model, State, Step, Value, extend, step_input
 from roamcheck.spec.errors import HandlerError
@@ -18,20 +21,26 @@ from roamcheck.spec.node import NodeState
 from roamcheck.spec.outcomes import HandlerCall
 from roamcheck.spec.snapshot import Snapshot, unpack
 
-from . import fates
+from . import fates, fault_text
 from .changes import Change, diff_multiset, diff_queue, diff_values, display_value
+from .elapsed import is_tick
+from .links import LinkSlots
 from .trace import Presenter, Trace, TraceStep
 
-HIDDEN_SLOTS = ("fallen ", "back ", "(left)")  # bookkeeping that the headlines already cover
+# Bookkeeping that the headlines or `fault_text` already cover.
+HIDDEN_SLOTS = (
+    *("fallen ", "back ", "blocked ", "live ", "ended ", "recovering "),
+    *("(left)", "(crashes)", "(partitions)", "(disconnects)"),
+)
 HEADLINES = {  # by action; the other placeholders are the step's arguments
     "deliver": "{to} receives {consumed} from {from}",
+    "deliver ended": "{to} receives {consumed} from {from}",
     "deliver again later": "{to} receives {consumed} from {from}; a duplicate stays in flight",
     "return": "{to} learns that {consumed} did not arrive at {from}",
     "notice": "{node} detects that its link to {of} is down",
     "timeout": "{node}: timer {consumed} fires",
     "timeout too early": "{node}: timer {consumed} fires early, while a message is in flight",
     "act": "{node} performs action {consumed}",
-    "relink": "{node} changes its links",
     "tell": "{to} receives input {message}",
     "crash": "{who} crashes",
     "restart": "{who} restarts",
@@ -84,67 +93,105 @@ class NodePresenter(Presenter):
 
     def message(self, step: Step, before: State) -> Any:
         """Return the message or timer that an enabled step consumes, or None."""
+        if step.action == "deliver ended":
+            return next(
+                args[1] for _, event, args in self.events(step, before) if event == "receive"
+            )
         context = step_input(step, before)
         # A fairness class is (action, arguments, message or timer).
         fairness_key: Any = step.fairness_class and step.fairness_class(context)
-        return context.head if fairness_key is None or fairness_key[2] is None else fairness_key[2]
+        if fairness_key is None or fairness_key[2] is None:
+            return payload(context.head)
+        return str(fairness_key[2]) if type(fairness_key[2]) is FlippedName else fairness_key[2]
+
+    def events(self, step: Step, before: State) -> Sequence[Event]:
+        context = step_input(step, before)
+        step.act(context)
+        return context.events
 
     def headline(self, step: TraceStep) -> str:
+        if (step.step.fairness_class or is_tick(step.step)) and (
+            text := fault_text.fault_headline(step)
+        ):
+            return text
         arguments, consumed_slot = step.arguments, step.step.footprint.takes
         message = (self.format_message if "from" in arguments else display_value)(step.consumed)
         if step.step.fairness_class is None:  # a hand-written transition system
             source = "" if consumed_slot is None else step.model.layout.slots[consumed_slot].name
             return f"{step.step}{source and f' receives {message} from {source}'}"
+        if (fate := fates.input_fate(step)) == fates.BLOCKED:
+            return (
+                f"{message} from {arguments['from']} to {arguments['to']} {fates.FATE_TEXTS[fate]}"
+            )
         if fates.is_delivery_to_crashed_node(step.step, step.before):
             return f"{message} from {arguments['from']} is lost: {arguments['to']} is down"
-        if not arguments.keys() - {"move", "way"}:  # a move that is a function
+        if not arguments.keys() - {"move", "way", "budget"}:  # a move that is a function
             return step.action.replace("_", " ")
         if step.action == "walk":
             parts = [
                 f"{verb} {arguments[verb]}" for verb in ("leaves", "joins") if verb in arguments
             ]
             return f"{arguments['who']} {' and '.join(parts)}"
-        return HEADLINES[step.action].format_map(
-            {"consumed": message, "message": None, **arguments}
-        )
+        values = {"consumed": message, "message": None, **arguments}
+        return HEADLINES[step.action].format_map(values) + fault_text.connection_suffix(step)
 
     def changes(self, step: TraceStep) -> list[Change]:
-        changes, consumed_slot, arguments = [], step.step.footprint.takes, step.arguments
-        is_unordered = consumed_slot is None and step.action == "deliver"
-        source_channel = f"{arguments.get('from')}→{arguments.get('to')}" if is_unordered else None
-        channels, _ = fates.channel_slots(step.model, step.before)
+        links, of_nodes, others = LinkSlots.of(step.model), list[Change](), list[Change]()
         for slot, spec in enumerate(step.model.layout.slots):
-            old, new = step.before[slot], step.after[slot]
-            # The headline already names the message that the step consumes.
-            if slot == consumed_slot and isinstance(old, tuple):
-                old = old[1:]
-            elif spec.name == source_channel and isinstance(old, tuple) and not is_same(old, new):
-                position = index_of(old, step.consumed)
-                old = old[:position] + old[position + 1 :]
-            if not is_same(old, new) and not spec.name.startswith(HIDDEN_SLOTS):
-                show = self.format_message if slot in channels else display_value
-                if isinstance(old, tuple) and spec.append is not extend:
-                    texts = diff_multiset(old, new, show)
-                elif slot in channels and self.describe:
-                    texts = diff_queue(old, new, show)
-                else:
-                    texts = diff_values(old, new)
-                changes += [Change(spec.name.strip("()"), text) for text in texts]
-        return changes
+            is_connection = links.channels.get(slot) in links.live.values()
+            if isinstance(step.before[slot], NodeState):
+                of_nodes += self.slot_changes(step, slot, is_channel=False)
+            elif not is_connection and not spec.name.startswith(HIDDEN_SLOTS):
+                others += self.slot_changes(step, slot, is_channel=slot in links.channels)
+        of_nodes += (*fault_text.timer_changes(step), *fault_text.connection_changes(step))
+        return [*of_nodes, *fault_text.message_changes(step), *others]
+
+    def slot_changes(self, step: TraceStep, slot: int, is_channel: bool) -> Iterator[Change]:
+        """Yield the changes of one slot, without the message that the headline names."""
+        spec, arguments = step.model.layout.slots[slot], step.arguments
+        old, new = step.before[slot], step.after[slot]
+        is_source = spec.name == f"{arguments.get('from')}→{arguments.get('to')}"
+        is_taken = is_source and step.action == "deliver" and not is_same(old, new)
+        if type(old) is tuple and type(new) is tuple:
+            old, new = tuple(map(payload, old)), tuple(map(payload, new))
+        if isinstance(old, tuple) and (slot == step.step.footprint.takes or is_taken):
+            position = 0 if slot == step.step.footprint.takes else index_of(old, step.consumed)
+            old = old[:position] + old[position + 1 :]
+        if is_same(old, new):
+            return iter(())
+        name, show = spec.name.strip("()"), self.format_message if is_channel else display_value
+        if spec.name.startswith("(links of "):
+            return fault_text.request_changes(name, old, new)
+        if isinstance(old, tuple) and spec.append is not extend:
+            texts = diff_multiset(old, new, show)
+        elif is_channel and self.describe:
+            texts = diff_queue(old, new, show)
+        else:
+            texts = diff_values(old, new)
+        return (Change(name, text) for text in texts)
 
     def slot_lines(self, value: Value) -> list[str]:
         """Format one state variable in full: a node, the remaining budget or a channel."""
         if isinstance(value, NodeState):
             links = f"links: {', '.join(sorted(value.links))}"
-            return [*node_lines(value.node), links, *([] if value.up else ["crashed"])]
+            timers = [
+                f"timer {name}: {fault_text.format_ticks(*due)}"
+                for name, *due in value.clocks
+                if due
+            ]
+            return [*node_lines(value.node), links, *timers, *([] if value.up else ["crashed"])]
         if isinstance(value, NetworkBudget):
             budgets = [f"{name}={getattr(value, name)}" for name in BUDGETS]
             return [
                 f"remaining: moves={len(value.moves)}, {', '.join(budgets).replace('inf', 'ALL')}"
             ]
-        return (
-            [*map(self.format_message, value)] if type(value) is tuple else [display_value(value)]
-        )
+        if type(value) is tuple:
+            return [fault_text.format_queued(item, self.format_message) for item in value]
+        return [display_value(value)]
+
+    def labelled_slot_lines(self, label: str, value: Value) -> list[str]:
+        text = None if isinstance(value, NodeState) else fault_text.format_fault_slot(label, value)
+        return self.slot_lines(value) if text is None else [text]
 
     def messages(self, trace: Trace) -> list[fates.TrackedMessage]:
         initial = trace.vectors[0]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -16,8 +17,9 @@ from roamcheck.spec.snapshot import Snapshot
 from roamcheck.spec.violation import Violation
 
 from .display import display_violation
+from .elapsed import is_tick, tick_seconds
 from .recording import Recording, is_same_violation
-from .trace import Presenter, Trace, TraceSource, TraceStep
+from .trace import Presenter, Trace, TraceSource, TraceStep, with_times
 from .violations import ReferenceSpace, find_violations, is_recurrent
 
 MAX_STEPS_LISTED = 8
@@ -45,7 +47,8 @@ def execute_step(
         return TraceStep(presenter, model, number, index, consumed, state, state, error)
     if isinstance(after, Disabled):
         return after
-    return TraceStep(presenter, model, number, index, presenter.message(step, state), state, after)
+    consumed, events = presenter.message(step, state), presenter.events(step, state)
+    return TraceStep(presenter, model, number, index, consumed, state, after, events=events)
 
 
 def build_trace(
@@ -66,7 +69,7 @@ def build_trace(
             raise ReplayMismatch(reason, number - 1)
         steps.append(step)
         state = step.after
-    trace = Trace(system, model, path.initial, tuple(steps), engine=engine, seed=seed)
+    trace = Trace(system, model, path.initial, tuple(with_times(steps)), engine=engine, seed=seed)
     if property is None:
         return trace
     loop, expected = (
@@ -127,7 +130,9 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
     try:
         steps = replay_steps(system.presenter, model, recording, corrections)
         loop = header.loop and sum(step.number <= header.loop for step in steps)
-        steps = tuple(replace(step, number=number) for number, step in enumerate(steps, 1))
+        steps = tuple(
+            replace(step, number=number) for number, step in enumerate(with_times(steps), 1)
+        )
         trace = Trace(system, model, header.initial, steps, engine=header.engine, seed=header.seed)
         if header.property is not None:
             trace = with_violation(trace, header.property, loop, header.violation)
@@ -227,6 +232,8 @@ def why_disabled(model: Model, step: Step, state: State) -> str | None:
         if not is_handler_failure(model, error):
             raise
         return f"it does not raise {summarize(error)}"
+    if is_tick(step) and after == state:
+        return "a timer or message is counting down"
     return after.guard if isinstance(after, Disabled) else None
 
 
@@ -235,9 +242,26 @@ def path_in(model: Model, trace: Trace) -> Execution:
     if merged_nodes(model.initial_states[0]) != merged_nodes(trace.vectors[0]):
         with suppress(StopIteration):
             return path_by_content(model, trace)
+    return Execution(indices_in(model, (step.step for step in trace.steps)), trace.initial_index)
+
+
+def indices_in(model: Model, steps: Iterable[Step]) -> tuple[int, ...]:
+    """Return the indices of steps of an earlier build of the model. Raises KeyError."""
     indices = {(s.action, s.arguments): i for i, s in enumerate(model.steps)}
-    steps = tuple(indices[step.action, step.step.arguments] for step in trace.steps)
-    return Execution(steps, trace.initial_index)
+    return tuple(indices[s.action, s.arguments] for step in steps for s in refined(model, step))
+
+
+def refined(model: Model, step: Step) -> list[Step]:
+    """Return the steps that replace one in a later build of its model, whose tick may be finer."""
+    if not is_tick(step):
+        return [step]
+    tick = next(filter(is_tick, reversed(model.steps)))
+    return [tick] * round(tick_seconds(step) / tick_seconds(tick))
+
+
+def position_in(model: Model, trace: Trace, position: int) -> int:
+    """Return how many steps of a later build of the model the first steps of the trace become."""
+    return sum(len(refined(model, step.step)) for step in trace.steps[:position])
 
 
 def merged_nodes(state: State) -> list[bool]:
@@ -254,14 +278,15 @@ def path_by_content(model: Model, trace: Trace) -> Execution:
 
     def content(state: State) -> list[object]:
         return [
-            (v.node.paths(), v.links, v.up)
+            (v.node.paths(), v.links, v.up, v.clocks)
             if isinstance(v, NodeState) and isinstance(v.node, Snapshot)
             else v
             for v in state
         ]
 
     def effect(step: TraceStep) -> tuple[object, ...]:
-        return str(step), step.error and summarize(step.error), content(step.after)
+        headline = str(replace(step, time=None))
+        return headline, step.error and summarize(step.error), content(step.after)
 
     start, indices = content(trace.vectors[0]), []
     initial, state = next((i, s) for i, s in enumerate(model.initial_states) if content(s) == start)

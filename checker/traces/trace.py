@@ -11,7 +11,7 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -19,6 +19,8 @@ from roamcheck.checker.failures import INDENT, NO_EXCEPTION, summarize, user_fra
 from roamcheck.checker.files import write_text
 from roamcheck.checker.html import html_table
 from roamcheck.checker.text import escape_controls
+from roamcheck.model.compiler.execution import Event
+from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.encoding import to_data
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.spec.errors import HandlerError
@@ -28,7 +30,9 @@ from roamcheck.spec.violation import Violation
 
 from .changes import Change, display_value
 from .display import display_violation
-from .fates import TrackedMessage, channel_slots
+from .elapsed import is_tick, tick_seconds
+from .fates import TrackedMessage
+from .links import LinkSlots
 
 # Why a lasso violates these kinds of property. The stored violation says only that it is infinite.
 CYCLE_FAILURES = {
@@ -62,6 +66,9 @@ class TraceStep:
     before: State
     after: State
     error: Exception | None = None
+    events: Sequence[Event] = field(default=(), compare=False)  # the handler calls of a network
+    time: float | None = None  # seconds elapsed after the step, in timed mode
+    count: int = 1  # in `Trace.merged_steps`: how many ticks, up to `number`, this stands for
 
     @property
     def message(self) -> Any:
@@ -100,6 +107,13 @@ class TraceStep:
         return f"<step {self.number}: {self}>"
 
 
+def with_times(steps: Iterable[TraceStep], start: float = 0.0) -> Iterator[TraceStep]:
+    """Yield consecutive steps with their `time`, if the model is timed."""
+    for step in steps:
+        start = round(start + step.count * tick_seconds(step.step), 6)
+        yield replace(step, time=start) if model_tick(step.model) else step
+
+
 @dataclass(frozen=True, repr=False)
 class Trace:
     """An execution. With a `loop_start`, `steps[loop_start:]` repeat forever (a lasso)."""
@@ -121,6 +135,23 @@ class Trace:
         return len(self.steps)
 
     @builtins.property
+    def time(self) -> float | None:
+        """The seconds that elapse, or None if the network has no `latency`."""
+        return self.steps[-1].time if self.steps else 0.0 if model_tick(self.model) else None
+
+    @builtins.property
+    def merged_steps(self) -> list[TraceStep]:
+        """The steps as displayed: consecutive ticks become one, unless the cycle starts between."""
+        merged: list[TraceStep] = []
+        for step in self.steps:
+            is_repeat = merged and merged[-1].index == step.index and is_tick(step.step)
+            if is_repeat and merged[-1].number != self.loop_start:
+                merged[-1] = replace(step, before=merged[-1].before, count=merged[-1].count + 1)
+            else:
+                merged.append(step)
+        return merged
+
+    @builtins.property
     def vectors(self) -> list[State]:
         """The raw state vectors; there is one more than there are steps."""
         return [self.model.initial_states[self.initial_index], *(s.after for s in self.steps)]
@@ -128,13 +159,15 @@ class Trace:
     @builtins.property
     def states(self) -> tuple[StateView, ...]:
         """The initial state, then the state after each step. Mutable objects are fresh copies."""
-        links, _ = channel_slots(self.model, self.vectors[0])
+        queues = LinkSlots.of(self.model).queues
 
         def view(state: Any) -> StateView:
             nodes = self.system.presenter.nodes(self.model, state)
             return StateView(
                 {name: live_node(node) for name, node in nodes.items()},
-                tuple((*link, unpack(m)) for slot, link in links.items() for m in state[slot]),
+                tuple(
+                    (u, v, unpack(m)) for (u, v, _), queue in queues(state).items() for m in queue
+                ),
             )
 
         with self.system.imports():
@@ -190,7 +223,7 @@ class Trace:
         return self.system.presenter.explain(self)
 
     def _repr_html_(self) -> str:
-        rows = [(str(s.number), str(s), "\n".join(map(str, s.changes))) for s in self.steps]
+        rows = [(str(s.number), str(s), "\n".join(map(str, s.changes))) for s in self.merged_steps]
         cycle = self.loop_start
         footer = [] if cycle is None else [f"steps {cycle + 1}–{self.length} repeat forever"]
         footer += [line.strip() for line in self.conclusion()]
@@ -243,6 +276,14 @@ class Presenter(ABC):
     def messages(self, trace: Trace) -> list[TrackedMessage]:
         """Return every message of the trace with its fate, in the order of sending."""
 
+    def labelled_slot_lines(self, label: str, value: Value) -> Iterable[str]:
+        """As `slot_lines`, also for a value that only its slot's label explains."""
+        return self.slot_lines(value)
+
+    def events(self, step: Step, before: State) -> Sequence[Event]:
+        """Return the handler calls of an enabled step, if the wording depends on them."""
+        return ()
+
     def failed_input(self, step: Step, before: State, error: Exception) -> Any:
         """Return what a step that raises consumes, or None to show the handler's call instead."""
         return None
@@ -277,7 +318,8 @@ class Presenter(ABC):
 
     def step_lines(self, step: TraceStep) -> Iterator[str]:
         """Yield the step's headline and changes."""
-        yield f"{step.number:>4}  {step}"
+        span = f" (steps {step.number - step.count + 1}–{step.number})" * (step.count > 1)
+        yield f"{step.number:>4}  {step}{span}"
         yield from (f"{INDENT}{change}" for change in step.changes)
 
     def recurrence(self, trace: Trace) -> str | None:
@@ -286,13 +328,13 @@ class Presenter(ABC):
 
     def explain(self, trace: Trace) -> str:
         """Return the whole trace as text."""
-        return self.join(trace, [self.step_lines(step) for step in trace.steps])
+        return self.join(trace, [self.step_lines(step) for step in trace.merged_steps])
 
     def join(self, trace: Trace, steps: Sequence[Iterable[str]]) -> str:
         """Join the text of each step, and add the cycle marker and the conclusion."""
         lines: list[str] = []
-        for position, step_lines in enumerate(steps):
-            if position == trace.loop_start:
+        for step, step_lines in zip(trace.merged_steps, steps, strict=True):
+            if (position := step.number - step.count) == trace.loop_start:
                 cycle = f"steps {position + 1}–{trace.length}"
                 lines.append(f"     ---- cycle: {cycle} repeat forever ----")
             lines += step_lines

@@ -30,7 +30,7 @@ SCENARIO_VERDICTS = f"""
 COVERED_LINES = "SELECT DISTINCT protocol, line FROM {passed} ORDER BY protocol, line"
 
 COMBINATIONS = f"""
-    SELECT {NETWORK_GROUPS}, params, outcome, complete, bounded, states
+    SELECT {NETWORK_GROUPS}, params, outcome, complete, bounded, states, fault_model
     FROM {{jobs}} WHERE seed IS NULL ORDER BY number"""
 # The verdict with the shortest trace of any job of a combination; without one, the exploration's.
 BEST_VERDICTS = f"""

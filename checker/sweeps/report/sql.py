@@ -35,10 +35,10 @@ SHARED_COLUMNS = [field.name for field in IDENTITY if not pa.types.is_map(field.
 JOB_COLUMNS = [
     *SHARED_COLUMNS,
     *("params", "complete", "bounded", "states", "runs", "error", "seconds"),
-    *("verdicts", "traces", "lines"),
+    *("verdicts", "traces", "lines", "fault_model"),
 ]
 # The columns of query results that SQLite has no type for.
-JSON_COLUMNS = frozenset({"cause_lines", "params"})
+JSON_COLUMNS = frozenset({"cause_lines", "params", "fault_model"})
 BOOLEAN_COLUMNS = frozenset({"searched", "promised", "complete", "bounded"})
 
 

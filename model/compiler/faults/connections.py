@@ -38,6 +38,8 @@ class TcpExecution(StepExecution):
     def put_on_channel(self, channel: Channel, message: object) -> None:
         if self.is_live(*channel):  # a send on an ended connection vanishes
             super().put_on_channel(channel, message)
+        else:
+            self.events.append((channel[0], "discarded", (channel[1], message)))
 
     def pending_detection(
         self, change: Change, ends: Sequence[Channel] | None = None

@@ -138,7 +138,8 @@ class Time(Fault):
             elif has_tag(name, "fallen") and value and ("back", *name[1:]) not in self.layout.slot:
                 # Nothing can observe these messages, and a periodic sender would pile them up.
                 values[name[1:]] = ()
-                execution.appended.pop(name[1:], None)
+                for message in execution.appended.pop(name[1:], ()):
+                    execution.events.append((name[1], "discarded", (name[2], message)))
 
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
         return {"send": [("fallen", u, v)], "relink": [(u, v)]}.get(purpose, [])  # type: ignore[return-value]

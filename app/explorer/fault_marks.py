@@ -1,0 +1,76 @@
+"""Draw what lasts for several rows of a sequence chart: partitions and tcp connections."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import count, groupby, pairwise
+
+from roamcheck.checker.traces.links import ConnectionEnd
+
+from .view import Topology
+
+RowCentre = Callable[[float], float]
+BAR_SPACING = 6  # pixels
+
+
+@dataclass(slots=True)
+class ConnectionBar:
+    """The rows in which a node holds a connection, drawn on the side that faces the peer."""
+
+    number: int
+    x: int
+    side: int  # 1 if the peer is to the right, otherwise -1
+    opened: int
+    ended: float  # from here on the node has yet to notice
+    released: float
+
+    def svg(self, y: RowCentre) -> str:
+        parts = (("live", self.opened, self.ended), ("ended", self.ended, self.released))
+        return "".join(
+            f'<path class="connection {kind}" d="M{self.x} {y(top):.0f}V{y(bottom):.0f}"/>'
+            for kind, top, bottom in parts
+            if top < bottom
+        )
+
+
+def connection_bars(
+    topologies: Sequence[Topology], lanes: Mapping[str, int]
+) -> list[ConnectionBar]:
+    """Return a bar for each end of each connection. `lanes` has the position of each lifeline."""
+    bars: list[ConnectionBar] = []
+    held: dict[tuple[str, str, int], ConnectionBar] = {}
+
+    def new_bar(end: ConnectionEnd, row: int) -> ConnectionBar:
+        side = 1 if lanes[end.peer] > lanes[end.node] else -1
+        taken = {bar.x for bar in held.values()}
+        positions = (lanes[end.node] + side * BAR_SPACING * column for column in count(1))
+        x = next(x for x in positions if x not in taken)
+        return ConnectionBar(end.number, x, side, row, row, row)
+
+    for row, topology in enumerate(topologies):
+        ends = {c[:3]: c for c in topology.connections if c.node in lanes and c.peer in lanes}
+        held = {key: bar for key, bar in held.items() if key in ends}
+        for key, end in ends.items():
+            if key not in held:
+                held[key] = new_bar(end, row)
+                bars.append(held[key])
+            held[key].released = min(row + 1, len(topologies) - 0.5)
+            if end.is_live:
+                held[key].ended = held[key].released
+    return bars
+
+
+def draw_partitions(
+    topologies: Sequence[Topology], lanes: Mapping[str, int], y: RowCentre
+) -> Iterator[str]:
+    """Shade the rows of each partition, with a wall between adjacent lanes that it separates."""
+    for blocked, group in groupby(range(len(topologies)), lambda row: topologies[row].blocked):
+        rows = [*group]
+        top, bottom = round(y(rows[0])), round(y(min(rows[-1] + 1, len(topologies) - 0.5)))
+        if blocked:
+            yield f'<rect class="partition" y="{top}" width="100%" height="{bottom - top}"/>'
+        for left, right in pairwise(lanes):
+            if (left, right) in blocked or (right, left) in blocked:
+                x = (lanes[left] + lanes[right]) // 2
+                yield f'<path class="wall" d="M{x} {top}V{bottom}"/>'

@@ -1,0 +1,170 @@
+"""The wording in traces of dials, partitions, tcp connections and time."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from roamcheck.model.compiler.channels import Ended, Timed
+from roamcheck.model.compiler.dialling import Request
+from roamcheck.model.compiler.durations import format_microseconds
+from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.interface import Model
+from roamcheck.spec.node import NodeState
+
+from .changes import Change, diff_multiset
+from .elapsed import format_seconds, tick_seconds
+from .fates import CUT_OFF, FATE_TEXTS, HELD, discarded_sends, queue_changes
+from .links import LinkSlots
+from .trace import TraceStep
+
+DIAL_VERBS = {
+    "link_down": "closes its link to",
+    "opened": "connects to",
+    "open_failed": "fails to connect to",
+}
+
+
+def fault_headline(step: TraceStep) -> str | None:
+    """Return a dial, network fault or tick as a sentence; None for any other step."""
+    match step.action, step.arguments:
+        case "tick", {"seconds": _}:
+            clock = "" if step.time is None else f" to t = {format_seconds(step.time)}"
+            return f"time advances by {format_seconds(step.count * tick_seconds(step.step))}{clock}"
+        case "partition", {"a": a, "b": b}:
+            a, b = (
+                f"{{{group.replace(',', ', ')}}}" if "," in group else group for group in (a, b)
+            )
+            if is_one_way(step):
+                return f"a one-way partition blocks messages from {a} to {b}"
+            return f"a partition separates {a} from {b}"
+        case "heal", _:
+            before, after = map(LinkSlots.of(step.model).blocked, (step.before, step.after))
+            rest = ", ".join(map("→".join, after))
+            return (
+                f"the partition heals{rest and f'; another still blocks {rest}'}"
+                if before
+                else None
+            )
+        case "disconnect", {"a": a, "b": b}:
+            noun = "connection" if LinkSlots.of(step.model).live else "link"
+            return f"the {noun} between {a} and {b} breaks"
+        case "connection timeout", {"a": a, "b": b}:
+            return f"the connection between {a} and {b} times out"
+        case "notice", {"node": node, "of": peer, "connection": number}:
+            return f"{node} detects that its connection {number} to {peer} has ended"
+        case "relink", {"node": node}:
+            dials = " and ".join(
+                f"{DIAL_VERBS[event]} {arguments[0]}"
+                for name, event, arguments in step.events
+                if name == node and event in DIAL_VERBS
+            )
+            return f"{node} {dials or 'finds its links already as requested'}"
+    return None
+
+
+def is_one_way(step: TraceStep) -> bool:
+    return step.arguments["one_way"] == "True"
+
+
+def connection_suffix(step: TraceStep) -> str:
+    """Name the tcp connection on which a step delivers, if there is one."""
+    key = LinkSlots.of(step.model).source_queue(step.step, step.before)
+    if key is None or key[2] is None:
+        return ""
+    return f" on {'ended ' * (step.action == 'deliver ended')}connection {key[2]}"
+
+
+def connection_changes(step: TraceStep) -> Iterator[Change]:
+    """Yield the connections that a step opens, ends or closes, with each node's own numbers."""
+    before, after = map(LinkSlots.of(step.model).connections, (step.before, step.after))
+    kept = {end[:3] for end in after}
+    verbs = {end: "closes" for end in before if end[:3] not in kept and step.action != "notice"}
+    verbs |= {
+        end: "opens" if end.is_live else "ends unnoticed" for end in after if end not in before
+    }
+    for end, verb in verbs.items():
+        yield Change(end.node, f"connection {end.number} to {end.peer} {verb}")
+
+
+def message_changes(step: TraceStep) -> Iterator[Change]:
+    """Yield the messages that a step sends, cuts off or holds over tcp, and its discarded sends."""
+    slots, show = LinkSlots.of(step.model), step.presenter.format_message
+    held = slots.held(step.after)
+    for (u, v, number), removed, added in queue_changes(slots, step) if slots.live else ():
+        if number is not None:
+            suffix = f" on connection {number}" + ", held by the partition" * ((u, v) in held)
+            yield from (Change(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[CUT_OFF]}") for m in removed)
+            yield from (Change(f"{u}→{v}", f"+ {show(m)}{suffix}") for m in added)
+    for (u, v, _), messages in slots.queues(step.after).items() if held else ():
+        if (u, v) in held and (u, v) not in slots.held(step.before):
+            yield from (Change(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[HELD]}") for m in messages)
+    cause = "cut off: the connection has ended" if slots.live else "dropped: the link is down"
+    for u, v, message in discarded_sends(slots, step):
+        yield Change(f"{u}→{v}", f"{show(message)} is sent but {cause}")
+
+
+def request_changes(slot: str, old: Any, new: Any) -> Iterator[Change]:
+    """Yield the changes of a queue of link requests, shown as `Close` and `Open`."""
+
+    def show(request: Request) -> str:
+        verbs = zip(("Close", "Open", "Close"), request, strict=False)
+        return ", ".join(f"{verb}({peer})" for verb, peers in verbs for peer in peers)
+
+    for stored, shown in zip(diff_multiset(old, new), diff_multiset(old, new, show), strict=True):
+        yield Change(slot, stored, shown)
+
+
+def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:
+    """Return when each timer of a node fires, in timed mode."""
+    if (tick := model_tick(model)) is None:
+        return {}
+    return {
+        name: f"due in {format_microseconds(earliest * tick, latest * tick)}"
+        if latest
+        else "due now"
+        for name, earliest, latest in node.clocks
+    }
+
+
+def timer_changes(step: TraceStep) -> Iterator[Change]:
+    """Yield the timers that a step starts, restarts or cancels, in timed mode."""
+    for spec, old, new in zip(step.model.layout.slots, step.before, step.after, strict=True):
+        if (
+            isinstance(old, NodeState)
+            and isinstance(new, NodeState)
+            and not tick_seconds(step.step)
+        ):
+            before, after = timer_deadlines(step.model, old), timer_deadlines(step.model, new)
+            fired = step.consumed if step.action == "timeout" else None
+            for name in before | after:
+                if name in after and before.get(name) != after[name]:
+                    yield Change(spec.name, f"timer {name} is {after[name]}")
+                elif name not in after and name != fired:
+                    yield Change(spec.name, f"timer {name} is cancelled")
+
+
+def format_ticks(earliest: int, latest: int) -> str:
+    return f"due in {f'{earliest}–' * (earliest < latest)}{latest} tick{'s' * (latest != 1)}"
+
+
+def format_queued(item: Any, show: Callable[[Any], str]) -> str:
+    """Format an item of a queue in full: a message with its counters, or an ended connection."""
+    if isinstance(item, Timed):
+        return f"{show(item.item)} ({format_ticks(item.earliest, item.latest)})"
+    if isinstance(item, Ended):
+        unread = ", ".join(format_queued(message, show) for message in item.messages)
+        return f"connection {item.number}: {unread or 'nothing left to read'}"
+    return show(item)
+
+
+def format_fault_slot(label: str, value: Any) -> str | None:
+    """Format a fault's budget or flag; None for any other slot."""
+    kind = label.partition(" ")[0]
+    if kind in ("(crashes)", "(partitions)", "(disconnects)"):
+        budgets = value if kind == "(crashes)" else value[:1] if kind == "(partitions)" else [value]
+        return f"remaining: {', '.join(map(str, budgets)).replace('inf', 'ALL')}"
+    if "→" not in label or isinstance(value, tuple):
+        return None
+    live = "no connection" if value is None else f"connection {value}"
+    return {"live": live, "blocked": str(bool(value))}.get(kind)

@@ -1,0 +1,99 @@
+"""Read channels, partitions and tcp connections from a state vector."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+from roamcheck.model.compiler.channels import payload
+from roamcheck.model.compiler.layout import Channel
+from roamcheck.model.interface import Model, State, Step
+from roamcheck.spec.node import NodeState
+from roamcheck.spec.state import Broker, Publisher, Subscriber
+
+NODE_TYPES = (NodeState, Broker, Subscriber, Publisher)
+DELIVERIES = ("deliver", "deliver again later", "deliver ended")
+# Sender, receiver and, over tcp, the receiver's number for the connection, which it keeps when the
+# connection ends.
+QueueKey = tuple[str, str, int | None]
+
+
+class ConnectionEnd(NamedTuple):
+    """A tcp connection as one node holds it."""
+
+    node: str
+    peer: str
+    number: int
+    is_live: bool  # otherwise it has ended, and the node has yet to notice
+
+
+class LinkSlots:
+    """Maps the positions in a state vector that describe links to their (from, to) pairs."""
+
+    def __init__(self, labels: tuple[str, ...], nodes: tuple[str, ...]) -> None:
+        slots = {label: slot for slot, label in enumerate(labels)}
+
+        def find(prefix: str) -> dict[int, Channel]:
+            pairs = {f"{prefix}{u}→{v}": (u, v) for u in nodes for v in nodes}
+            return {slots[label]: pair for label, pair in pairs.items() if label in slots}
+
+        self.channels, self.returns = find(""), find("returned ") | find("back ")
+        self.blocking, self.live, self.ended = find("blocked "), find("live "), find("ended ")
+
+    @staticmethod
+    def of(model: Model) -> LinkSlots:
+        labels = tuple(spec.name for spec in model.layout.slots)
+        values = zip(labels, model.initial_states[0], strict=True)
+        return _cached_slots(labels, tuple(n for n, v in values if isinstance(v, NODE_TYPES)))
+
+    def blocked(self, state: State) -> list[Channel]:
+        """Return the directions that a partition blocks."""
+        return [channel for slot, channel in self.blocking.items() if state[slot]]
+
+    def held(self, state: State) -> list[Channel]:
+        """Return the directions whose messages wait for a partition to heal, as over tcp."""
+        return self.blocked(state) if self.live else []
+
+    def connections(self, state: Sequence[Any]) -> list[ConnectionEnd]:
+        """Return each end of each tcp connection, ended ones first."""
+        ended = [
+            ConnectionEnd(v, u, connection.number, False)
+            for slot, (u, v) in self.ended.items()
+            for connection in state[slot]
+        ]
+        numbers = self.live_numbers(state).items()
+        return ended + [ConnectionEnd(v, u, number, True) for (u, v), number in numbers]
+
+    def live_numbers(self, state: Sequence[Any]) -> dict[Channel, int]:
+        """Return the receiver's number for each direction of each live connection."""
+        return {(u, v): state[s] for s, (v, u) in self.live.items() if state[s] is not None}
+
+    def queues(self, state: Sequence[Any]) -> dict[QueueKey, list[Any]]:
+        """Return the messages in flight, without their counters. Empty queues are omitted."""
+        numbers = self.live_numbers(state)
+        queues: dict[QueueKey, Any] = {
+            (*channel, connection.number): connection.messages
+            for slot, channel in self.ended.items()
+            for connection in state[slot]
+        }
+        queues |= {(*ends, numbers.get(ends)): state[slot] for slot, ends in self.channels.items()}
+        return {key: [*map(payload, items)] for key, items in queues.items() if items}
+
+    def source_queue(self, step: Step, before: State) -> QueueKey | None:
+        """Return the queue from which a step delivers or loses a message, if it does."""
+        if step.action not in (*DELIVERIES, "lose"):
+            return None
+        match dict(step.arguments):
+            case {"from": u, "to": v, "connection": number}:
+                return u, v, int(number)
+            case {"from": u, "to": v}:
+                return u, v, self.live_numbers(before).get((u, v))
+        return None
+
+    def is_blocked_delivery(self, step: Step, before: State) -> bool:
+        key = self.source_queue(step, before)
+        return key is not None and step.action != "lose" and key[:2] in self.blocked(before)
+
+
+_cached_slots = lru_cache(16)(LinkSlots)

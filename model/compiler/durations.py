@@ -29,6 +29,17 @@ def parse_duration(value: Any, name: str, is_maximum: bool = False) -> tuple[int
     )
 
 
+def timer_range(name: str, value: Any) -> tuple[float, float]:
+    """Return (min, max) in seconds outside timed mode, where 0 and infinity are valid too."""
+    with suppress(TypeError, ValueError, OverflowError):
+        low, high = map(float, value if isinstance(value, tuple | list) else (value, value))
+        if 0 <= low <= high:
+            return low, high
+    raise ModelError(
+        f"timer {name!r} needs a non-negative number of seconds or (min, max), got {value!r}"
+    )
+
+
 def format_microseconds(*bounds: int) -> str:
     """Return a duration or range in one unit, such as "0–10 ms"."""
     size, unit = next((entry for entry in UNITS if max(bounds) >= entry[0]), UNITS[0])

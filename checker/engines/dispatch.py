@@ -103,9 +103,12 @@ def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engin
                 LOG.warning("warning: %s", problem)
     elif options.checkpoint is not None:
         from .compiled.checkpoint import Checkpoint  # loads numpy
+        from .observations import Observations
 
         inputs = checkpoint_inputs(system, model, reduce, options.fingerprint_bits)
-        checkpoint = Checkpoint(Path(options.checkpoint), inputs, options.resume, system.lowering)
+        checkpoint = Checkpoint(
+            Path(options.checkpoint), inputs, options.resume, Observations(model, system)
+        )
     return partial(
         auto.explore,
         workers=options.workers,

@@ -32,7 +32,7 @@ from .reconstruct import (
 from .store import Chunk, SpilledChunk, StoreError, as_store_error, open_log_file
 
 if TYPE_CHECKING:
-    from roamcheck.checker.objects.lowering import Lowering
+    from roamcheck.checker.engines.observations import Observations
 
 SYNC_INTERVAL = 1.0  # minimum seconds between two fsync calls
 
@@ -47,10 +47,10 @@ class Checkpoint(Manifest):
         folder: Path,
         about: Mapping[str, Any],
         resume: bool = False,
-        lowering: Lowering | None = None,
+        observations: Observations | None = None,
     ) -> None:
         super().__init__(folder, about, resume)
-        self.lowering = lowering  # of class nodes, whose guards must pass before a level is saved
+        self.observations = observations
         self._synced = 0.0
 
     # ---- resuming --------------------------------------------------------------------------------
@@ -68,8 +68,9 @@ class Checkpoint(Manifest):
             raise CheckpointError(f"{error}; start again in another folder") from None
         if manifest is not None:
             self._restore(search, manifest, observe)
-            if self.lowering is not None:
-                self.lowering.nodes.handover.add_warnings(manifest["warnings"])
+            if self.observations is not None:
+                warnings = [("warning", "", text) for text in manifest.get("warnings", ())]
+                self.observations.merge(manifest.get("observations", warnings))
         return manifest is not None
 
     def _restore(
@@ -146,8 +147,8 @@ class Checkpoint(Manifest):
             "logs": {name: (len(log), log.checksum) for name, log in search.logs.items()},
             "digest": f"{search.digest:016x}",
         }
-        if self.lowering is not None:
-            body["warnings"] = self.lowering.verified_warnings()
+        if self.observations is not None:  # the guards of class nodes must pass before saving
+            body["observations"] = self.observations.collect()
         self.write(body, should_sync)
 
 

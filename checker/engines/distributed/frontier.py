@@ -219,7 +219,7 @@ class DistributedSearch:
         )
         for report in reports:
             self.bounded |= report["bounded"]
-            self.replica.add_observations(report["observations"])
+            self.replica.observations.merge(report["observations"])
         failures = [report["failed"] for report in reports if report["failed"] is not None]
         self.record_violations(
             [
@@ -291,7 +291,7 @@ class DistributedSearch:
                 "partitions": self.partitions,
                 "signature": self.signature,
                 "bounded": self.bounded,
-                "observations": self.replica.observations(),
+                "observations": self.replica.observations.collect(),
                 "levels": self.levels,
                 "quiescent": self.quiescent,
                 "fired": self.fired.tolist(),
@@ -334,7 +334,7 @@ class DistributedSearch:
                 f" {NONDETERMINISM_HINT}"
             )
         self.bounded = checkpoint["bounded"]
-        self.replica.add_observations(checkpoint["observations"])
+        self.replica.observations.merge(checkpoint["observations"])
 
         def file_ref(data: Sequence[Any] | None) -> FileRef | None:
             return None if data is None else (data[0], data[1])

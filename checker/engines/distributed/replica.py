@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import pickle
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import fields
 from functools import partial
 from typing import Any
 
 from roamcheck.checker import vacuity
+from roamcheck.checker.engines.observations import Observations
 from roamcheck.checker.networks import NetworkSystem
 from roamcheck.checker.objects.handover import require_libraries
 from roamcheck.checker.spark.shipping import ship_system
@@ -22,7 +23,6 @@ from .codec import ValueCodec
 from .snapshots import SnapshotCodec
 
 ModelFactory = Callable[[], Model | System]
-Observation = tuple[str, ...]  # a kind, a node, and an event, timer or warning
 NONDETERMINISM_HINT = (
     "it must not depend on set order, randomness or the environment; iterate over sorted(...)"
 )
@@ -33,6 +33,7 @@ class Replica:
 
     def __init__(self, model: Model, system: System | None = None) -> None:
         self.model, self.system = model, system
+        self.observations = Observations(model, system)
         self.compiler = system.compilers[0] if isinstance(system, NetworkSystem) else None
         self.network = None if self.compiler is None else self.compiler.net
         self.lowering = None if system is None else system.lowering
@@ -65,31 +66,6 @@ class Replica:
                 None if self.network is None else declaration_order(self.network),
             ]
         )
-
-    def observations(self) -> list[Observation]:
-        """Return what running the handlers has revealed, on which the warnings are based.
-
-        Raises ModelError if a class node has changed state outside itself in this process.
-        """
-        if self.compiler is None:
-            return []
-        events = [("event", *seen) for seen in sorted(self.compiler.events_seen)]
-        if self.lowering is not None:
-            with self.imports():
-                events += [("warning", "", text) for text in self.lowering.verified_warnings()]
-        return [*events, *(("timer", *timer) for timer in self.compiler.deferred_timers.items())]
-
-    def add_observations(self, observations: Iterable[Sequence[str]]) -> None:
-        """Merge the observations of another process."""
-        for kind, node, name in observations:
-            assert self.compiler is not None
-            if kind == "event":
-                self.compiler.events_seen.add((node, name))
-            elif kind == "warning":
-                assert self.lowering is not None
-                self.lowering.nodes.handover.add_warnings([name])
-            else:
-                self.compiler.deferred_timers.setdefault(node, name)
 
 
 def explored_model(system: System) -> Model:

@@ -153,7 +153,7 @@ def expand_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
                 report["failed"] = (failed, type(cause).__name__, str(cause))
                 break
     report["quiescent"], report["bounded"] = expander.quiescence.states, expander.quiescence.bounded
-    report["observations"] = expander.replica.observations()
+    report["observations"] = expander.replica.observations.collect()
     report["fired"] = expander.fired.tolist()
     report["changes"] = [*expander.changes.items()]
     yield report_batch(job, report)

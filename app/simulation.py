@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, lru_cache
 from math import sqrt
 from pathlib import Path
 from typing import Any
@@ -26,6 +26,7 @@ from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Counterexample, ExitCode
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
+from roamcheck.simulator.events import Agenda, EventTable, declared_latency
 from roamcheck.simulator.scheduler import Scheduler
 from roamcheck.simulator.timing import Timing
 from roamcheck.spec.errors import ModelError, UsageError
@@ -34,6 +35,7 @@ from roamcheck.spec.violation import Violation
 COLUMNS = ("property", "runs", "95% interval", "first seen")
 Z_95 = 1.96
 STEPS_PER_INTERRUPT_CHECK = 1000
+MAX_CACHED_AGENDAS = 30_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -210,12 +212,20 @@ def simulate_system(
     require_integer("runs", runs or 0, 1)
     if not isinstance(timing, Timing):
         raise UsageError(f"timing must be a roamcheck.Timing, got {timing!r}")
+    system = system.without_capacity()
 
     def simulate_model(model: Model, layout: NodeLayout) -> SimulationResult:
         properties = {
             p.name: Occurrences(p.kind is PropertyKind.REACHABILITY) for p in model.properties
         }
-        result, graph = SimulationResult(system, model, seed, timing, properties), LazyGraph(model)
+        delays = timing.within(declared_latency(layout))
+        result = SimulationResult(system, model, seed, delays, properties)
+        graph, table = LazyGraph(model), EventTable(model, layout)
+
+        @lru_cache(MAX_CACHED_AGENDAS)
+        def agenda(node: StateNode) -> Agenda:
+            return table.agenda(graph.state(node), graph.enabled(node))
+
         starts = [
             i for i, s in enumerate(model.initial_states) if graph.is_within(graph.node_of(s))
         ]
@@ -223,8 +233,8 @@ def simulate_system(
             raise ModelError("no initial state satisfies the `within` constraint")
         with suppress(KeyboardInterrupt), defer_interrupts():
             for number in range(1, runs + 1):
-                clocks = Scheduler(model, layout, timing, f"{seed} {number}")
-                execution = add_run(result, graph, clocks, clocks.rng.choice(starts))
+                clocks = Scheduler(table, delays, f"{seed} {number}")
+                execution = add_run(result, graph, agenda, clocks, clocks.rng.choice(starts))
                 if keep_runs:
                     result.executions.append(execution)
                 if progress is not None:
@@ -237,12 +247,16 @@ def simulate_system(
 
 
 def add_run(
-    result: SimulationResult, graph: LazyGraph, clocks: Scheduler, initial: int
+    result: SimulationResult,
+    graph: LazyGraph,
+    agenda: Callable[[StateNode], Agenda],
+    clocks: Scheduler,
+    initial: int,
 ) -> Execution:
     """Simulate one run and add it to the counts."""
     node, monitor, steps, times = graph.initial(initial), Monitor(graph), list[int](), [0.0]
     monitor.observe(node)
-    while (step := clocks.choose(graph.state(node), graph.enabled(node))) is not None:
+    while (step := clocks.choose(agenda(node))) is not None:
         target = successor(graph, node, step)
         if isinstance(target, StateNode) and not graph.is_within(target):
             break

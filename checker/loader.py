@@ -333,7 +333,7 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
     trace = replay_recording(system, recording)
     if isinstance(recording, network_format.NetworkRecording):
         recorded, current = recording.inputs.get("model_digest"), system.digest()
-        if recorded and current and recorded != current:
+        if recorded and current and recorded not in (current, system.without_capacity().digest()):
             warning = "the model has changed since this trace was recorded, but it still replays"
             return replace(trace, warnings=(*trace.warnings, warning))
     return trace

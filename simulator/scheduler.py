@@ -1,169 +1,134 @@
 """Discrete-event scheduling: every event has a deadline, and the earliest enabled one happens.
 
-A message on a FIFO channel gets its deadline when it is sent, a timer when `timers()` first lists
-it, and any other event when it becomes enabled. A handler's alternatives are steps of one event.
+A queued message gets its deadline when it is sent, a timer when it starts, and any other event when
+it becomes enabled. In timed mode, the tick step is taken whenever the time reaches a multiple of
+the tick. That rounds each timestamp down, which keeps every delay within its declared range.
 """
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Hashable, Mapping, Sequence
-from contextlib import suppress
+from bisect import insort
+from collections.abc import Mapping, Sequence
+from math import floor, inf
 from random import Random
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, TypeVar
 
-from roamcheck.model.compiler.layout import NodeLayout
-from roamcheck.model.interface import (
-    Disabled,
-    Model,
-    Slot,
-    State,
-    Step,
-    StepKind,
-    evaluate_step,
-    step_input,
-)
-from roamcheck.model.runtime.live import node_classes
-from roamcheck.model.runtime.node import timer_durations
-from roamcheck.spec.errors import HandlerError
-from roamcheck.spec.node import method_of
-from roamcheck.spec.outcomes import HandlerCall
-from roamcheck.spec.snapshot import Snapshot
+from roamcheck.model.compiler.network_layout import NetworkLayout
+from roamcheck.model.interface import Step, StepKind
+from roamcheck.model.network import ALL
 
-from .timing import Timing, sample
+from .events import Agenda, Event, EventTable, Timer
+from .queues import QueueKey
+from .timing import DEFAULT_LATENCY, DIGITS, Span, Timing, sample
 
 T = TypeVar("T")
-TIMEOUTS = ("timeout", "timeout too early")
 MAX_SIMULTANEOUS_STEPS = 10_000  # a run in which time stands still is cut off
-
-
-class Event(NamedTuple):
-    action: str
-    arguments: Hashable
-    subject: Any  # a timer's name, an application action, or a message of an unordered channel
 
 
 class Scheduler:
     """The scheduler of one run."""
 
-    def __init__(self, model: Model, layout: NodeLayout, timing: Timing, seed: str) -> None:
-        self.model, self.layout, self.timing, self.rng = model, layout, timing, Random(seed)
+    def __init__(self, table: EventTable, timing: Timing, seed: str) -> None:
+        self.table, self.timing, self.rng = table, timing, Random(seed)
+        self.steps, self.latency = table.model.steps, timing.latency or DEFAULT_LATENCY
         self.now, self.end, self.simultaneous = 0.0, timing.most, 0
-        self.has_class_nodes = bool(node_classes(layout))
         self.moves_made: set[Event] = set()
         self.deadlines: dict[Event, float] = {}
-        self.arrivals: dict[Slot, deque[float]] = {}
-        self.timers: dict[str, dict[str, float]] = {}  # deadlines, by node and name
-        self.timer_owners: dict[int, str] = {}  # by step
-        self.losses: dict[Hashable, int] = {}  # the step that loses a message, by its position
-        for index, step in enumerate(model.steps):
-            if step.footprint.takes is not None:
-                self.arrivals[step.footprint.takes] = deque()
-            if step.action == "lose":
-                self.losses.setdefault(position(step), index)
-            if step.action in TIMEOUTS and "node" in dict(step.arguments):
-                self.timer_owners[index] = node = dict(step.arguments)["node"]
-                self.timers[node] = {}
+        self.arrivals: dict[QueueKey, list[float]] = {}
+        self.timers: dict[Timer, float] = {}
 
-    def choose(self, state: State, enabled: Sequence[int]) -> int | None:
+    def choose(self, agenda: Agenda) -> int | None:
         """Advance the time and return the next step, or None if the run is over."""
-        self.track_messages(state)
-        self.track_timers(state)
-        events: dict[Event, list[int]] = {}
-        for index in enabled:
-            if self.model.steps[index].kind is not StepKind.LOSS or index in self.timer_owners:
-                events.setdefault(self.event(index, state), []).append(index)
-        self.deadlines = {event: self.deadline(event, steps[0]) for event, steps in events.items()}
-        if not events:
-            return None
-        time = min(self.deadlines.values())
+        self.track_messages(agenda.queues)
+        self.track_timers(agenda.timers)
+        self.deadlines = {event: self.deadline(event, agenda) for event in agenda.events}
+        tick = self.next_tick() if self.table.tick_step in agenda.enabled else inf
+        time = min([tick, *self.deadlines.values()])
         self.simultaneous = self.simultaneous + 1 if time <= self.now else 0
-        if time > self.end or self.simultaneous > MAX_SIMULTANEOUS_STEPS:
+        if time == inf or time > self.end or self.simultaneous > MAX_SIMULTANEOUS_STEPS:
             return None
         self.now = max(self.now, time)
-        event = self.pick([event for event, due in self.deadlines.items() if due == time])
-        index = self.pick(events[event])
-        step = self.model.steps[index]
+        if time == tick:
+            return self.table.tick_step
+        return self.take(self.pick([e for e, due in self.deadlines.items() if due == time]), agenda)
+
+    def take(self, event: Event, agenda: Agenda) -> int:
+        """Return one of the event's steps, and drop the deadlines that it ends."""
+        index = self.pick(agenda.events[event])
         del self.deadlines[event]
-        if index in self.timer_owners:
-            self.timers[self.timer_owners[index]].pop(event.subject, None)
-        if step.footprint.takes is not None:
-            self.arrivals[step.footprint.takes].popleft()
-        if step.kind is StepKind.ENVIRONMENT and event not in self.moves_made:
+        if event.timer is not None:
+            self.timers.pop(event.timer, None)
+        if event.queue is not None:
+            del self.arrivals[event.queue][0]
+        if self.extends_run(event, self.steps[index]):
             self.moves_made.add(event)
             self.end = self.now + self.timing.most
-        loss = self.losses.get(position(step)) if step.action == "deliver" else None
-        if loss is not None and loss in enabled and self.rng.random() < self.timing.loss:
-            index = loss
-        if self.has_class_nodes and any(self.timers.values()):
-            with suppress(HandlerError):  # the run ends with this step
-                self.restart_timers(self.model.steps[index], state)
+        if self.table.losses.get(index) in agenda.enabled and self.rng.random() < self.timing.loss:
+            index = self.table.losses[index]
+        for timer in self.table.restarted_timers(agenda, index):
+            self.timers.pop(timer, None)
         return index
 
-    def restart_timers(self, step: Step, state: State) -> None:
-        """Drop the deadlines of running timers for which the step calls `set_timer` again."""
-        before = step_input(step, state)
-        after = evaluate_step(step, step.footprint, before.head, tuple(before.values()))
-        assert not isinstance(after, Disabled)
-        nodes: dict[str, Any] = {}  # after the step's handler calls so far
-        for name, event, arguments in after.events:
-            slot = self.layout.slot[name]
-            node = nodes.get(name, before[slot].node)
-            if self.timers.get(name) and isinstance(node, Snapshot) and method_of(node, event):
-                call = HandlerCall(name, event, arguments)
-                nodes[name], started = node.timer_starts(call, after[slot].node)
-                for timer in started:
-                    self.timers[name].pop(timer, None)
+    def extends_run(self, event: Event, step: Step) -> bool:
+        """Return whether it is a new listed move, or a fault or recovery with a finite budget."""
+        arguments, layout = dict(step.arguments), self.table.layout
+        if "budget" in arguments and isinstance(layout, NetworkLayout):
+            budget = getattr(layout.net, arguments["budget"])
+            return bool((budget[arguments["who"]] if isinstance(budget, Mapping) else budget) < ALL)
+        return step.kind is StepKind.ENVIRONMENT and event not in self.moves_made
 
     def pick(self, options: Sequence[T]) -> T:
         return self.rng.choice(options) if len(options) > 1 else options[0]
 
-    def track_messages(self, state: State) -> None:
+    def after(self, delay: float) -> float:
+        """Return a later time. In timed mode it is rounded, so that it can equal a tick's."""
+        return round(self.now + delay, DIGITS) if self.table.tick else self.now + delay
+
+    def next_tick(self) -> float:
+        """Return the first multiple of the tick after the current time."""
+        count = floor(self.now / self.table.tick)
+        while (time := round(count * self.table.tick, DIGITS)) <= self.now:
+            count += 1
+        return time
+
+    def track_messages(self, lengths: Mapping[QueueKey, int]) -> None:
         """Schedule the new messages, and forget those that vanished with their link."""
-        for slot, arrivals in self.arrivals.items():
-            count = len(state[slot])  # type: ignore[arg-type]
-            while len(arrivals) > count:
-                arrivals.pop()
-            while len(arrivals) < count:
-                time = self.now + sample(self.timing.latency, self.rng)
-                arrivals.append(max(time, arrivals[-1]) if arrivals else time)
+        known, self.arrivals = self.arrivals, {}
+        for queue, length in lengths.items():
+            # A connection that has just ended takes over the arrival times of its channel.
+            times = known.pop(queue if queue in known else QueueKey(queue.channel), [])
+            del times[length:]
+            while len(times) < length:
+                time = self.after(sample(self.latency, self.rng))
+                insort(times, max(time, times[-1]) if times and queue.message is None else time)
+            self.arrivals[queue] = times
 
-    def track_timers(self, state: State) -> None:
+    def track_timers(self, durations: Mapping[Timer, Span]) -> None:
         """Start the newly listed timers, and stop those that are no longer listed."""
-        for node, running in self.timers.items():
-            durations: Mapping[str, float]
-            try:
-                durations = timer_durations(self.layout, state[self.layout.slot[node]])
-            except HandlerError:  # the node's timeout step raises it, without delay
-                durations = {}
-            self.timers[node] = {n: running.get(n, self.now + s) for n, s in durations.items()}
+        running, self.timers = self.timers, {}
+        for timer, (low, high) in durations.items():
+            if timer not in running:
+                running[timer] = self.after(low if low == high else sample((low, high), self.rng))
+            self.timers[timer] = running[timer]
 
-    def event(self, index: int, state: State) -> Event:
-        """Return the event of an enabled step. It does not depend on how branches are numbered."""
-        step, subject = self.model.steps[index], None
-        has_subject = step.action in ("deliver", "act") or index in self.timer_owners
-        if has_subject and step.fairness_class is not None and step.footprint.takes is None:
-            try:
-                subject = step.fairness_class(step_input(step, state))[-1]  # type: ignore[index]
-            except HandlerError as error:
-                subject = error.call
-        arguments = tuple([pair for pair in step.arguments if pair[0] not in ("way", "which")])
-        return Event(step.action, arguments, subject)
+    def deadline(self, event: Event, agenda: Agenda) -> float:
+        if event.queue is not None:
+            return self.arrivals[event.queue][0]
+        if event.timer is not None:
+            return self.timers.get(event.timer, self.now)
+        if event in self.deadlines:
+            return self.deadlines[event]
+        return self.after(self.delay(self.steps[agenda.events[event][0]], agenda.state))
 
-    def deadline(self, event: Event, index: int) -> float:
-        step = self.model.steps[index]
-        if step.footprint.takes is not None:
-            return self.arrivals[step.footprint.takes][0]
-        if index in self.timer_owners:
-            return self.timers[self.timer_owners[index]].get(event.subject, self.now)
-        return self.deadlines[event] if event in self.deadlines else self.now + self.delay(step)
-
-    def delay(self, step: Step) -> float:
+    def delay(self, step: Step, state: tuple[Any, ...]) -> float:
         """Draw the time from a step's becoming enabled until it happens."""
         timing = self.timing
         match step.action:
-            case "notice":
+            case "notice" | "connection timeout":
                 return sample(timing.notice, self.rng)
+            case "relink" if self.table.tick and step.serves is not None:
+                remaining: float = state[step.serves][0].latest * self.table.tick
+                return min(sample(self.latency, self.rng), remaining)  # it may have been queued
             case "timeout":
                 return timing.retry
             case "period":
@@ -172,9 +137,4 @@ class Scheduler:
                 return timing.period / 2
         if step.kind in (StepKind.ENVIRONMENT, StepKind.MAY):
             return self.rng.uniform(0, timing.moves)
-        return sample(timing.latency, self.rng)
-
-
-def position(step: Step) -> Hashable:
-    """Return the channel, and the place in it, of the message that a step delivers or loses."""
-    return step.arguments[:2], dict(step.arguments).get("which")
+        return sample(self.latency, self.rng)

@@ -6,21 +6,22 @@ disconnect detection time of TCP with keep-alives.
 
 from __future__ import annotations
 
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from random import Random
 
-from roamcheck.spec.errors import (
-    UsageError,
-)
+from roamcheck.spec.errors import UsageError
 
 Span = tuple[float, float]  # (low, high) in seconds
+DEFAULT_LATENCY = (0.005, 0.05)
+DIGITS = 9  # times are compared with declared bounds in nanoseconds
 
 
 @dataclass(frozen=True, slots=True)
 class Timing:
     """The delays of a simulation, in seconds. A pair is a range, sampled uniformly."""
 
-    latency: Span = (0.005, 0.05)  # of a message, and of a node's other immediate steps
+    # Of a message and a node's other immediate steps. None: the network's, or DEFAULT_LATENCY.
+    latency: Span | None = None
     notice: Span = (0.5, 5.0)  # until a node detects that a link is down
     moves: float = 30.0  # a move happens within this time after it becomes possible
     loss: float = 0.0  # the probability of losing a message, where the model allows losses
@@ -30,6 +31,8 @@ class Timing:
 
     def __post_init__(self) -> None:
         for name, value in asdict(self).items():
+            if name == "latency" and value is None:
+                continue
             is_range = name in ("latency", "notice")
             match value if is_range else (value, 1 if name == "loss" else value):
                 case (int() | float() as low, int() | float() as high) if 0 <= low <= high:
@@ -37,6 +40,16 @@ class Timing:
             expected = "a probability" if name == "loss" else "a non-negative number"
             expected = "a range (low, high)" if is_range else expected
             raise UsageError(f"Timing: {name} must be {expected}, got {value!r}")
+
+    def within(self, declared: Span | None) -> Timing:
+        """Return the timing with its latency set. Raises UsageError if that leaves `declared`."""
+        low, high = latency = self.latency or declared or DEFAULT_LATENCY
+        if declared and (round(low, DIGITS) < declared[0] or round(high, DIGITS) > declared[1]):
+            raise UsageError(
+                f"--latency must lie within the network's latency, {declared[0]:g}–{declared[1]:g}"
+                f" s, got {low:g}–{high:g} s; leave it out, or change Network(latency=...)"
+            )
+        return replace(self, latency=latency)
 
 
 def sample(span: Span, rng: Random) -> float:

@@ -70,10 +70,6 @@ class Snapshot(Digested, ABC):
     def constructor_arguments(self) -> Any:
         """Return a copy of what `__init__` receives."""
 
-    def timer_starts(self, call: HandlerCall, after: Snapshot) -> tuple[Snapshot, tuple[str, ...]]:
-        """Return an outcome of a call, `after` if possible, and the timers that it sets."""
-        return after, ()
-
 
 class ObjectLayer:
     """Converts between users' objects and state values. Frozen nodes need no conversion."""

@@ -28,7 +28,7 @@ from roamcheck.checker.failures import NO_EXCEPTION
 from roamcheck.checker.files import require_writable_folder
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.simulator.parameters import CONFIGURATIONS
-from roamcheck.simulator.timing import Span, Timing
+from roamcheck.simulator.timing import DEFAULT_LATENCY, Span, Timing
 from roamcheck.spec.errors import (
     RoamcheckError,
 )
@@ -77,9 +77,8 @@ RADIO_OPTIONS = {
     "--latency",
     type=Seconds(),
     metavar="SPAN",
-    default=format_span(DEFAULT_TIMING.latency),
-    show_default=True,
-    help="The latency of a message.",
+    help="The latency of a message (default: the network's `latency`, or"
+    f" {format_span(DEFAULT_LATENCY)}).",
 )
 @click.option(
     "--finds-out",
@@ -95,7 +94,7 @@ RADIO_OPTIONS = {
     metavar="S",
     default=DEFAULT_TIMING.moves,
     show_default=True,
-    help="A move happens within S seconds of becoming possible.",
+    help="A move, budgeted fault or recovery happens within S seconds of becoming possible.",
 )
 @click.option(
     "--loss",
@@ -111,7 +110,7 @@ RADIO_OPTIONS = {
     metavar="S",
     default=DEFAULT_TIMING.most,
     show_default=True,
-    help="Cut a run off S seconds after its start or its latest listed move.",
+    help="Cut a run off S seconds after its start or its latest listed move or budgeted fault.",
 )
 @click.option(
     "--traces", metavar="DIR", help="Write the first run that shows each property to DIR."
@@ -133,7 +132,7 @@ def simulate(
     mutant: str | None,
     runs: int | None,
     seed: int,
-    latency: Span,
+    latency: Span | None,
     finds_out: Span,
     moves: float,
     loss: float,
@@ -185,12 +184,12 @@ def simulate(
             failure = result.traces[NO_EXCEPTION] if result[NO_EXCEPTION].runs else None
     except RoamcheckError as error:
         sys.exit(refuse_target(name, error, lines))
-    for warning in filter(None, (result.unused_option, *system.warnings(None, None))):
+    for warning in filter(None, (result.unused_option, *result.system.warnings(None, None))):
         report.warn(f"warning: {system.name}: {warning}")
     lines.add(result.to_json(paths))
     lines.close()
     if not lines.quiet:
-        report.paragraphs(system.heading())
+        report.paragraphs(result.system.heading())
         report.property_table(COLUMNS, result.rows(), [*map(paths.get, result.properties)])
         report.paragraphs(result.footer())
         if failure is not None:

@@ -48,15 +48,6 @@ class MergedSnapshot(Snapshot):
     def constructor_arguments(self) -> Any:
         return unpack(self.variants[0].definition.arguments)
 
-    def timer_starts(self, call: HandlerCall, after: Snapshot) -> tuple[Snapshot, tuple[str, ...]]:
-        starts: dict[Snapshot, tuple[str, ...]] = {
-            self.merger.snapshot(result.state): result.started
-            for result in self.merger.table.react(self.variants[0], call)
-            if not isinstance(result, NodeFailure)
-        }
-        outcome = after if after in starts else next(iter(starts), self)
-        return outcome, starts.get(outcome, ())
-
     def outcomes(self, call: HandlerCall) -> list[Outcome]:
         if self.has_failed:
             return [(self, ())]

@@ -101,7 +101,6 @@ class LocalState:
 class Transition(NamedTuple):
     state: LocalState
     sends: tuple[Any, ...]
-    started: tuple[str, ...]  # the timers that it sets, which only a simulation needs
 
 
 class ReactionTable:
@@ -209,9 +208,7 @@ class ReactionTable:
         if sends[1:] and not definition.observes_send_order:
             sends = FIFO.normalize(sends, across_receivers=True)
         timers = tuple(sorted(effects.timers.items()))
-        return effects, Transition(
-            self.intern(definition, node, timers, derivation), sends, effects.started
-        )
+        return effects, Transition(self.intern(definition, node, timers, derivation), sends)
 
     def intern(
         self,

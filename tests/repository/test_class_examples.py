@@ -51,6 +51,28 @@ def test_class_version_has_the_published_state_count(name, params, states):
     assert (result.ok, result.stats.states) == (True, states)
 
 
+@pytest.mark.parametrize(
+    ("name", "params", "violated"),
+    [
+        ("mqtt_takeover", {}, "online"),
+        ("mqtt_takeover", {"fixed": True, "disconnects": 3}, None),
+        ("mqtt_takeover", {"transport": "link"}, None),
+        ("lease", {}, "exclusive"),
+        ("lease", {"margin": 1}, "exclusive"),
+        ("lease", {"margin": 2}, None),
+        ("lease", {"margin": 2, "drift": 1}, "exclusive"),
+        ("deaf_leader", {}, "progress"),
+        ("deaf_leader", {"one_way": False}, None),
+        ("deaf_leader", {"fixed": True}, None),
+    ],
+)
+@integration
+def test_fault_model_example_has_the_documented_verdict(name, params, violated):
+    result = check_example(f"classes/{name}", **params)
+    failed = {prop: result[prop].status for prop in result if result[prop].status != "holds"}
+    assert failed == ({violated: "violated"} if violated else {})
+
+
 @integration
 def test_repaired_cafe_needs_deduplication():
     result = check_example("classes/cafe_repaired", deduplicate=False)

@@ -1,0 +1,145 @@
+"""Group a state's enabled steps into events. This is the same in every run."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from roamcheck.model.compiler.durations import MICROSECONDS, parse_duration, timer_range
+from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.compiler.network_layout import NetworkLayout
+from roamcheck.model.interface import (
+    Disabled,
+    Model,
+    State,
+    Step,
+    StepKind,
+    evaluate_step,
+    step_input,
+)
+from roamcheck.spec.errors import HandlerError
+
+from .queues import QueueKey, Queues
+from .timing import Span
+
+TIMEOUTS = ("timeout", "timeout too early")
+Timer = tuple[str, str]  # node and name
+
+
+class Event(NamedTuple):
+    """What has one deadline. Its steps are a handler's alternatives, or the places of a fault."""
+
+    action: str
+    arguments: Hashable
+    subject: Any  # a timer's name, an application action, or a message of an unordered channel
+    queue: QueueKey | None = None  # whose first message it takes
+    timer: Timer | None = None  # that it fires
+
+
+@dataclass(slots=True)
+class Agenda:
+    """What is pending in one state."""
+
+    state: State
+    enabled: Sequence[int]
+    events: Mapping[Event, list[int]]  # with their steps
+    queues: Mapping[QueueKey, int]  # the lengths of those that are not empty
+    timers: Mapping[Timer, Span]  # their durations, if they start in this state
+    restarts: dict[int, list[Timer]] = field(default_factory=dict)  # by step, on first use
+
+
+class EventTable:
+    """Relates a model's steps to messages, timers and time."""
+
+    def __init__(self, model: Model, layout: NodeLayout) -> None:
+        self.model, self.layout, self.queues = model, layout, Queues(model, layout)
+        self.tick = (model_tick(model) or 0) / MICROSECONDS  # 0 if the model is not timed
+        self.tick_step = len(model.steps) - 1 if self.tick else None
+        self.timer_owners: dict[int, str] = {}  # by step
+        losses: dict[Hashable, int] = {}
+        for index, step in enumerate(model.steps):
+            if step.action == "lose":
+                losses.setdefault(position(step), index)
+            if step.action in TIMEOUTS and "node" in dict(step.arguments):
+                self.timer_owners[index] = dict(step.arguments)["node"]
+        self.losses = {  # by delivery, the step that loses the same message
+            index: losses[position(step)]
+            for index, step in enumerate(model.steps)
+            if step.action == "deliver" and position(step) in losses
+        }
+
+    def agenda(self, state: State, enabled: Sequence[int]) -> Agenda:
+        events: dict[Event, list[int]] = {}
+        for index in enabled:
+            step = self.model.steps[index]
+            is_loss = step.kind is StepKind.LOSS and index not in self.timer_owners
+            if not (is_loss or index == self.tick_step or self.queues.has_older_copy(step, state)):
+                events.setdefault(self.event(index, state), []).append(index)
+        timers = {
+            (node, name): span
+            for node in dict.fromkeys(self.timer_owners.values())
+            for name, span in self.durations(state[self.layout.slot[node]]).items()
+        }
+        return Agenda(state, enabled, events, self.queues.lengths(state), timers)
+
+    def event(self, index: int, state: State) -> Event:
+        """Return the event of an enabled step. It does not depend on how branches are numbered."""
+        step, owner = self.model.steps[index], self.timer_owners.get(index)
+        if step.kind is StepKind.MAY and (budget := dict(step.arguments).get("budget")):
+            return Event(step.action, (), budget)  # more nodes must not make faults come sooner
+        queue = self.queues.source(step, state)
+        subject: Any = None
+        has_subject = step.action in ("deliver", "act") or owner is not None
+        if has_subject and step.fairness_class is not None and queue is None:
+            try:
+                subject = step.fairness_class(step_input(step, state))[-1]  # type: ignore[index]
+            except HandlerError as error:
+                subject = error.call
+        arguments = tuple([pair for pair in step.arguments if pair[0] not in ("way", "which")])
+        timer = None if owner is None else (owner, subject)
+        return Event(step.action, arguments, subject, queue, timer)
+
+    def durations(self, node: Any) -> Mapping[str, Span]:
+        if self.tick:  # as the model has rounded them
+            return {name: (low * self.tick, high * self.tick) for name, low, high in node.clocks}
+        try:
+            return {name: timer_range(name, s) for name, s in self.layout.timers(node).items()}
+        except HandlerError:  # the node's timeout step raises it, without delay
+            return {}
+
+    def restarted_timers(self, agenda: Agenda, index: int) -> list[Timer]:
+        """Return the running timers that a step resets, or whose node it restarts."""
+        if index not in agenda.restarts:
+            events = node_events(self.model.steps[index], agenda.state) if agenda.timers else ()
+            agenda.restarts[index] = [
+                (node, name)
+                for node, name in agenda.timers
+                if (node, "reset_timer", (name,)) in events or (node, "restart", ()) in events
+            ]
+        return agenda.restarts[index]
+
+
+def declared_latency(layout: NodeLayout) -> Span | None:
+    """Return a timed network's latency in seconds."""
+    if not isinstance(layout, NetworkLayout) or layout.net.latency is None:
+        return None
+    low, high = parse_duration(layout.net.latency, "latency", is_maximum=True)
+    return low / MICROSECONDS, high / MICROSECONDS
+
+
+def node_events(step: Step, state: State) -> Sequence[object]:
+    """Return the handler calls and timer resets of an enabled step."""
+    before = step_input(step, state)
+    try:
+        after = evaluate_step(step, step.footprint, before.head, before.values())
+    except HandlerError:  # the run ends with this step
+        return ()
+    assert not isinstance(after, Disabled)
+    return after.events
+
+
+def position(step: Step) -> Hashable:
+    """Return the channel, and the place in it, of the message that a step delivers or loses."""
+    return step.arguments[:2], dict(step.arguments).get("which")

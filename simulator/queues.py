@@ -1,0 +1,72 @@
+"""The queues whose messages get their arrival time when they are sent.
+
+A queue is a FIFO channel, an ended TCP connection or, in timed mode, the copies of one message on
+an unordered channel.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any, NamedTuple
+
+from roamcheck.model.compiler.channels import Timed
+from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.compiler.layout import NodeLayout, has_tag
+from roamcheck.model.interface import Model, Slot, Step
+from roamcheck.spec.identity import distinct, identity, is_same
+
+
+class QueueKey(NamedTuple):
+    channel: Slot
+    connection: int | None = None  # if it has ended
+    message: str | None = None  # its identity, on an unordered channel
+
+
+class Queues:
+    """Finds the queues in a model's states."""
+
+    def __init__(self, model: Model, layout: NodeLayout) -> None:
+        takes = (step.footprint.takes for step in model.steps)
+        self.fifo = {slot: QueueKey(slot) for slot in takes if slot is not None}
+        self.ended = {  # the channel, by the slot of its ended connections
+            slot: layout.slot[name[1:]]
+            for name, slot in layout.slot.items()
+            if has_tag(name, "ended") and name[1:] in layout.slot
+        }
+        has_copies = model_tick(model) is not None and not layout.policy.is_fifo
+        self.unordered = [layout.slot[channel] for channel in layout.channels if has_copies]
+
+    def lengths(self, state: tuple[Any, ...]) -> dict[QueueKey, int]:
+        """Return the lengths of the queues that are not empty, ended connections first."""
+        lengths = {
+            QueueKey(channel, ended.number): len(ended.messages)
+            for slot, channel in self.ended.items()
+            for ended in state[slot]
+            if ended.messages
+        }
+        lengths |= {key: len(state[slot]) for slot, key in self.fifo.items() if state[slot]}
+        for slot in self.unordered:
+            lengths |= Counter(QueueKey(slot, message=identity(m.item)) for m in state[slot])
+        return lengths
+
+    def source(self, step: Step, state: tuple[Any, ...]) -> QueueKey | None:
+        """Return the queue from which an enabled step takes a message, if any."""
+        if step.footprint.takes is not None:
+            return self.fifo[step.footprint.takes]
+        if step.serves in self.ended:
+            return QueueKey(self.ended[step.serves], int(dict(step.arguments)["connection"]))
+        if step.serves in self.unordered:
+            return QueueKey(step.serves, message=identity(selected(step, state[step.serves]).item))
+        return None
+
+    def has_older_copy(self, step: Step, state: tuple[Any, ...]) -> bool:
+        """Return whether an enabled step delivers a message that is not the first of its queue."""
+        if step.serves not in self.unordered:
+            return False
+        message = selected(step, channel := state[step.serves])
+        return any(m.latest < message.latest and is_same(m.item, message.item) for m in channel)
+
+
+def selected(step: Step, channel: tuple[Timed, ...]) -> Timed:
+    """Return the message of an unordered channel that a step delivers."""
+    return distinct(channel)[int(dict(step.arguments).get("which", 1)) - 1]

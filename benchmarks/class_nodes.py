@@ -31,14 +31,14 @@ STATES = {
 }
 
 
-def time_check(folder: str, model: str) -> float:
+def time_check(model: str, expected: int) -> float:
     """Return the CPU seconds of one command. Exit unless it passes with the expected count."""
-    command = f"roamcheck check {folder}/{model} {OPTIONS}"
+    command = f"roamcheck check {model} {OPTIONS}"
     before = os.times()
     _, output = run_timed(f"{shlex.quote(sys.executable)} -m {command}", ROOT)
     after = os.times()
-    if (states := json.loads(output)["states"]) != STATES[model]:
-        sys.exit(f"{command}: expected {STATES[model]:,} states, got {states:,}")
+    if (states := json.loads(output)["states"]) != expected:
+        sys.exit(f"{command}: expected {expected:,} states, got {states:,}")
     user = after.children_user - before.children_user
     return round(user + after.children_system - before.children_system, 2)
 
@@ -46,12 +46,22 @@ def time_check(folder: str, model: str) -> float:
 def measure(model: str, round_count: int) -> dict[str, object]:
     """Time both versions of a model, and print the median ratio."""
     rounds = [
-        {kind: time_check(folder, model) for kind, folder in FOLDERS.items()}
+        {kind: time_check(f"{folder}/{model}", STATES[model]) for kind, folder in FOLDERS.items()}
         for _ in range(round_count)
     ]
     ratio = median(times["class"] / times["frozen"] for times in rounds)
     print(f"{model}: class nodes take {ratio:.2f} times the CPU time", flush=True)
     return {"model": model, "states": STATES[model], "rounds": rounds}
+
+
+def conditions() -> dict[str, object]:
+    """Return the machine, its current load and the versions, for a result file."""
+    return {
+        "processor": processor(),
+        "cores": os.cpu_count(),
+        "load_average": round(os.getloadavg()[0], 1),
+        "versions": {"roamcheck": roamcheck.__version__, "Python": platform.python_version()},
+    }
 
 
 def main() -> None:
@@ -61,13 +71,10 @@ def main() -> None:
     args = parser.parse_args()
     if args.rounds < 1:
         parser.error(f"--rounds must be at least 1, got {args.rounds}")
-    load = os.getloadavg()[0]
-    time_check(FOLDERS["frozen"], max(STATES, key=STATES.__getitem__))  # fills the kernel cache
+    machine, largest = conditions(), max(STATES, key=STATES.__getitem__)
+    time_check(f"{FOLDERS['frozen']}/{largest}", STATES[largest])  # fills the kernel cache
     result = {
-        "processor": processor(),
-        "cores": os.cpu_count(),
-        "load_average": round(load, 1),
-        "versions": {"roamcheck": roamcheck.__version__, "Python": platform.python_version()},
+        **machine,
         "options": OPTIONS,
         "models": [measure(model, args.rounds) for model in STATES],
     }

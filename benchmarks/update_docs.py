@@ -38,6 +38,7 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "speed-headlines": performance.headlines,
     "speed-table": performance.whole_command_table,
     "class-nodes": performance.class_node_table,
+    "timed": performance.timed_table,
     "engines": performance.engine_table,
     "sampling": performance.sampling_table,
     "distributed": performance.spark_engine_table,

@@ -55,11 +55,26 @@ def class_node_table() -> str:
         )
         ratio = median(times["class"] / times["frozen"] for times in rounds)
         rows.append([f"`{model['model']}`", f"{model['states']:,}", *seconds, f"{ratio:.2f}×"])
-    count = len(result["models"][0]["rounds"])
-    method = f"Medians of {count} alternating runs" if count > 1 else "One run each"
+    header = ["model", "states", "frozen nodes", "class nodes", "ratio"]
+    return f"{table(header, rows, 1)}\n\n{check_method(result, len(result['models'][0]['rounds']))}"
+
+
+def timed_table() -> str:
+    """Return the states per CPU second of a timed and an untimed network."""
+    result, rows = load_results("timed"), []
+    for model, states in result["states"].items():
+        seconds = median(times[model] for times in result["rounds"])
+        rate = round(states / seconds, -3)
+        rows.append([f"`{model}`", f"{states:,}", f"{seconds:.1f} s", f"{rate:,.0f}"])
+    header = ["model", "states", "CPU time", "states per CPU second"]
+    return f"{table(header, rows, 1)}\n\n{check_method(result, len(result['rounds']))}"
+
+
+def check_method(result: Record, rounds: int) -> str:
+    """Return the command, versions and machine of a benchmark that times `roamcheck check`."""
+    method = f"Medians of {rounds} alternating runs" if rounds > 1 else "One run each"
     versions = ", ".join(f"{name} {version}" for name, version in result["versions"].items())
     return (
-        f"{table(['model', 'states', 'frozen nodes', 'class nodes', 'ratio'], rows, 1)}\n\n"
         f"{method} of `roamcheck check MODEL {result['options']}`.\n"
         f"{versions}; {result['processor']}, {result['cores']} cores, load average"
         f" {result['load_average']} at the start."

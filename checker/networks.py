@@ -32,12 +32,14 @@ from roamcheck.model.compiler.steps import BranchLimitExceeded
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContext, StepKind
 from roamcheck.model.network import ALL, Network
+from roamcheck.model.runtime.live import SocketLayout
 from roamcheck.model.runtime.log import NodeConfig, log_codec
 from roamcheck.spec.errors import HandlerError, ModelError, RoamcheckError, UsageError
 from roamcheck.spec.snapshot import Snapshot
 from roamcheck.spec.violation import Violation
 
 from .failures import NO_EXCEPTION, format_error
+from .logs.alternatives import alternative_keywords
 from .projects import Project
 from .system import System, T, json_digest
 from .traces import network_format
@@ -55,13 +57,6 @@ RELINKS = "nodes that open or close links"  # a branch limit: 1 once such a node
 ASSUMPTIONS = ("order", "losses", "duplicates", "early")
 # These are listed only where they differ from their defaults, so that stored digests stay valid.
 FAULT_OPTIONS = ("transport", "crashes", "partitions", "disconnects", "capacity", "latency")
-ALTERNATIVES: dict[str, Any] = {
-    "early": ALL,
-    "losses": ALL,
-    "order": "any",
-    "duplicates": ALL,
-    "world": "ideal",
-}
 
 
 @dataclass(frozen=True, repr=False)
@@ -323,7 +318,7 @@ class NetworkSystem(System):
         return self.assuming(capacity=ALL)
 
     def on_sockets(self) -> Self:
-        return self.assuming(world="real")
+        return self.without_capacity().assuming(world="real")
 
     def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
         if mutant is not None:
@@ -340,7 +335,9 @@ class NetworkSystem(System):
             return {node: config for node in layout.nodes if node not in layout.monitors}
 
         if not self.network.blueprints():
-            return self.with_relinks().with_layout(lambda _, layout: configure(layout))
+            return self.with_relinks().with_layout(
+                lambda *_: configure(SocketLayout(self.network, has_dialling=True))
+            )
         from .objects.running import live_layout
 
         with self.imports():
@@ -368,9 +365,9 @@ class NetworkSystem(System):
         return LOG_MANIFEST, json.dumps(data) + "\n"
 
     def alternatives(self) -> Iterator[tuple[str, Self]]:
-        for name, value in ALTERNATIVES.items():
-            if getattr(self.network, name) != value:
-                yield f"{name} = {json_value(value)}", self.assuming(**{name: value})
+        for keywords in alternative_keywords(self.network):
+            changes = (f"{name} = {json_value(value)}" for name, value in keywords.items())
+            yield " and ".join(changes), self.assuming(**keywords)
 
 
 def listed(values: Mapping[str, Any]) -> str:

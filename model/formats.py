@@ -14,7 +14,8 @@ from roamcheck import __version__
 SCENARIO: Final = "roamcheck-scenario/1"
 TRACE: Final = "roamcheck-trace/1"
 NETWORK_TRACE: Final = "roamcheck-network-trace/1"
-LOG: Final = "roamcheck-log/1"
+LOG: Final = "roamcheck-log/2"
+LOG_1: Final = "roamcheck-log/1"  # still written for logs that need nothing newer
 NETWORK: Final = "roamcheck-network/1"
 SWEEP: Final = "roamcheck-sweep/2"
 GRID: Final = "roamcheck-grid/1"

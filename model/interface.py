@@ -329,10 +329,8 @@ def fire(model: Model, step: Step, state: State) -> State | Disabled:
     """
     if step.only_when_quiescent and not model.quiescent(state, step.serves):
         return Disabled("the network is quiescent")
-    for guard in step.guards:
-        values = (state[slot] for slot in guard.predicate.reads)
-        if guard.applies(state[guard.slot]) and (failure := guard.predicate.check(tuple(values))):
-            return Pruned(failure.conjunct)
+    if step.guards and (pruned := failed_guard(step, state)):
+        return pruned
     after = list(state)
     if step.cost is not None:
         slot, spend = step.cost
@@ -358,6 +356,15 @@ def fire(model: Model, step: Step, state: State) -> State | Disabled:
     for slot, messages in context.sent.items():
         after[slot] = model.layout.slots[slot].append(after[slot], messages)
     return ExactTuple(after)
+
+
+def failed_guard(step: Step, state: State | list[Value]) -> Pruned | None:
+    """Return why one of the step's guards holds it back, or None."""
+    for guard in step.guards:
+        values = (state[slot] for slot in guard.predicate.reads)
+        if guard.applies(state[guard.slot]) and (failure := guard.predicate.check(tuple(values))):
+            return Pruned(failure.conjunct)
+    return None
 
 
 def evaluate_step(

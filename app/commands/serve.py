@@ -24,12 +24,14 @@ from roamcheck.app.options import (
 )
 from roamcheck.checker.filenames import log_file_name
 from roamcheck.checker.files import FileError, read_text, require_writable_folder
-from roamcheck.checker.logs.marker import add_marker, reject_newer_log
+from roamcheck.checker.logs.marker import append_log, reject_newer_log
 from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import NodeConfig
-from roamcheck.server.driver import Address
+from roamcheck.server.control import Address
 from roamcheck.server.node import Node
+from roamcheck.server.processes import make_node
 from roamcheck.server.processes import serve as listen
+from roamcheck.server.standalone import manage_links
 from roamcheck.server.wire import json_line
 from roamcheck.spec.errors import (
     ModelError,
@@ -71,8 +73,8 @@ def serve(
 ) -> None:
     """Run one NODE of a MODEL until it is interrupted.
 
-    Once all nodes are up, `roamcheck run MODEL --peers FILE` applies the moves. A client in any
-    language can connect, send {"hello": "s1"}, and then one JSON message per line.
+    Once all nodes are up, `roamcheck run MODEL --peers FILE` plays the moves and faults. A client
+    in any language can connect, send {"hello": "s1"}, and then one JSON message per line.
 
     Exit code: 0 interrupted, 2 bad input.
     """
@@ -101,7 +103,7 @@ def serve(
             f"{node} listens at {addresses[node][0]}:{addresses[node][1]}; Ctrl-C stops it",
             flush=True,
         )
-    server = Node(node, configs[node])
+    server = make_node(node, configs[node])
     with suppress(KeyboardInterrupt):
         asyncio.run(serve_forever(server, listener, addresses, path))
     if path is not None:
@@ -142,34 +144,15 @@ def open_listener(address: Address) -> socket.socket:
 async def serve_forever(
     node: Node, listener: socket.socket, addresses: Mapping[str, Address], log: Path | None
 ) -> None:
-    """Accept connections, dial the initial neighbours listed before this node, and write the
-    log.
-    """
-    names = [*addresses]
-    to_dial = [
-        peer
-        for peer in names
-        if node.node.state.linked(peer) and names.index(peer) < names.index(node.name)
-    ]
-    tasks = [
-        asyncio.ensure_future(dial_until_connected(node, other, addresses[other]))
-        for other in to_dial
-    ]
-    tasks.append(asyncio.ensure_future(listen(node, listener)))
-    if node.node.needs_launch:
-        node.on_go()
-    while True:
-        await asyncio.sleep(0.2)
-        flush_log(node, log)
+    """Accept connections, dial the node's peers, and write the log."""
 
+    async def write_log() -> None:
+        while True:
+            await asyncio.sleep(0.2)
+            flush_log(node, log)
 
-async def dial_until_connected(node: Node, other: str, address: Address) -> None:
-    """Keep dialling `other` until it accepts or a driver takes over."""
-    while node.driver is None:
-        with suppress(OSError):
-            await node.on_dial(other, *address)
-            return
-        await asyncio.sleep(0.2)
+    node.on_go()
+    await asyncio.gather(listen(node, listener), manage_links(node, addresses), write_log())
 
 
 def flush_log(node: Node, path: Path | None) -> None:
@@ -178,9 +161,3 @@ def flush_log(node: Node, path: Path | None) -> None:
         lines, node.log = node.log, []
         if path is not None:
             append_log(path, b"".join(lines))
-
-
-def append_log(path: Path, lines: bytes) -> None:
-    """Append to a log; a new one gets the format marker."""
-    with path.open("ab") as file:
-        file.write(lines if path.stat().st_size else add_marker(lines.decode()).encode())

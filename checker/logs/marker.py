@@ -1,11 +1,12 @@
 """The format marker of a log: `x-format` in its first line.
 
 Keys that begin with `x-` are comments, so every reader of the format accepts the marker. A log
-without one is version 1.
+gets the lowest version that has all its events and keys, so earlier releases read what they can.
 """
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 from roamcheck.checker.files import detect_encoding
@@ -14,17 +15,44 @@ from roamcheck.checker.manifests import reject_newer
 from roamcheck.model import formats
 
 KEY = "x-format"
+VERSION_2_EVENTS = ("act", "open_failed")
+VERSION_2_WORDS = re.compile("|".join(f'"{word}"' for word in (*VERSION_2_EVENTS, "connection")))
+
+
+def required_format(log: str) -> str:
+    """Return the oldest format that has every event and key of these lines."""
+    for line in filter(VERSION_2_WORDS.search, log.split("\n")):
+        data = parse_object(line) or {}
+        if data.get("do") in VERSION_2_EVENTS or "connection" in data:
+            return formats.LOG
+    return formats.LOG_1
+
+
+def marker_text(version: str) -> str:
+    return f'"{KEY}":"{version}"'
 
 
 def add_marker(log: str) -> str:
     """Return the text of a log with the marker; events keep their line numbers."""
     if not log:
         return log
-    marker = f'"{KEY}":"{formats.LOG}"'
+    marker = marker_text(required_format(log))
     first, _, rest = log.partition("\n")
     if first == '{"do":"end"}':  # earlier releases compare this line literally
         return f"{{{marker}}}\n{log}"
     return f"{first.removesuffix('}')},{marker}}}\n{rest}"
+
+
+def append_log(path: Path, lines: bytes) -> None:
+    """Append to a log. A new one gets the marker, which is raised when later lines require it."""
+    with path.open("ab") as file:
+        file.write(lines if path.stat().st_size else add_marker(lines.decode()).encode())
+    if path.is_file() and required_format(lines.decode()) == formats.LOG:
+        with path.open("r+b") as log:
+            first, old = log.readline().rstrip(), f"{marker_text(formats.LOG_1)}}}".encode()
+            if first.endswith(old):
+                log.seek(len(first) - len(old))
+                log.write(marker_text(formats.LOG).encode())  # of the same length
 
 
 def reject_newer_log(path: Path) -> None:

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.checker.failures import format_error, is_handler_failure, summarize
 from roamcheck.model.compiler.channels import Removal
+from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import GROUND, NodeLayout
 from roamcheck.model.interface import (
     Disabled,
@@ -19,6 +20,7 @@ from roamcheck.model.interface import (
     StepContext,
     StepKind,
     evaluate_step,
+    failed_guard,
 )
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.codec import matches
@@ -32,6 +34,7 @@ MAX_CACHED_STEPS = 100_000
 SINGLE_NODE_ACTIONS = {  # action: its log event, and the arguments that name node and peer
     "deliver": ("take", "to", "from"),
     "deliver again later": ("take", "to", "from"),
+    "deliver ended": ("take", "to", "from"),
     "return": ("returned", "to", "from"),
     "doubt": ("returned", "to", "from"),
     "timeout": ("timeout", None, None),
@@ -80,6 +83,8 @@ class ExpectedLine(NamedTuple):
     sends: Mapping[str, Any]
     changes: Mapping[str, Any]
     node_state: Any  # after the step
+    connection: int
+    discarded: Mapping[str, Any]  # sends on a dead connection, which a log may list or omit
 
 
 @dataclass(slots=True)
@@ -105,6 +110,8 @@ class Matcher:
         # The values of a scenario have fixed types, so Python's faster equality is exact.
         self.matches = eq if isinstance(layout, World) else matches
         self.make_key = tuple if isinstance(layout, World) else ExactTuple
+        self.is_timed = model_tick(model) is not None
+        self.tick = len(model.steps) - 1 if self.is_timed else None
         self.cache: dict[Any, Any] = {}  # of `execute`
         self.exception = next(filter(None, map(logged_exception, logs.values())), None)
         self.divergence: Divergence | None = None  # the one after the most matched lines
@@ -188,6 +195,8 @@ class Matcher:
         step, state = self.model.steps[number], cursor.state
         if step.only_when_quiescent and not self.model.quiescent(tuple(state), step.serves):
             return "the step requires a quiescent network"
+        if step.guards and (pruned := failed_guard(step, state)):
+            return f"the step is disabled unless {pruned.guard}"
         budget = None
         if step.cost is not None:
             slot, claim = step.cost
@@ -215,7 +224,8 @@ class Matcher:
             node = expected.node
             line = self.next_line(cursor, node)
             if line is None and not self.logs[node].ended:
-                if is_single_node_step(step) and self.key(step)[1] == node:
+                # In timed mode the node must go on, or its deadlines would stop time for all.
+                if is_single_node_step(step) and self.key(step)[1] == node and not self.is_timed:
                     return f"the log of {node} stops before this step"
                 continue  # a truncated log allows any continuation
             if line is None:
@@ -224,6 +234,8 @@ class Matcher:
             for key, value in expected.line.items():
                 if not self.matches(line.data.get(key), value):
                     return Mismatch(node, f"the model expects {format_event(expected.line)}")
+            if line.data.get("connection") not in (None, expected.connection):
+                return Mismatch(node, f"the model expects connection = {expected.connection}")
             if (reason := self.describe_difference(line.data, expected)) is not None:
                 if self.divergence is None or self.divergence[0] < cursor.matched:
                     self.divergence = Divergence(
@@ -255,7 +267,8 @@ class Matcher:
     ) -> Iterator[ExpectedLine]:
         """Yield the line that the step adds to each participant's log."""
         is_local = is_single_node_step(step) or step.action == "notice"
-        actor = "" if is_local else actor_of(step.action, step.arguments)
+        is_cut = ("budget", "disconnects") in step.arguments
+        actor = "" if is_local or is_cut else actor_of(step.action, step.arguments)
         for node in dict.fromkeys([name for name, *_ in context.events if name in self.logs]):
             slot = self.layout.slot[node]
             before, after = (
@@ -272,17 +285,30 @@ class Matcher:
                 if (messages := [self.terms.encode(w) for w in sent if not isinstance(w, Removal)])
             }
             if line is not None:
-                yield ExpectedLine(node, line, sends, self.terms.changes(before, after), after)
+                connection, changes = line.pop("connection", 0), self.terms.changes(before, after)
+                discarded = self.discarded_sends(node, context)
+                yield ExpectedLine(node, line, sends, changes, after, connection, discarded)
+
+    def discarded_sends(self, node: str, context: StepContext) -> dict[str, list[Any]]:
+        sends: dict[str, list[Any]] = {}
+        for sender, event, arguments in context.events:
+            if sender == node and event == "discarded":
+                sends.setdefault(arguments[0], []).append(self.terms.encode(arguments[1]))
+        return sends
 
     def describe_difference(self, line: Mapping[str, Any], model: ExpectedLine) -> str | None:
         """Return how the logged sends or state differ from the model's, or None if they agree."""
         node = model.node
         if "sends" in line and not self.matches(line["sends"], model.sends):
-            sends = {to: messages for to, messages in line["sends"].items() if messages}
+            sends = {
+                to: messages
+                for to, messages in line["sends"].items()
+                if messages and not self.matches(messages, model.discarded.get(to))
+            }
             if not self.matches(sends, model.sends):
                 return (
                     f"{node} sends {format_sends(sends)},"
-                    f" but the model sends {format_sends(model.sends)}"
+                    f" but the model sends {format_sends({**model.sends, **model.discarded})}"
                 )
         if "changes" in line and line["changes"] != model.changes:
             logged, modelled = line["changes"], model.changes

@@ -1,4 +1,4 @@
-"""Read node logs (`roamcheck-log/1`): one JSON line per event, in the node's own order.
+"""Read node logs: one JSON line per event, in the node's own order.
 
 Files are memory-mapped and parsed on demand, so a log may be larger than memory.
 """
@@ -9,14 +9,14 @@ import codecs
 import json
 import mmap
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from roamcheck.checker.filenames import LOG_SUFFIX, log_file_name
 from roamcheck.checker.files import FileError, detect_encoding, read_text
 from roamcheck.checker.jsonlines import parse_object, without_comments
-from roamcheck.model.runtime.log import ACTION_KEYS
+from roamcheck.model.runtime.log import ACTION_KEYS, CONNECTION_HANDLERS
 from roamcheck.spec.filters import show
 
 from .marker import reject_newer_log
@@ -26,6 +26,7 @@ MAX_CONVERTED_BYTES = 256 << 20  # of a log that has to be converted in memory
 MAX_CACHED_LINES = 10_000
 COMMON_KEYS = {"do", "sends", "state", "changes"}
 KEYS = {do: frozenset((*names, *COMMON_KEYS)) for do, names in ACTION_KEYS.items()}
+KEYS |= {do: KEYS[do] | {"connection"} for do in CONNECTION_HANDLERS}
 
 
 class Line(NamedTuple):
@@ -58,6 +59,12 @@ class Log:
         if self.last_read[0] != offset:
             self.last_read = offset, self.next_line(offset, number)
         return self.last_read[1]
+
+    def lines(self) -> Iterator[Line]:
+        line = self.next_line(0, 0)
+        while line is not None:
+            yield line
+            line = self.next_line(line.next_offset, line.number)
 
     def next_line(self, offset: int, number: int) -> Line | None:
         """Parse the next event, skipping blank lines and comments."""
@@ -116,6 +123,11 @@ class Log:
         for key in COMMON_KEYS & keys - {"do"}:
             if not isinstance(data[key], dict):
                 raise self.error(number, f"{key} = {show(data[key])}", "expected an object")
+        connection = data.get("connection")
+        if connection is not None and (type(connection) is not int or connection < 0):
+            raise self.error(
+                number, f"connection = {show(connection)}", "expected a non-negative integer"
+            )
         return True
 
     def error(self, number: int, problem: str, hint: str) -> FileError:

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from functools import cached_property
 from math import inf
 from time import monotonic
 
@@ -181,13 +182,6 @@ class LogSearch(Matcher):
         if self.raising_step(tuple(cursor.state)) is not None:
             return
         steps = self.model.steps
-        pending = [
-            n
-            for n, step in enumerate(steps)
-            if step.kind.is_node_step and not self.is_unlogged_overlay_step(step)
-        ]
-        # A message that stays on its channel after delivery need not arrive again.
-        pending = [number for number in pending if not steps[number].needs_effect]
         unlogged = [number for number in self.nonlocal_steps if steps[number].kind.is_node_step]
         for _ in steps:  # an overlay may never settle
             before = len(path)
@@ -198,11 +192,26 @@ class LogSearch(Matcher):
                     path.append(number)
             if len(path) == before:
                 break
-        state = tuple(cursor.state)
-        for number in [*pending, *self.required_moves]:
+        yield from (str(steps[number]) for number in self.pending_steps(tuple(cursor.state)))
+
+    @cached_property
+    def fair_steps(self) -> list[int]:
+        """The steps that a complete execution does not leave enabled."""
+        node_steps = [
+            number
+            for number, step in enumerate(self.model.steps)
+            if step.kind.is_node_step and not self.is_unlogged_overlay_step(step)
+            # A message that stays on its channel after delivery need not arrive again.
+            if number == self.tick or not step.needs_effect
+        ]
+        return [*node_steps, *self.required_moves]
+
+    def pending_steps(self, state: State) -> Iterator[int]:
+        """Yield the fair steps that would change the state."""
+        for number in self.fair_steps:
             after = self.outcome(number, state)
             if not isinstance(after, Disabled) and after != state:
-                yield str(steps[number])
+                yield number
 
     def advance_greedily(self, cursor: Cursor, path: list[int]) -> None:
         """Take matching steps that commute with all others, until none is left."""

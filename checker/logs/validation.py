@@ -28,10 +28,14 @@ from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import log_codec
+from roamcheck.spec.errors import ModelError
 from roamcheck.spec.violation import Violation
 
+from .evidence import SatisfyingSearch
+from .fault_search import FaultSearch
+from .fault_steps import has_fault_model
 from .reader import read_logs
-from .search import LogMatch, LogSearch
+from .search import GRACE_SECONDS, LogMatch, LogSearch
 
 MAX_CACHED_STATES = 20_000
 MAX_LINES_SHOWN = 3
@@ -61,6 +65,8 @@ class ValidationResult:
     unlogged: tuple[str, ...] = ()  # nodes without a log, which may have done anything
     exception: str | None = None  # that a handler raised, with its traceback
     stubs: tuple[str, ...] = ()  # functions that the model replaces
+    ambiguous: tuple[str, ...] = ()  # properties that only some matching executions violate
+    undecided: tuple[str, ...] = ()  # one violates them, and the search of the others gave up
 
     @property
     def stubs_note(self) -> str:
@@ -86,7 +92,8 @@ class ValidationResult:
         """The exit code of `roamcheck validate`."""
         if self.verdict is Conformance.NONE or any(map(self.system.is_required, self.violations)):
             return ExitCode.VIOLATED
-        return ExitCode.UNDECIDED if self.verdict is Conformance.UNFINISHED else ExitCode.HOLDS
+        is_undecided = self.verdict is Conformance.UNFINISHED or self.undecided
+        return ExitCode.UNDECIDED if is_undecided else ExitCode.HOLDS
 
     @property
     def ok(self) -> bool:
@@ -123,6 +130,9 @@ class ValidationResult:
             "owed": list(explanation.pending),
             "exception": self.exception,
             "stubs": list(self.stubs),
+            "fault_model": self.system.fault_model(),
+            "ambiguous": list(self.ambiguous),
+            "undecided": list(self.undecided),
             "breaches": {
                 name: {"step": step, "what": str(violation)}
                 for name, (step, violation) in self.violations.items()
@@ -150,11 +160,19 @@ class ValidationResult:
             yield f"unchecked assumption, stubs: {', '.join(self.stubs)}"
         for pending in explanation.pending[:MAX_LINES_SHOWN]:
             yield f"  {pending} is still enabled, and is in no log"
+        yield from self.system.fault_model_lines()
+        yield from self.property_lines()
+
+    def property_lines(self) -> Iterator[str]:
+        for name in self.ambiguous:
+            yield f"{name}: the logs fit executions with and without a violation"
+        for name in self.undecided:
+            yield f"{name} may be violated: not all matching executions were checked"
         for name, (step, violation) in self.violations.items():
             yield f"{name} is violated after step {step}: {violation}"
         if self.exception is not None:
             yield from self.exception.split("\n")[1:]
-        elif not self.violations:
+        elif not (self.violations or self.ambiguous or self.undecided):
             yield "this run violates no property"
 
     def __repr__(self) -> str:
@@ -165,11 +183,18 @@ def validate_logs(system: System, folder: Path) -> ValidationResult:
     """Validate the logs in `folder` against the system. Raises FileError."""
     result = system.with_layout(partial(validate_model, system, folder, monotonic()))
     for difference, variant in system.alternatives() if result.verdict is Conformance.NONE else ():
-        if variant.with_layout(
-            partial(match_logs, folder, MAX_ALTERNATIVE_CHOICE_POINTS, monotonic())
-        )[1].is_complete:
+        if fits(variant, folder):
             return replace(result, alternative=difference)
     return result
+
+
+def fits(variant: System, folder: Path) -> bool:
+    """Return whether a short search matches every line of the logs."""
+    search = partial(match_logs, folder, MAX_ALTERNATIVE_CHOICE_POINTS, monotonic())
+    try:
+        return variant.with_layout(search)[1].is_complete
+    except ModelError:  # the assumption does not apply, such as losses over TCP
+        return False
 
 
 def validate_model(
@@ -185,6 +210,16 @@ def validate_model(
             mismatches=((node, line, f"{reason}  [{source}]" if source else reason), *rest),
         )
     findings = check_properties(model, layout, explanation)
+    ambiguous, undecided = list[str](), list[str]()
+    if isinstance(search, FaultSearch):
+        replacements, undecided = find_replacements(search, explanation, findings)
+        ambiguous = [*replacements]
+        shown = findings.keys() - {*ambiguous, *undecided}
+        if replacements and explanation.is_complete and search.exception is None:
+            explanation = replacements[ambiguous[0]]
+            findings = check_properties(model, layout, explanation)
+            ambiguous += sorted(findings.keys() - {*shown, *ambiguous, *undecided})
+        findings = {name: finding for name, finding in findings.items() if name in shown}
     exception = search.exception
     if exception is not None:
         summary = exception.partition("\n")[0]
@@ -203,9 +238,27 @@ def validate_model(
         findings,
         exception=exception,
         stubs=stub_names(layout),
+        ambiguous=tuple(ambiguous),
+        undecided=tuple(undecided),
         truncated=tuple(log.path.name for log in search.logs.values() if log.is_truncated),
         unlogged=tuple(n for n in layout.nodes if n not in (*layout.monitors, *search.logs)),
     )
+
+
+def find_replacements(
+    search: FaultSearch, explanation: LogMatch, violated: Collection[str]
+) -> tuple[dict[str, LogMatch], list[str]]:
+    """Return a matching execution that satisfies each property, and those left undecided."""
+    replacements, undecided = {}, []
+    for prop in search.model.properties:
+        if prop.name in violated:
+            search.deadline = max(search.deadline, monotonic() + GRACE_SECONDS)
+            others = SatisfyingSearch(search, prop)
+            if (replacement := others.replacement(explanation)) is not None:
+                replacements[prop.name] = replacement
+            elif others.gave_up:
+                undecided.append(prop.name)
+    return replacements, undecided
 
 
 def match_logs(
@@ -213,7 +266,8 @@ def match_logs(
 ) -> tuple[LogSearch, LogMatch]:
     """Search for the longest execution of `model` that matches the logs."""
     logs = read_logs(folder, valid_names(layout))
-    search = LogSearch(model, layout, log_codec(layout), logs)
+    search_class = FaultSearch if has_fault_model(layout) else LogSearch
+    search = search_class(model, layout, log_codec(layout), logs)
     size = sum(len(log.text) for log in logs.values())
     search.max_choice_points = max_choice_points or search.max_choice_points
     search.deadline = deadline = start_time + BASE_TIMEOUT + size / MIN_BYTES_PER_SECOND

@@ -1,4 +1,4 @@
-"""Describe a node's part in a step as a line of `roamcheck-log/1` (docs/guides/run.md).
+"""Describe a node's part in a step as a log line (docs/reference/files.md).
 
 Running nodes write these lines, and log validation computes the same lines from the model.
 """
@@ -39,7 +39,14 @@ ACTION_KEYS: Final[Mapping[str, tuple[str, ...]]] = {  # the required keys for e
     "end": (),
 }
 RAISED = "x-roamcheck-raised"  # a remark with the traceback of a handler that raised
-AUXILIARY_HANDLERS = ("noted", "sent", "arrived")  # not logged
+UNLOGGED_EVENTS = ("noted", "sent", "arrived", "reset_timer", "discarded")
+CONNECTION_HANDLERS: Final = {  # the handler of each event that may have a `connection`
+    "take": "receive",
+    "joined": "link_up",
+    "attach": "opened",
+    "left": "link_down",
+    "detach": "link_down",
+}
 # Auxiliary state that a real node cannot know, or that only the model needs.
 UNLOGGED_FIELDS = ("me", "owed", "unwanted", "unreached", "line", "lines")
 
@@ -59,13 +66,26 @@ def log_line(
 
     `move_action` names the move that the node performs, and is empty for other steps.
     """
-    last = {
-        event: arguments
-        for target, event, arguments in events
-        if target == node and event not in AUXILIARY_HANDLERS
-    }
+    last, connections, number = {}, {}, None
+    for target, event, arguments in events:
+        if target != node or event in UNLOGGED_EVENTS:
+            continue
+        if event == "connection":  # of the handler call that follows
+            (number,) = arguments
+        else:
+            last[event], connections[event], number = arguments, number, None
     if not last:
         return None
+    line = describe_calls(last, state, move_action, encode)
+    if (number := connections.get(CONNECTION_HANDLERS.get(line["do"], ""))) is not None:
+        line["connection"] = number
+    return line
+
+
+def describe_calls(
+    last: Mapping[str, tuple[Any, ...]], state: Any, move_action: str, encode: Encode
+) -> dict[str, Any]:
+    """Return the required keys of a log line, given the last arguments of each handler."""
     match last:
         case {"opened": (to, _)}:
             return {"do": "migrate" if isinstance(state, BrokerNode) else "attach", "to": to}

@@ -1,0 +1,35 @@
+"""The other assumptions under which a network's rejected logs are tried."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from roamcheck.model.network import ALL, Network
+
+FAULT_BUDGETS = ("crashes", "disconnects", "partitions")
+ALTERNATIVES: dict[str, Any] = {
+    "early": ALL,
+    "losses": ALL,
+    "order": "any",
+    "duplicates": ALL,
+    "world": "ideal",
+    "transport": "tcp",
+    **dict.fromkeys(FAULT_BUDGETS, ALL),
+}
+
+
+def alternative_keywords(network: Network) -> Iterator[dict[str, Any]]:
+    """Yield replacements for the network's keywords, likeliest first. Some may not compile."""
+    if network.latency is not None:
+        yield {"latency": None}
+        yield {"latency": None, "early": ALL}  # without time, a peer timer waits for its channels
+    for name in FAULT_BUDGETS:
+        budget = getattr(network, name)
+        if isinstance(budget, Mapping):
+            yield {name: {node: count + 1 for node, count in budget.items()}}
+        elif 0 < budget < ALL:
+            yield {name: budget + 1}
+    for name, value in ALTERNATIVES.items():
+        if getattr(network, name) != value:
+            yield {name: value}

@@ -266,8 +266,9 @@ class Chart:
 
     def draw_connection(self, bar: ConnectionBar) -> str:
         """Return a connection's bar, with the node's number for it where there is room."""
-        text = f"#{bar.number}"
-        boxes = (Box(bar.x + 13 * bar.side, self.y(bar.opened) + dy, 20, 14) for dy in (10, 24))
+        text, width = bar.label, text_width(bar.label)
+        x = bar.x + (width / 2 + 9) * bar.side
+        boxes = (Box(x, self.y(bar.opened) + dy, width, 14) for dy in (10, 24, -8))
         box = self.space.reserve_first_free(boxes)
         return bar.svg(self.y) + (draw_text(text, box, "number") if box else "")
 

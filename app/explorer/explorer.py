@@ -217,7 +217,8 @@ class Explorer:
         state, has_failed = trace.vectors[-1], trace.steps and trace.steps[-1].error
         indices = [] if has_failed else self.graph.enabled(self.graph.node_of(state))
         numbers = count(trace.length + 2)
-        for index in sorted(indices, key=lambda index: not is_tick(self.model.steps[index])):
+        # The many partitions come last, so that the limit on next steps hides nothing else.
+        for index in sorted(indices, key=lambda i: self.model.steps[i].action == "partition"):
             step = execute_step(self.system.presenter, self.model, 0, index, state)
             if isinstance(step, TraceStep):  # not a tick that waits for an event that is due
                 for option in (step, *self.longer_wait(step)):

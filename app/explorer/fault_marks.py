@@ -8,7 +8,7 @@ from itertools import count, groupby, pairwise
 
 from roamcheck.checker.traces.links import ConnectionEnd
 
-from .view import Topology
+from .view import Topology, truncate
 
 RowCentre = Callable[[float], float]
 BAR_SPACING = 6  # pixels
@@ -18,7 +18,7 @@ BAR_SPACING = 6  # pixels
 class ConnectionBar:
     """The rows in which a node holds a connection, drawn on the side that faces the peer."""
 
-    number: int
+    label: str
     x: int
     side: int  # 1 if the peer is to the right, otherwise -1
     opened: int
@@ -46,7 +46,8 @@ def connection_bars(
         taken = {bar.x for bar in held.values()}
         positions = (lanes[end.node] + side * BAR_SPACING * column for column in count(1))
         x = next(x for x in positions if x not in taken)
-        return ConnectionBar(end.number, x, side, row, row, row)
+        label = f"{truncate(end.peer, 8)} " * (len(lanes) > 2) + f"#{end.number}"
+        return ConnectionBar(label, x, side, row, row, row)
 
     for row, topology in enumerate(topologies):
         ends = {c[:3]: c for c in topology.connections if c.node in lanes and c.peer in lanes}

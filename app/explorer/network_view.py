@@ -134,7 +134,7 @@ def build_row(step: TraceStep) -> Row:
     is_dropped = LinkSlots.of(step.model).is_blocked_delivery(step.step, step.before)
     row = Row(
         headline=truncate(headline, 300),
-        brief=truncate(brief, 120),
+        brief=truncate(brief + cut_off_note(step), 120),
         actor=None if step.action == "lose" or is_dropped else actor,
         is_local=(step.error is not None and step.consumed is None)
         or step.action not in (*fates.DELIVERIES, "return", "lose"),
@@ -145,6 +145,16 @@ def build_row(step: TraceStep) -> Row:
         is_tick=is_tick(step.step),
     )
     return row if step.error is not None else with_link(row, step)
+
+
+def cut_off_note(step: TraceStep) -> str:
+    """Count the messages that a step cuts off, which tells its alternatives apart."""
+    counts = ", ".join(
+        f"{len(removed)} message{'s' * (len(removed) > 1)} to {receiver}"
+        for (_, receiver, number), removed, _ in fates.queue_changes(LinkSlots.of(step.model), step)
+        if removed and number is not None
+    )
+    return counts and f", cutting off {counts}"
 
 
 def with_link(row: Row, step: TraceStep) -> Row:
@@ -174,7 +184,7 @@ def badge_text(step: TraceStep) -> str:
         case "act", _:
             return message_labels([step.consumed])[0][-1]
         case "partition", {"a": a, "b": b}:
-            return f"{a} {'↛' if is_one_way(step) else '↮'} {b}"
+            return f"{a} {'↛' if is_one_way(step) else '|'} {b}"
         case "heal", _:
             return "heal"
         case "notice", {"connection": number}:

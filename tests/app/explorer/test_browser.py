@@ -16,6 +16,7 @@ from roamcheck import check, load, replay
 from roamcheck.app.explorer import export
 from roamcheck.app.explorer.server import serve
 from roamcheck.checker.files import write_text
+from support.fault_traces import eventful_trace
 
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "chrome"))), None)
 playwright = pytest.importorskip("playwright.sync_api", reason="playwright is not installed")
@@ -140,3 +141,18 @@ def test_search_box_goes_to_a_state_that_satisfies_the_condition(tab: Any, serve
     with tab.expect_navigation():
         tab.keyboard.press("Enter")
     assert "No state reachable from here" in tab.locator(".side").inner_text()
+
+
+def test_page_draws_partitions_connections_and_time(tab: Any, tmp_path: Path) -> None:
+    trace, path = eventful_trace(), tmp_path / "trace.jsonl"
+    trace.save(path)
+    write_text(tmp_path / "page.html", export.render(trace, "html", path))
+    tab.goto(f"{(tmp_path / 'page.html').as_uri()}#5")
+    assert "latency 1–5 s, tick 1 s" in tab.locator("header").inner_text()
+    assert tab.locator("#where").inner_text() == "6 of 10 · t = 3 s"
+    assert "its connection 0 to a has ended" in tab.locator("#net").inner_text()
+    marks = ("tick", "partition", "connection.live", "connection.ended")
+    assert [tab.locator(f".wide .{mark}").count() for mark in marks] == [1, 1, 4, 2]
+    tab.keyboard.press("End")
+    assert tab.locator("#net .wall").count() == 1
+    assert "late on connection 1 is held" in tab.locator("#in-flight").inner_text()

@@ -1,0 +1,90 @@
+"""Results state the fault model and the bounds that they assumed."""
+
+import json
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from roamcheck import Network, check, search, simulate
+from support.commands import roamcheck
+from support.fault_traces import pair
+
+EXAMPLES = Path(__file__).parents[2] / "examples" / "classes"
+
+
+@dataclass(frozen=True)
+class Beacon:
+    def timers(self):
+        return {"beat": 1}
+
+    def timeout(self, _):
+        return self, [("b", "beat")]
+
+
+@dataclass(frozen=True)
+class Sink:
+    def receive(self, sender, message):
+        return self
+
+
+def few(b):
+    return b.count < 3
+
+
+@pytest.mark.parametrize(
+    ("run", "options"),
+    [(check, {}), (search, {"examples": 3, "strategy": "swarm"}), (simulate, {"runs": 3})],
+)
+def test_result_states_the_fault_model_with_the_final_tick(run, options):
+    result = run(pair(crashes=1, latency=2), **options)
+    for phrase in ("at most 1 crash, followed by a restart", "latency 0–2 s, tick 1 s"):
+        assert phrase in result.to_json()["fault_model"]
+        assert phrase in repr(result)
+        assert phrase in result._repr_html_()
+
+
+def test_failed_assertion_states_the_fault_model():
+    with pytest.raises(AssertionError, match="fault model: no crashes, partitions or disconnects"):
+        check(pair(always=[few])).assert_holds()
+
+
+def test_capacity_is_named_only_if_it_was_exceeded():
+    details = "no violation in runs that stay within capacity=2; exceeded on a→b"
+    assert check(pair(capacity=2))["no_exception"].cells() == ("holds (bounded)", "", details)
+    assert check(pair(capacity=3))["no_exception"].cells() == ("holds", "", "")
+
+
+def test_unknown_verdict_names_the_capacity():
+    reason = check(pair(capacity=1, always=[few]))["few"].reason
+    assert reason == "no initial state is inside the bounds: capacity=1 (exceeded on a→b)"
+
+
+def test_note_about_a_growing_channel_suggests_capacity_and_latency():
+    note = check(Network({"a": Beacon(), "b": Sink()}), max_states=20).stats.stopped
+    assert all(word in note for word in ("a→b", "capacity=", "latency="))
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("name", "axis", "phrase"),
+    [
+        ("mqtt_takeover", "disconnects=0..2", "at most 2 disconnects"),
+        ("lease", "latency=1,0.5", "latency 0–500 ms, tick 500 ms"),
+        ("deaf_leader", "one_way=True,False", "except through moves"),
+    ],
+)
+def test_sweep_states_fault_models_and_its_traces_replay_in_a_new_process(
+    name, axis, phrase, tmp_path
+):
+    pytest.importorskip("pyarrow")
+    model, local = EXAMPLES / f"{name}.py", (tmp_path / "out", "--master", "none")
+    roamcheck("sweep", model, "--set", axis, "--out", *local)
+    assert phrase in roamcheck("report", *local, "--json", tmp_path / "report.json").stdout
+    summary = json.loads((tmp_path / "report.json").read_text())
+    assert phrase in "; ".join(summary["combinations"][-1]["fault_model"])
+    command = [sys.executable, "-m", "roamcheck", "replay", summary["causes"][0]["trace"]]
+    replayed = subprocess.run([*command, "--model", model], capture_output=True, check=True)
+    assert b"fault model: " in replayed.stdout

@@ -22,8 +22,8 @@ from roamcheck.spec.handlers import (
     handler_outcomes,
 )
 from roamcheck.spec.node import NodeState, call_actions, call_timers, method_of
-from roamcheck.spec.outcomes import LATER, HandlerCall
-from roamcheck.spec.sends import Note
+from roamcheck.spec.outcomes import CONNECTION_EVENTS, LATER, HandlerCall
+from roamcheck.spec.sends import Note, ResetTimer
 from roamcheck.spec.snapshot import unpack
 
 N = TypeVar("N")
@@ -59,7 +59,7 @@ class Harness(Generic[N]):
         return self._subject.node  # type: ignore[return-value]
 
     @property
-    def timers(self) -> dict[str, float]:
+    def timers(self) -> dict[str, float | tuple[float, float]]:
         """The durations of the active timers, by name."""
         return dict(self._subject.query("timers"))
 
@@ -73,10 +73,10 @@ class Harness(Generic[N]):
         return self.call("start", choices=choices)
 
     def receive(
-        self, sender: str | None, message: Any, *, choices: Iterable[Any] = ()
+        self, sender: str | None, message: Any, *, connection: int = 0, choices: Iterable[Any] = ()
     ) -> list[Any]:
         """Deliver a copy of a message."""
-        return self.call("receive", sender, message, choices=choices)
+        return self.call("receive", sender, message, connection=connection, choices=choices)
 
     def timeout(self, name: str, *, choices: Iterable[Any] = ()) -> list[Any]:
         """Fire a timer. Raises UsageError unless it is active."""
@@ -98,12 +98,21 @@ class Harness(Generic[N]):
         self.call("restart")
         return self.start(choices=choices)
 
-    def call(self, handler: str, *arguments: Any, choices: Iterable[Any] = ()) -> list[Any]:
-        """Call any handler, as in `call("link_down", "b")`. Its exceptions propagate."""
+    def call(
+        self, handler: str, *arguments: Any, connection: int = 0, choices: Iterable[Any] = ()
+    ) -> list[Any]:
+        """Call any handler, as in `call("link_down", "b")`. Its exceptions propagate.
+
+        A handler with a keyword-only parameter `connection` receives that number.
+        """
         if handler not in EVENTS:
             raise UsageError(f"{handler!r} is not a handler; expected one of {', '.join(EVENTS)}")
+        if type(connection) is not int or connection < 0:
+            raise UsageError(f"connection must be a non-negative integer, got {connection!r}")
+        if connection and handler not in CONNECTION_EVENTS:
+            raise UsageError(f"{handler} has no connection; only {', '.join(CONNECTION_EVENTS)} do")
         subject, remaining = self._subject, deque(choices)
-        call = HandlerCall(self.name, handler, (*map(subject.pack, arguments),))
+        call = HandlerCall(self.name, handler, (*map(subject.pack, arguments),), connection)
         sends: Sequence[Any] | None = ()
         if subject.has_handler(handler):
             sends = subject.react(call, partial(next_choice, call, remaining))
@@ -133,7 +142,7 @@ class ClassSubject(LiveNode):
         if effects is None:
             self.rewind(before, call)
             return None
-        return effects.sends
+        return [send for send in effects.sends if not isinstance(send, ResetTimer)]
 
 
 class FrozenSubject:

@@ -23,8 +23,7 @@ from typing import Any
 
 from roamcheck import load
 from roamcheck.model.runtime.log import NodeConfig
-from roamcheck.server.node import Node
-from roamcheck.server.processes import serve
+from roamcheck.server.processes import make_node, serve
 
 EVENTS, DISTINCT_EVENTS, ROUNDS = 20_000, 5_000, 7
 RESULTS = Path(__file__).parent / "results" / "relay.json"
@@ -41,7 +40,7 @@ def broker(listener: socket.socket) -> None:
         scenario.write_text(text + "".join(events))
         system = load(scenario).on_sockets()
     config: NodeConfig = replace(system.node_configs()["b1"], keeps_log=False)
-    asyncio.run(serve(Node("b1", config), listener))
+    asyncio.run(serve(make_node("b1", config), listener))
 
 
 def relay(listener: socket.socket) -> None:

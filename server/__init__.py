@@ -1,5 +1,6 @@
 """Run the checked handlers as real processes, driven by TCP connections and timers.
 
 The code is protocol independent. A driver (`driver.py`) chooses the model's moves and sends each
-node (`node.py`) its part in them over a control connection.
+node (`node.py`) its part in them over a control connection (`cluster.py`). What differs between
+the transports is in `link_node.py`, `tcp_node.py` and `tcp_cluster.py`.
 """

@@ -11,14 +11,22 @@ from multiprocessing import get_context
 from threading import Thread
 from typing import Any
 
+from roamcheck.model.runtime.faults import uses_tcp
 from roamcheck.model.runtime.log import NodeConfig
 
-from .driver import Address
+from .control import Address
+from .link_node import LinkNode
 from .node import Node
+from .tcp_node import TcpNode
 from .wire import Connection
 
 LOOPBACK = ("127.0.0.1", 0)
 TASKS = set[Any]()  # asyncio holds only weak references to tasks
+
+
+def make_node(name: str, config: NodeConfig) -> Node:
+    """Return a node that uses the network's transport."""
+    return TcpNode(name, config) if uses_tcp(config.layout) else LinkNode(name, config)
 
 
 def start(configs: Mapping[str, NodeConfig]) -> dict[str, Address]:
@@ -42,7 +50,7 @@ def start_tasks(configs: Mapping[str, NodeConfig]) -> dict[str, Address]:
     for name, config in configs.items():
         listener = socket.create_server(LOOPBACK)
         addresses[name] = listener.getsockname()
-        TASKS.add(asyncio.ensure_future(serve(Node(name, config), listener)))
+        TASKS.add(asyncio.ensure_future(serve(make_node(name, config), listener)))
     return addresses
 
 
@@ -55,7 +63,7 @@ def run_child(
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     os.close(write_end)
     Thread(target=lambda: os.read(read_end, 1) or os._exit(0), daemon=True).start()
-    asyncio.run(serve(Node(name, config), listener))
+    asyncio.run(serve(make_node(name, config), listener))
 
 
 async def serve(node: Node, listener: socket.socket) -> None:

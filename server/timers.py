@@ -2,38 +2,55 @@
 
 from __future__ import annotations
 
-from asyncio import TimerHandle
+from asyncio import TimerHandle, get_running_loop
 from collections.abc import Callable, Mapping
+from random import Random
 
 MIN_IDLE_SECONDS = 0.01
 
 
 class Timers:
-    """Schedules timers by name. One that had no effect is *idle* until the node's next step.
+    """Schedules timers by name. An expired one stays *due* until the node has handled it.
 
-    Idle timers do not keep a run going. They fire again only with `repeats_idle`, which is for
-    nodes that may read a real clock.
+    A timer that was deferred or had no effect is *idle* until the node's next step. Idle timers do
+    not keep a run going. They restart only with `repeats_idle`, which is for nodes that may read a
+    real clock.
     """
 
-    def __init__(self, schedule: Callable[[float, str], TimerHandle]) -> None:
-        self.schedule = schedule
+    def __init__(self, on_due: Callable[[], object], rng: Random, repeats_idle: bool) -> None:
+        self.on_due, self.rng, self.repeats_idle = on_due, rng, repeats_idle
         self.running: dict[str, TimerHandle] = {}
+        self.due: dict[str, float] = {}  # their deadlines
         self.idle: set[str] = set()
+        self.longest = 0.0  # the longest duration so far
 
     @property
     def is_busy(self) -> bool:
         return not self.idle.issuperset(self.running)
 
+    def next_due(self) -> str | None:
+        """Return the timer that has been due for longest and is not idle."""
+        return min(self.due.keys() - self.idle, key=self.due.__getitem__, default=None)
+
     def cancel(self, *names: str) -> None:
         """Stop these timers; the next `update` restarts those that are still listed."""
         for name in self.running.keys() & names:
             self.running.pop(name).cancel()
+            self.due.pop(name, None)
 
-    def update(self, durations: Mapping[str, float], repeats_idle: bool = False) -> None:
-        """Start the listed timers that are not running, and cancel all others."""
-        self.cancel(*self.running.keys() - durations.keys())
-        for name in durations.keys() - self.running.keys():
-            if name not in self.idle:
-                self.running[name] = self.schedule(durations[name], name)
-            elif repeats_idle:
-                self.running[name] = self.schedule(max(durations[name], MIN_IDLE_SECONDS), name)
+    def update(self, ranges: Mapping[str, tuple[float, float]], since: float | None = None) -> None:
+        """Start the listed timers that are not running, at `since` or now; cancel all others."""
+        self.cancel(*self.running.keys() - ranges.keys())
+        for name, (low, high) in ranges.items():
+            if name in self.running or (name in self.idle and not self.repeats_idle):
+                continue
+            loop, seconds = get_running_loop(), self.rng.uniform(low, high) if low < high else low
+            if name in self.idle:
+                seconds = max(seconds, MIN_IDLE_SECONDS)
+            self.running[name] = loop.call_at((since or loop.time()) + seconds, self.expire, name)
+            self.longest = max(self.longest, high)
+
+    def expire(self, name: str) -> None:
+        self.due[name] = self.running[name].when()
+        self.idle.discard(name)
+        self.on_due()

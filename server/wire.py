@@ -6,6 +6,7 @@ import asyncio
 import json
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 MAX_LINE_BYTES = 1 << 26
@@ -24,6 +25,7 @@ class Connection(asyncio.Protocol):
     ) -> None:
         self.on_lines, self.on_close = on_lines, on_close
         self.partial_line, self.outgoing, self.delay = bytearray(), list[bytes](), 0.0
+        self.delayed = deque[Callable[[], None]]()
         self.peer = ""  # set by the greeting
         self.answered = asyncio.Event()  # the other end has sent something, or hung up
 
@@ -39,14 +41,32 @@ class Connection(asyncio.Protocol):
         self.partial_line += tail
         if len(self.partial_line) > MAX_LINE_BYTES:
             self.transport.close()
-        elif lines and self.delay:
-            asyncio.get_running_loop().call_later(self.delay, self.on_lines, self, lines)
         elif lines:
-            self.on_lines(self, lines)
+            self.after_delay(lambda: self.on_lines(self, lines))
 
     def connection_lost(self, exc: Exception | None) -> None:
         self.answered.set()
-        self.on_close(self)
+        self.after_delay(lambda: self.on_close(self))
+
+    def after_delay(self, event: Callable[[], None]) -> None:
+        if not self.delay:
+            event()
+            return
+        self.delayed.append(event)  # asyncio may reorder calls that have equal deadlines
+        asyncio.get_running_loop().call_later(self.delay, lambda: self.delayed.popleft()())
+
+    def ignore_input(self) -> None:
+        """Keep reading, but report nothing more."""
+        self.on_lines = self.on_close = lambda *_: None
+
+    def half_close(self) -> None:
+        """Send what is pending, then end of file. The socket closes when the peer does the same.
+
+        Closing it with unread input would reset the connection and lose sent data.
+        """
+        self.flush()
+        with suppress(OSError):  # the peer has reset it
+            self.transport.write_eof()
 
     def send_line(self, line: bytes) -> None:
         if not self.outgoing:
@@ -54,7 +74,7 @@ class Connection(asyncio.Protocol):
         self.outgoing.append(line)
 
     def flush(self) -> None:
-        if not self.transport.is_closing():
+        if self.outgoing and not self.transport.is_closing():
             self.transport.write(b"".join(self.outgoing))
         self.outgoing.clear()
 
@@ -97,7 +117,8 @@ class LineCodec:
 class Link:
     """A node's end of a link."""
 
-    def __init__(self) -> None:
+    def __init__(self, peer: str, number: int | None = None) -> None:
+        self.peer, self.number = peer, number  # only TCP connections have numbers
         self.wire: Connection | None = None
         self.up = True  # False from a disconnect until the node detects it
         self.unacknowledged = deque[Any]()

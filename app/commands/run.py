@@ -34,7 +34,8 @@ from roamcheck.checker.logs.validation import Conformance, ValidationResult, val
 from roamcheck.checker.system import System
 from roamcheck.checker.verdict import ExitCode, Holds, Verdict, Violated
 from roamcheck.model.runtime.log import NodeConfig
-from roamcheck.server.driver import Address, Driver, RunRecord, RunTiming
+from roamcheck.server.control import Address
+from roamcheck.server.driver import Driver, RunRecord, RunTiming
 from roamcheck.server.processes import start, start_tasks
 from roamcheck.simulator.timing import Span
 from roamcheck.spec.errors import (
@@ -64,8 +65,8 @@ Runs = list[tuple[RunRecord, ValidationResult]]
 )  # fmt: skip
 @SEED
 @click.option(
-    "--spread", type=Seconds(), default="0-5ms", show_default=True, metavar="SPAN",
-    help="The pause between moves.",
+    "--spread", type=Seconds(), metavar="SPAN",
+    help="The pause between moves (default: 0-5ms; with `latency`, on the scale of the timers).",
 )  # fmt: skip
 @click.option(
     "--fault", "faults", multiple=True, metavar="NAME=VALUE",
@@ -90,7 +91,7 @@ def run(
     stubs: bool,
     times: int,
     seed: int,
-    spread: Span,
+    spread: Span | None,
     faults: tuple[str, ...],
     peers: str | None,
     tasks: bool,
@@ -169,7 +170,7 @@ def report_failed_start(
 
 
 def parse_timing(
-    system: System, spread: Span, faults: Mapping[str, str], time_limit: float
+    system: System, spread: Span | None, faults: Mapping[str, str], time_limit: float
 ) -> RunTiming:
     """Return the timing that `--spread`, `--fault` and `--for` specify. Raises ModelError."""
     values: dict[str, float] = {}
@@ -195,10 +196,8 @@ def parse_timing(
             "--fault loss: the model allows no losses; add --reading acknowledged-links=on, which"
             " mft-pubsub-r has, or `losses` to your network"
         )
-    detection_delay = values.get("half-open", RunTiming().detection_delay)
-    return RunTiming(
-        upper_bound("--spread", spread), detection_delay, loss, values.get("delay", 0.0), time_limit
-    )
+    pause = None if spread is None else upper_bound("--spread", spread)
+    return RunTiming(pause, values.get("half-open"), loss, values.get("delay", 0.0), time_limit)
 
 
 def upper_bound(flag: str, span: Span) -> float:
@@ -225,7 +224,7 @@ def execute_runs(
     with asyncio.Runner() as runner, report.counting("runs", times) as count:
         addresses = addresses or runner.run(tasks())
         driver = Driver(next(iter(configs.values())), addresses, timing)
-        runner.run(driver.connect())
+        runner.run(driver.cluster.connect())
         for number in range(times):
             record = runner.run(driver.run(f"{seed} {number}"))
             folder, lossy_system = root / f"{number:04}", system.allowing_losses(record.lost)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import cached_property
@@ -15,6 +15,7 @@ from roamcheck.spec.class_node import Blueprint
 from roamcheck.spec.errors import HandlerError, ModelError
 from roamcheck.spec.identity import canonical
 from roamcheck.spec.outcomes import HandlerCall, Outcome
+from roamcheck.spec.sends import ResetTimer
 from roamcheck.spec.snapshot import unpack
 
 from .calls import MAX_RUNS, NodeDefinition, Script
@@ -70,9 +71,6 @@ class UnbuiltNode(LiveSnapshot):
     def actions(self) -> tuple[Any, ...]:
         return ()
 
-    def take_started_timers(self) -> Collection[str]:
-        return ()
-
 
 class RunningNode(LiveNode):
     """A live node, with what its successive states share."""
@@ -87,9 +85,9 @@ class RunningNode(LiveNode):
 class RunningState(UnbuiltNode):
     """A state of a live object. If its step is abandoned, the previous state rewinds the object."""
 
-    def __init__(self, live: RunningNode, started: Collection[str] = ()) -> None:
+    def __init__(self, live: RunningNode) -> None:
         self.live, self.definition, self.kind = live, live.definition, live.definition.kind
-        self.checkpoint, self.started = live.checkpoint(), started
+        self.checkpoint = live.checkpoint()
         self.digest = digest((self.checkpoint.form, repr(sorted(live.timers.items()))))
         live.state = self
 
@@ -115,7 +113,10 @@ class RunningState(UnbuiltNode):
         untried: list[Script] = [()]
         for _ in range(MAX_RUNS):
             outcome = self.attempt(call, untried)
-            is_idle = call.event == "timeout" and outcome == (self, ())
+            is_idle = call.event == "timeout" and outcome in (
+                (self, ()),
+                (self, (ResetTimer(*call.arguments),)),
+            )
             if not untried or (outcome is not None and not is_idle):
                 break
         if is_idle:  # the caller keeps this state, but ignored attributes may have changed
@@ -142,7 +143,7 @@ class RunningState(UnbuiltNode):
             effects = live.handle(call, choose)
         if effects is None:
             return None
-        return RunningState(live, {*self.started, *effects.started}), tuple(effects.sends)
+        return RunningState(live), tuple(effects.sends)
 
     def timers(self) -> Mapping[str, Any]:
         return dict(self.query("timers"))
@@ -154,10 +155,6 @@ class RunningState(UnbuiltNode):
         self.restore()
         with reporting_failures(HandlerCall(self.definition.name, name)):
             return self.live.query(name)
-
-    def take_started_timers(self) -> Collection[str]:
-        started, self.started = self.started, ()
-        return started
 
 
 @contextmanager

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from functools import cached_property
 from random import Random
 from typing import Any
@@ -21,19 +21,21 @@ class LiveSnapshot(Snapshot):
     def launch(self, rng: Random, uses_stubs: bool) -> LiveSnapshot:
         """Build a new object, and return its state after `__init__`."""
 
-    @abstractmethod
-    def take_started_timers(self) -> Collection[str]:
-        """Return the names that were passed to `set_timer` since the last call."""
+
+class SocketLayout(NetworkCompiler):
+    """A layout without slots for faults and time, which real sockets and clocks provide."""
+
+    fault_types = ()
 
 
-class LiveLayout(NetworkCompiler):
+class LiveLayout(SocketLayout):
     """A layout that memoizes nothing, because a live object must see every call."""
 
     def react(
-        self, node_name: str, state: NodeState, event: str, *arguments: Any
+        self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
     ) -> tuple[tuple[NodeState, Any], ...]:
         self.reactions.clear()
-        return super().react(node_name, state, event, *arguments)
+        return super().react(node_name, state, event, *arguments, connection=connection)
 
     @cached_property
     def timers_of(self) -> Callable[[NodeState], Any]:

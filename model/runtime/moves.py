@@ -1,29 +1,26 @@
-"""The environment of a running network: its moves, and which of them are enabled.
-
-The driver tracks the environment state, the remaining budget and each node's view of its links. It
-never sees the nodes' own states.
-"""
+"""The moves and faults that the driver of a running network can play."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, fields
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, fields, replace
 from functools import partial
 from typing import Any
 
 from roamcheck.model.compiler.budget import BudgetCost
-from roamcheck.model.compiler.layout import BUDGET, GROUND, Channel, NodeLayout, SlotName
+from roamcheck.model.compiler.faults.partitions import all_splits
+from roamcheck.model.compiler.layout import GROUND, Channel, NodeLayout, SlotName
+from roamcheck.model.compiler.moves import move_label
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.interface import Disabled, StepKind
-from roamcheck.model.network import Change, Crash, Move, Restart, Walk, change_of
+from roamcheck.model.interface import StepKind
+from roamcheck.model.network import Change, Crash, Heal, Move, Partition, Restart, Walk, change_of
 from roamcheck.model.pubsub.build import overlay_steps
 from roamcheck.model.pubsub.moves import moves
 from roamcheck.model.pubsub.world import World
 
+from .faults import TIMEOUT, uses_tcp
 from .log import actor_of
 
-MAX_OPTIONAL_MOVES = 10  # optional moves and faults per run
-MAX_ACTIONS = 50  # application actions per run
 ACT = object()  # the effect of a move in which a node performs an application action of its choice
 
 
@@ -35,12 +32,13 @@ class RuntimeMove:
     actor: str  # the node that performs it, or ""
     label: str  # the step's name in traces
     input_slot: SlotName  # GROUND, or the node whose neighbours `effect` receives
-    effect: Callable[[Any], Any]  # returns a Change, Crash, Restart or ACT, or why it is disabled
+    effect: Callable[[Any], Any]  # returns a Change, a Move or ACT, or why it is disabled
     kind: StepKind
     cost: Callable[[Any], Any] | None = None
     # Link ends that must have detected any disconnect; None: those of the links that it changes.
     awaited_ends: Sequence[Channel] | None = None
     only_when_quiescent: bool = False
+    fault: str = ""  # see `FaultState`
 
     @property
     def is_action(self) -> bool:
@@ -65,6 +63,7 @@ def runtime_moves(layout: NodeLayout) -> list[RuntimeMove]:
             for index, move in enumerate(layout.moves)
         ),
         *(convert(move, StepKind.MAY, layout.budget_cost("at_most")) for move in layout.may),
+        *fault_moves(layout),
         *(
             RuntimeMove("act", name, f"act({name})", name, perform_action, StepKind.MAY)
             for name in layout.nodes
@@ -119,6 +118,9 @@ def network_runtime_move(
             kind,
             cost,
         )
+    if isinstance(move, Partition | Heal):
+        action, labels = move_label(move)
+        return replace(fixed_move(action, dict(labels).values(), move, kind), cost=cost)
     actor = str(getattr(move, "who", getattr(move, "to", "")))
 
     def effect(links: frozenset[str] | None) -> Any:
@@ -137,90 +139,26 @@ def network_runtime_move(
     return RuntimeMove(action, actor, f"{action}({arguments})", actor, effect, kind, cost)
 
 
-class Environment:
-    """The driver's view of a run: links, crashed nodes, environment state and remaining budget."""
-
-    def __init__(
-        self, layout: NodeLayout, slots: Mapping[SlotName, Any], nodes: Iterable[str]
-    ) -> None:
-        self.layout, self.ground, self.initial_budget = layout, slots.get(GROUND), slots.get(BUDGET)
-        self.links = {node: {*slots[node].links} - {node} for node in nodes}
-        self.down, self.half_open_ends = set[str](), set[Channel]()
-        self.has_actions: dict[str, bool] = {}  # as each node last reported
-        self.history: list[RuntimeMove] = []
-        self.budget = self.initial_budget
-
-    def effect_of(self, move: RuntimeMove) -> Any:
-        """Return the move's effect in the current state, or None if it is disabled."""
-        if (
-            move.is_optional
-            and sum(past.is_optional for past in self.history) >= MAX_OPTIONAL_MOVES
-        ):
-            return None
-        if move.is_action and (
-            not self.has_actions.get(move.actor)
-            or sum(past.is_action for past in self.history) >= MAX_ACTIONS
-        ):
-            return None
-        if move.cost is not None and isinstance(move.cost(self.budget), Disabled):
-            return None
-        argument = self.ground
-        if move.input_slot != GROUND:
-            argument = (
-                None if move.actor in self.down else frozenset(self.links[str(move.input_slot)])
-            )
-        change = move.effect(argument)
-        if isinstance(change, str):
-            return None
-        if isinstance(change, Change) and change != Change(ground=change.ground):
-            if not self.down.isdisjoint(change.required_nodes):
-                return None
-            pairs = [pair[:2] for pair in (*change.falls, *change.opens)]
-            awaited = move.awaited_ends
-            if awaited is None:
-                awaited = [end for u, v in pairs for end in ((u, v), (v, u))]
-            return change if self.half_open_ends.isdisjoint(awaited) else None
-        return change
-
-    def record(self, move: RuntimeMove) -> None:
-        """Record that a move has happened, and pay its cost."""
-        self.history.append(move)
-        self.budget = self.budget if move.cost is None else move.cost(self.budget)
-
-    def undo(self, move: RuntimeMove) -> None:
-        """Refund the latest occurrence of a move that a node has deferred."""
-        history, self.history, self.budget = self.history, [], self.initial_budget
-        del history[max(index for index, other in enumerate(history) if other is move)]
-        for other in history:
-            self.record(other)
-
-    def apply_change(self, change: Change) -> tuple[list[Channel], list[Channel]]:
-        """Update the links. Return those that go down, and the ends that detect it later."""
-        falls = [(u, v) for u, v in change.falls if v in self.links[u]]
-        _, later = self.layout.split_by_detection(falls, change.cuts)
-        self.half_open_ends |= {*later}
-        for node, other in [*falls, *change.parts, *((v, u) for u, v in change.parts)]:
-            self.links[node].discard(other)
-        for u, v, *_ in (*change.opens, *change.meets):
-            self.links[u].add(v)
-            self.links[v].add(u)
-        return [*falls, *change.cuts], later
-
-    def record_detection(self, node: str, other: str) -> None:
-        """Record that a node has detected the loss of its link to `other`."""
-        self.half_open_ends.discard((node, other))
-        self.links[node].discard(other)
+def fault_moves(compiler: NetworkCompiler) -> Iterator[RuntimeMove]:
+    """Yield the budgeted faults, their recoveries, and the connection timeouts."""
+    net, convert = compiler.net, partial(network_runtime_move, compiler, cost=None)
+    nodes = [name for name in compiler.participants if name not in compiler.monitors]
+    for name in nodes if net.crashes else ():
+        yield replace(convert(Crash(name), StepKind.MAY), fault="crashes")
+        yield replace(convert(Restart(name), StepKind.ENVIRONMENT), fault="crashes")
+    if net.partitions:
+        for split in all_splits(compiler.participants):
+            yield replace(convert(split, StepKind.MAY), fault="partitions")
+        yield replace(convert(Heal(), StepKind.ENVIRONMENT), fault="partitions")
+    for link in compiler.possible_links(nodes):
+        cut = Change(cuts=[link])
+        if net.disconnects:
+            yield replace(fixed_move("disconnect", link, cut, StepKind.MAY), fault="disconnects")
+        if uses_tcp(compiler):
+            yield replace(fixed_move(TIMEOUT, link, cut, StepKind.PROTOCOL), fault=TIMEOUT)
 
 
-def local_change(change: Change, falls: Sequence[Channel], node: str) -> Change:
-    """Return the part of a change that concerns one node. `falls`: the links that did go down."""
-    return Change(
-        tuple(pair for pair in change.falls if pair[0] == node and pair in falls),
-        tuple(entry for entry in change.opens if node in entry[:2]),
-        tuple(entry for entry in change.tells if entry[0] == node),
-        forgets=tuple(name for name in change.forgets if name == node),
-        follows=tuple(entry for entry in change.follows if entry[0] == node),
-        meets=tuple(pair for pair in change.meets if node in pair),
-        parts=tuple(pair for pair in change.parts if node in pair),
-        failed_opens=tuple(pair for pair in change.failed_opens if pair[0] == node),
-    )
+def fixed_move(action: str, arguments: Iterable[str], effect: Any, kind: StepKind) -> RuntimeMove:
+    """Return a move that no node performs, and whose effect is always the same."""
+    label = f"{action}({', '.join(arguments)})"
+    return RuntimeMove(action, "", label, GROUND, lambda _: effect, kind)

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from random import Random
 from typing import Any, NamedTuple
 
+from roamcheck.model.compiler.durations import parse_duration, timer_range
 from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.layout import ORIGIN, NodeLayout, Origin, SlotName
-from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.moves import apply_move
 from roamcheck.model.network import Change, Crash, Restart
-from roamcheck.spec.errors import ModelError
 
+from .faults import latency_range, uses_tcp
 from .live import LiveSnapshot
 from .log import LogCodec, log_line
 
@@ -27,6 +28,26 @@ class StepOutput(NamedTuple):
     undelivered: list[tuple[str, Any]]  # (peer, message), for later calls of `returned`
     link_requests: list[Any]  # see `compiler.dialling`
     line: dict[str, Any] | None  # the log line, if the node keeps a log
+    reset_timers: Sequence[str] = ()
+    has_restarted: bool = False
+
+
+class LocalTcpExecution(StepExecution):
+    """One node's share of a `TcpExecution`. Its sockets hold what the model keeps in slots."""
+
+    def connection(self, node: str, other: str) -> int | None:
+        return self.values.get(("live", node, other))
+
+    def apply_change(self, change: Change) -> Iterator[StepExecution]:
+        for node, other in change.falls:
+            self.values[node] = self.values[node].without_link(other)
+        for node, other in change.falls:
+            self.call(node, "link_down", other, connection=self.connection(node, other))
+        return self.open_and_inject(change, change.falls)
+
+    def crash(self, name: str) -> Iterator[StepExecution]:
+        self.values[name] = replace(self.values[name], links=frozenset({name}))
+        return super().crash(name)
 
 
 class NodeRunner:
@@ -41,7 +62,9 @@ class NodeRunner:
         origin: Origin | None = None,
     ) -> None:
         self.name, self.layout, self.codec, self.state = name, layout, codec, state
-        self.origin = origin
+        self.origin, self.is_timed = origin, latency_range(layout) is not None
+        self.execution_class = LocalTcpExecution if uses_tcp(layout) else StepExecution
+        self.connections: dict[str, int] = {}  # over tcp, the number of the newest one by peer
         self.is_live = isinstance(getattr(state, "node", None), LiveSnapshot)
         self.needs_launch = self.is_live  # other nodes' initial states include their `start`
 
@@ -63,23 +86,34 @@ class NodeRunner:
     def begin_step(self, in_flight: InFlight) -> StepExecution:
         """Return a step execution that holds only this node and its outgoing messages."""
         slots: dict[SlotName, Any] = {self.name: self.state, ORIGIN: self.origin}
-        return StepExecution(
+        for other, number in self.connections.items():
+            slots["live", self.name, other] = number
+        return self.execution_class(
             self.layout,
             slots | {(self.name, v): tuple(messages) for v, messages in in_flight.items()},
         )
 
-    def handle(self, choose: Choose, event: str, *arguments: Any) -> StepOutput | None:
+    def handle(
+        self, choose: Choose, event: str, *arguments: Any, connection: int | None = None
+    ) -> StepOutput | None:
         """Call a handler and commit the chosen outcome. Return None if it defers the event."""
         if not self.state.up:  # a crashed node drops it
             return StepOutput({}, [], [], None)
-        branches = [*self.begin_step({}).call_branching(self.name, event, *arguments)]
+        execution = self.begin_step({})
+        branches = [*execution.call_branching(self.name, event, *arguments, connection=connection)]
         return self.commit(choose(branches) if branches[1:] else branches[0]) if branches else None
 
     def fire_timer(self, choose: Choose, name: str) -> StepOutput | None:
-        """Fire a timer; return None if no alternative has an effect. Only effects are logged."""
+        """Fire a timer. Return None if it is deferred or, without `latency`, has no effect."""
+        if self.is_timed:
+            return self.handle(choose, "timeout", name)
         branches = [*self.begin_step({}).call_branching(self.name, "timeout", name)]
         effective = [
-            s for s in branches if s.values[self.name] != self.state or s.outcome().appended
+            s
+            for s in branches
+            if s.values[self.name] != self.state
+            or s.outcome().appended
+            or {*reset_timers(s)} - {name}
         ]
         if not effective:
             return None
@@ -92,6 +126,14 @@ class NodeRunner:
         execution.disconnect([(self.name, other)])
         return self.commit(next(execution.deliver_synchronous()))
 
+    def notice(self, other: str, connection: int | None, is_newest: bool) -> StepOutput:
+        """Handle the end of a TCP connection. Only that of the newest one unlinks the node."""
+        execution = self.begin_step({})
+        if is_newest:
+            execution.values[self.name] = self.state.without_link(other)
+        execution.call(self.name, "link_down", other, connection=connection)
+        return self.commit(execution)
+
     def apply_move(
         self, effect: Any, in_flight: InFlight, move_action: str, choose: Choose
     ) -> StepOutput | None:
@@ -101,16 +143,16 @@ class NodeRunner:
             tells = [(to, self.layout.pack(message)) for to, message in effect.tells]
             branches = execution.apply_change(replace(effect, tells=tells))
         else:
-            assert isinstance(self.layout, NetworkCompiler)
             assert isinstance(effect, Crash | Restart)
-            branches = self.layout.apply_move(effect, execution)
+            branches = apply_move(effect, execution)
         options = [*branches]
         return self.commit(choose(options), move_action) if options else None
 
     def commit(self, execution: StepExecution, move_action: str = "") -> StepOutput:
         """Adopt the node's new state, and return the step's sends and log line."""
         before, self.state = self.state, execution.values[self.name]
-        output = StepOutput({}, [], [], None)
+        has_restarted = (self.name, "restart", ()) in execution.events
+        output = StepOutput({}, [], [], None, reset_timers(execution), has_restarted)
         for name, messages in execution.appended.items():
             match name:
                 case (self.name, to):
@@ -129,16 +171,14 @@ class NodeRunner:
         return output._replace(line=line)
 
 
-def timer_durations(layout: NodeLayout, state: Any) -> dict[str, float]:
-    """Return a node's timers in seconds. Raises ModelError; only `check` ignores durations."""
-    durations = {}
-    for name, value in layout.timers(state).items():
-        try:
-            durations[name] = float(value)
-        except (TypeError, ValueError):
-            durations[name] = -1.0
-        if not durations[name] >= 0:
-            raise ModelError(
-                f"timer {name!r} needs a non-negative number of seconds, got {value!r}"
-            )
-    return durations
+def reset_timers(execution: StepExecution) -> list[str]:
+    return [arguments[0] for _, event, arguments in execution.events if event == "reset_timer"]
+
+
+def timer_ranges(layout: NodeLayout, state: Any) -> dict[str, tuple[float, float]]:
+    """Return (min, max) in seconds for each of a node's timers. Raises ModelError."""
+    timers = layout.timers(state)
+    if timers and latency_range(layout) is not None:  # timed mode is stricter
+        for name, value in timers.items():
+            parse_duration(value, f"timer {name!r}")
+    return {name: timer_range(name, value) for name, value in timers.items()}

@@ -6,7 +6,8 @@ from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.model.network import Change
 from roamcheck.model.pubsub.initial import initial_state
-from roamcheck.model.runtime.moves import Environment, RuntimeMove, local_change, runtime_moves
+from roamcheck.model.runtime.environment import Environment, local_change
+from roamcheck.model.runtime.moves import RuntimeMove, runtime_moves
 
 
 def environment_of(name: str) -> tuple[Environment, dict[str, RuntimeMove]]:

@@ -1,0 +1,139 @@
+"""The driver's view of a running network, and which moves it enables.
+
+The driver tracks the environment state, the remaining budgets and each node's view of its links. It
+never sees the nodes' own states.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from roamcheck.model.compiler.layout import BUDGET, GROUND, Channel, NodeLayout, SlotName
+from roamcheck.model.interface import Disabled
+from roamcheck.model.network import Change
+
+from .faults import FaultState
+from .moves import RuntimeMove
+
+MAX_OPTIONAL_MOVES = 10  # optional moves and faults per run
+MAX_ACTIONS = 50  # application actions per run
+
+
+class Environment:
+    """The driver's view of a run: links, crashed nodes, environment state and remaining budget."""
+
+    def __init__(
+        self, layout: NodeLayout, slots: Mapping[SlotName, Any], nodes: Iterable[str]
+    ) -> None:
+        self.layout, self.ground, self.initial_budget = layout, slots.get(GROUND), slots.get(BUDGET)
+        self.links = {node: {*slots[node].links} - {node} for node in nodes}
+        self.down, self.half_open_ends = set[str](), set[Channel]()
+        self.has_actions: dict[str, bool] = {}  # as each node last reported
+        self.history: list[RuntimeMove] = []
+        self.budget, self.faults = self.initial_budget, FaultState(layout)
+
+    def effect_of(self, move: RuntimeMove) -> Any:
+        """Return the move's effect in the current state, or None if it is disabled."""
+        if (
+            move.is_optional
+            and sum(past.is_optional for past in self.history) >= MAX_OPTIONAL_MOVES
+        ):
+            return None
+        if move.is_action and (
+            not self.has_actions.get(move.actor)
+            or sum(past.is_action for past in self.history) >= MAX_ACTIONS
+        ):
+            return None
+        if move.cost is not None and isinstance(move.cost(self.budget), Disabled):
+            return None
+        argument = self.ground
+        if move.input_slot != GROUND:
+            argument = (
+                None if move.actor in self.down else frozenset(self.links[str(move.input_slot)])
+            )
+        change = move.effect(argument)
+        if isinstance(change, str) or not self.faults.allows(change, move.fault):
+            return None
+        if isinstance(change, Change) and change != Change(ground=change.ground):
+            if not self.down.isdisjoint(change.required_nodes):
+                return None
+            if move.fault:
+                return change if self.is_live(*change.cuts[0]) else None
+            return None if self.must_wait(change, move.awaited_ends) else change
+        return change
+
+    def is_live(self, u: str, v: str) -> bool:
+        """Return whether two nodes share a link that has not failed."""
+        is_linked = v in self.links[u] and u in self.links.get(v, ())
+        return is_linked and self.half_open_ends.isdisjoint([(u, v), (v, u)])
+
+    def unreachable_from(self, node: str) -> set[str]:
+        return self.down | {other for other in self.links if self.faults.separates(node, other)}
+
+    def must_wait(self, change: Change, ends: Sequence[Channel] | None = None) -> bool:
+        """Return whether a change is held back, as by `StepExecution.pending_detection`."""
+        if ends is None:
+            ends = [end for u, v, *_ in (*change.falls, *change.opens) for end in ((u, v), (v, u))]
+        return not self.half_open_ends.isdisjoint(ends)
+
+    def record(self, move: RuntimeMove) -> None:
+        """Record that a move has happened, and pay its cost."""
+        self.history.append(move)
+        self.budget = self.budget if move.cost is None else move.cost(self.budget)
+
+    def undo(self, move: RuntimeMove) -> None:
+        """Refund the latest occurrence of a move that a node has deferred."""
+        history, self.history, self.budget = self.history, [], self.initial_budget
+        del history[max(index for index, other in enumerate(history) if other is move)]
+        for other in history:
+            self.record(other)
+
+    def apply_change(self, change: Change) -> tuple[list[Channel], list[Channel]]:
+        """Update the links. Return those that go down, and the ends that detect it later."""
+        falls = [(u, v) for u, v in change.falls if v in self.links[u]]
+        _, later = self.layout.split_by_detection(falls, change.cuts)
+        self.half_open_ends |= {*later}
+        for node, other in [*falls, *change.parts, *((v, u) for u, v in change.parts)]:
+            self.links[node].discard(other)
+        for u, v, *_ in (*change.opens, *change.meets):
+            self.links[u].add(v)
+            self.links[v].add(u)
+        return [*falls, *change.cuts], later
+
+    def record_detection(self, node: str, other: str) -> None:
+        """Record that a node has detected the loss of its link to `other`."""
+        self.half_open_ends.discard((node, other))
+        self.links[node].discard(other)
+
+
+class TcpEnvironment(Environment):
+    """The view over tcp. An end is half-open if its newest connection has ended unnoticed."""
+
+    def must_wait(self, change: Change, ends: Sequence[Channel] | None = None) -> bool:
+        return any(v in self.unreachable_from(u) for u, v, *_ in change.opens)
+
+    def apply_change(self, change: Change) -> tuple[list[Channel], list[Channel]]:
+        ended = [link for link in (*change.falls, *change.cuts) if self.is_live(*link)]
+        later = [*change.cuts, *((v, u) for u, v in ended)]
+        self.half_open_ends |= {*later}
+        for end in change.falls:
+            self.record_detection(*end)
+        for node, other in [end for u, v in change.opens for end in ((u, v), (v, u))]:
+            self.links[node].add(other)
+            self.half_open_ends.discard((node, other))
+        return ended, later
+
+
+def local_change(change: Change, falls: Sequence[Channel], node: str) -> Change:
+    """Return the part of a change that concerns one node. `falls`: the links that did go down."""
+    return Change(
+        tuple(pair for pair in change.falls if pair[0] == node and pair in falls),
+        tuple(entry for entry in change.opens if node in entry[:2]),
+        tuple(entry for entry in change.tells if entry[0] == node),
+        forgets=tuple(name for name in change.forgets if name == node),
+        follows=tuple(entry for entry in change.follows if entry[0] == node),
+        meets=tuple(pair for pair in change.meets if node in pair),
+        parts=tuple(pair for pair in change.parts if node in pair),
+        failed_opens=tuple(pair for pair in change.failed_opens if pair[0] == node),
+    )

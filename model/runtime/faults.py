@@ -1,0 +1,79 @@
+"""The fault options of a running network, and what remains of its fault budgets."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+
+from roamcheck.model.compiler.durations import MICROSECONDS, parse_duration
+from roamcheck.model.compiler.layout import Channel, NodeLayout
+from roamcheck.model.compiler.network_layout import NetworkLayout
+from roamcheck.model.network import Change, Crash, Heal, Partition, Restart
+
+TIMEOUT = "connection timeout"  # the one fault that has no budget
+
+
+def uses_tcp(layout: NodeLayout) -> bool:
+    return isinstance(layout, NetworkLayout) and layout.net.transport == "tcp"
+
+
+def latency_range(layout: NodeLayout) -> tuple[float, float] | None:
+    """Return the declared (min, max) in seconds, or None if the network is not timed."""
+    if not isinstance(layout, NetworkLayout) or layout.net.latency is None:
+        return None
+    low, high = parse_duration(layout.net.latency, "latency", is_maximum=True)
+    return low / MICROSECONDS, high / MICROSECONDS
+
+
+class FaultState:
+    """The faults of one run. A `fault` is a budget's name, TIMEOUT, or "" for a model's move."""
+
+    def __init__(self, layout: NodeLayout) -> None:
+        self.net = layout.net if isinstance(layout, NetworkLayout) else None
+        self.spent = Counter[tuple[str, str]]()
+        self.recovering = set[str]()  # the nodes that crashed under the budget
+        self.partitions: dict[str, set[Channel]] = {}  # by fault, because they heal separately
+
+    @property
+    def blocked(self) -> set[Channel]:
+        return set[Channel]().union(*self.partitions.values())
+
+    def separates(self, u: str, v: str) -> bool:
+        return not self.blocked.isdisjoint([(u, v), (v, u)])
+
+    def account(self, effect: object, fault: str) -> tuple[tuple[str, str], float]:
+        """Return the key in `spent` that a budgeted fault is charged to, and its limit."""
+        limit = getattr(self.net, fault)
+        if isinstance(effect, Crash) and isinstance(limit, Mapping):
+            return (fault, effect.who), limit.get(effect.who, 0)
+        return (fault, ""), limit
+
+    def allows(self, effect: object, fault: str) -> bool:
+        """Return whether the budgets and the current partitions permit an effect."""
+        match effect:
+            case Heal():
+                return fault in self.partitions
+            case _ if not fault:
+                return True
+            case Restart(who):
+                return who in self.recovering
+            case Partition() if fault in self.partitions:
+                return False
+            case Change() if fault == TIMEOUT:
+                return self.separates(*effect.cuts[0])
+        key, limit = self.account(effect, fault)
+        return self.spent[key] < limit
+
+    def record(self, effect: object, fault: str) -> None:
+        """Record that an effect has happened."""
+        match effect:
+            case Heal():
+                del self.partitions[fault]
+            case Partition():
+                self.partitions.setdefault(fault, set()).update(effect.directions())
+            case Restart(who):
+                self.recovering.discard(who)
+            case Crash(who) if fault:
+                self.recovering.add(who)
+        if fault not in ("", TIMEOUT) and not isinstance(effect, Heal | Restart):
+            self.spent[self.account(effect, fault)[0]] += 1

@@ -1,0 +1,182 @@
+"""Apply moves, faults and link requests to the running nodes.
+
+Each is one atomic step of the model. To match that, every participant is paused until all have been
+informed. When a link goes down, the driver counts the messages that had been delivered.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Mapping, Sequence
+from random import Random
+from typing import Any
+
+from roamcheck.model.compiler.dialling import Queue, enqueue, serve
+from roamcheck.model.network import Change, Heal, Partition
+from roamcheck.model.runtime.environment import Environment, local_change
+from roamcheck.model.runtime.log import NodeConfig
+from roamcheck.model.runtime.moves import ACT, RuntimeMove
+
+from .control import Address, ControlConnection
+from .event_loop import control_codec
+from .node import DRIVER
+from .wire import json_line
+
+DETECTION_DELAY = 0.005  # seconds; the default maximum
+
+
+class Cluster:
+    """The running nodes of a network on the default transport, and the driver's view of them."""
+
+    view_class = Environment
+
+    def __init__(
+        self, config: NodeConfig, addresses: Mapping[str, Address], detection_delay: float | None
+    ) -> None:
+        self.config, self.addresses, self.detection_delay = config, addresses, detection_delay
+        self.codec, self.notified = control_codec(config.layout), asyncio.Event()
+        self.nodes = {name: ControlConnection(name, self.on_notification) for name in addresses}
+        self.reset(0, Random(0))
+
+    def reset(self, initial: int, rng: Random) -> None:
+        """Reset the driver's view to the initial state with index `initial`."""
+        self.has_raised = False  # a handler has raised, which ends the run
+        self.view = self.view_class(self.config.layout, self.config.initial[initial], self.nodes)
+        self.rng, self.connected = rng, set[frozenset[str]]()
+        self.requests: dict[str, Queue] = {
+            name: self.config.initial[initial].get(("wish", name, ""), ()) for name in self.nodes
+        }
+
+    def on_notification(self, node: str, kind: str, data: Any) -> None:
+        if kind == "noticed":
+            self.view.record_detection(node, data)
+        elif kind == "has_actions":
+            self.view.has_actions[node] = data
+        elif kind == "raised":
+            self.has_raised = True
+        else:
+            self.requests[node] = enqueue(self.requests[node], self.codec.decode(data))
+        self.notified.set()
+
+    async def connect(self) -> None:
+        """Open a control connection to every node."""
+        for name, control in self.nodes.items():
+            loop, wire = asyncio.get_running_loop(), control.wire
+            await loop.create_connection(lambda wire=wire: wire, *self.addresses[name])  # type: ignore[misc]
+            wire.send_line(json_line({"hello": DRIVER}))
+
+    async def broadcast(
+        self, command: str, names: Iterable[str], **arguments: Any
+    ) -> dict[str, Any]:
+        """Send a command to several nodes, and return their replies by name."""
+        targets = [*names]
+        replies = await asyncio.gather(
+            *(self.nodes[name].request(command, **arguments) for name in targets)
+        )
+        return dict(zip(targets, replies, strict=True))
+
+    async def dial(self, pairs: Iterable[Sequence[str]]) -> None:
+        """Connect each pair of nodes that has no connection yet."""
+        for u, v in pairs:
+            if frozenset((u, v)) not in self.connected:
+                self.connected.add(frozenset((u, v)))
+                await self.nodes[u].request(
+                    "dial", other=v, host=self.addresses[v][0], port=self.addresses[v][1]
+                )
+
+    async def is_quiescent(self, reports: Mapping[str, Any]) -> bool:
+        """Return whether the nodes' reports show no pending work and no message on its way."""
+        return not any(report["busy"] for report in reports.values()) and all(
+            reports[to]["came"].get(sender) == number
+            for sender, report in reports.items()
+            for to, number in report["sent"].items()
+        )
+
+    async def try_move(self, move: RuntimeMove) -> bool:
+        """Apply a move, and return False if it is disabled or a node defers its message."""
+        change = self.view.effect_of(move)
+        if change is None:
+            return False
+        self.view.record(move)
+        self.view.faults.record(change, move.fault)
+        done = await self.apply(change, move.actor, move.action)
+        if not done:
+            self.view.undo(move)
+        return done
+
+    def first_request(self, node: str) -> tuple[Change, Queue]:
+        """Return what serving a node's first request would do now, and the remaining queue."""
+        view = self.view
+        return serve(node, self.requests[node], view.links[node], view.unreachable_from(node))
+
+    async def relink(self, node: str) -> bool:
+        """Serve a node's first request, and return False if it has to wait."""
+        await self.nodes[node].request("hold")  # its queue and its links are now up to date
+        change, rest = self.first_request(node)
+        if is_enabled := not self.view.must_wait(change):
+            self.requests[node] = rest
+            await self.apply_change(change, node, "relink")
+        await self.nodes[node].request("go")
+        return is_enabled
+
+    async def apply(self, effect: Any, actor: str, action: str) -> bool:
+        """Apply a move's effect to the nodes; return whether all accepted it."""
+        if effect is ACT:
+            return bool(await self.nodes[actor].request("act"))
+        if isinstance(effect, Change):
+            return await self.apply_change(effect, actor, action)
+        if isinstance(effect, Partition | Heal):
+            await self.update_partitions()
+            return True
+        self.view.down ^= {actor}
+        is_done = await self.send_parts({actor: effect}, actor, action)
+        if actor in self.view.down:
+            self.requests[actor] = ()
+        return is_done
+
+    async def update_partitions(self) -> None:
+        await self.broadcast("block", self.nodes, directions=[*self.view.faults.blocked])
+        await self.broadcast("go", self.nodes)
+
+    def split(self, change: Change) -> dict[str, Change]:
+        """Return the part of each node whose handlers a change calls."""
+        falls = [pair for pair in change.falls if pair[1] in self.view.links[pair[0]]]
+        parts = {name: local_change(change, falls, name) for name in self.nodes}
+        return {name: part for name, part in parts.items() if part != Change()}
+
+    async def send_parts(self, parts: Mapping[str, Any], actor: str, action: str) -> bool:
+        """Make the nodes apply their parts and resume; return whether all accepted them."""
+        done = await asyncio.gather(
+            *(
+                self.nodes[name].request(
+                    "part", change=self.codec.encode(part), moves=action if name == actor else ""
+                )
+                for name, part in parts.items()
+            )
+        )
+        return all(done)
+
+    def draw_detection_delay(self) -> float:
+        longest = self.detection_delay
+        return self.rng.uniform(0, DETECTION_DELAY if longest is None else longest)
+
+    async def apply_change(self, change: Change, actor: str, action: str) -> bool:
+        parts = self.split(change)
+        if change != Change(tells=change.tells):
+            await self.broadcast("hold", parts)
+        self.requests |= dict.fromkeys(change.forgets, ())
+        closed, undetected = self.view.apply_change(change)
+        ends = [end for u, v in closed for end in ((u, v), (v, u))]
+        self.connected -= {frozenset(end) for end in ends}
+        taken = await asyncio.gather(*(self.nodes[v].request("unplug", of=u) for u, v in ends))
+        for (u, v), number in zip(ends, taken, strict=True):
+            delay = self.draw_detection_delay() if (u, v) in undetected else None
+            await self.nodes[u].request("falls", of=v, taken=number, after=delay)
+        for u, v in [end for pair in change.parts for end in (pair, pair[::-1])]:
+            sent = (await self.nodes[u].request("report"))["sent"].get(v, 0)
+            await self.nodes[v].request("parts", of=u, sent=sent)
+        await self.dial([pair[:2] for pair in (*change.opens, *change.meets)])
+        is_done = await self.send_parts(parts, actor, action)
+        if is_done and change.ground is not None:
+            self.view.ground = change.ground
+        return is_done

@@ -1,0 +1,56 @@
+"""The driver's side of the control protocol: commands, replies and notifications."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections import deque
+from collections.abc import Callable
+from typing import Any
+
+from roamcheck.spec.errors import (
+    ModelError,
+)
+
+from .wire import Connection, json_line
+
+Address = tuple[str, int]
+
+
+class ControlConnection:
+    """The driver's connection to a node."""
+
+    def __init__(self, name: str, on_notification: Callable[[str, str, Any], None]) -> None:
+        self.name, self.on_notification, self.error = name, on_notification, ""
+        self.replies = deque[asyncio.Future[Any]]()
+        self.wire = Connection(
+            self.on_lines, lambda _: self.fail(f"the process of node {name} exited")
+        )
+
+    def on_lines(self, wire: Connection, lines: list[bytes]) -> None:
+        """Handle the node's replies and notifications."""
+        for (kind, data), *_ in (json.loads(line).items() for line in lines):
+            if kind == "re":
+                reply = self.replies.popleft()
+                if not reply.done():  # an interrupt cancels it
+                    reply.set_result(data)
+            elif kind == "failed":
+                self.fail(data)
+            else:
+                self.on_notification(self.name, kind, data)
+
+    def fail(self, reason: str) -> None:
+        """Fail every pending and future request."""
+        self.error = self.error or reason
+        while self.replies:
+            reply = self.replies.popleft()
+            if not reply.done():
+                reply.set_exception(ModelError(self.error))
+
+    def request(self, command: str, **arguments: Any) -> asyncio.Future[Any]:
+        """Send a command and return its future reply. Raises ModelError if the node has failed."""
+        if self.error:
+            raise ModelError(self.error)
+        self.replies.append(asyncio.get_running_loop().create_future())
+        self.wire.send_line(json_line({"do": command, **arguments}))
+        return self.replies[-1]

@@ -1,0 +1,256 @@
+"""Feed queued messages and expired timers to a node's handlers, and log each step."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import traceback
+from abc import ABC, abstractmethod
+from collections import deque
+from collections.abc import Callable
+from random import Random
+from typing import Any
+
+from roamcheck.model.compiler.dialling import enqueue
+from roamcheck.model.compiler.layout import ORIGIN, NodeLayout
+from roamcheck.model.network import Change, Crash, Restart
+from roamcheck.model.pubsub.world import World
+from roamcheck.model.runtime.codec import MessageCodec
+from roamcheck.model.runtime.faults import latency_range
+from roamcheck.model.runtime.log import RAISED, NodeConfig
+from roamcheck.model.runtime.node import NodeRunner, StepOutput, timer_ranges
+from roamcheck.model.runtime.object_codec import network_codec
+from roamcheck.spec.errors import (
+    HandlerError,
+    ModelError,
+)
+from roamcheck.spec.identity import identity
+from roamcheck.spec.pubsub import Wish
+
+from .timers import Timers
+from .wire import Connection, LineCodec, Link, json_line
+
+BATCH_SIZE = 100  # rounds of deliveries before yielding to the event loop
+
+
+def control_codec(layout: NodeLayout) -> MessageCodec:
+    """Return the codec for the values in the driver's commands."""
+    types = Change, Crash, Restart, Wish
+    return MessageCodec(types) if isinstance(layout, World) else network_codec(layout, *types)
+
+
+class NodeLoop(ABC):
+    """One node, its inboxes, its timers and its log. Subclasses add the sockets."""
+
+    def __init__(self, name: str, config: NodeConfig) -> None:
+        self.name, self.config, self.layout = name, config, config.layout
+        key = (lambda message: message) if isinstance(self.layout, World) else identity
+        self.codec = LineCodec(config.codec.encode, config.codec.decode, key)
+        self.control_codec = control_codec(config.layout)
+        self.driver: Connection | None = None
+        self.latency = latency_range(config.layout)
+        self.reset(0)
+        self.is_paused = False
+
+    def reset(self, initial: int, seed: str = "", loses: float = 0.0, delay: float = 0.0) -> None:
+        """Return to an initial state; see `Node.on_begin`."""
+        state = self.config.initial[initial]
+        terms = self.config.codec if self.config.keeps_log else None
+        self.node = NodeRunner(self.name, self.layout, terms, state[self.name], state.get(ORIGIN))
+        self.run, self.has_raised, self.rng = seed, False, Random(f"{seed} {self.name}")
+        self.loss_rate, self.steps, self.lost = loses, 0, 0
+        self.delay = delay + (self.latency[0] if self.latency else 0)
+        self.links: dict[str, Link] = {}  # by peer, the one that sends use
+        self.blocked = set[str]()  # the peers whose messages a partition stops
+        self.timers = Timers(self.wake, self.rng, repeats_idle=self.node.is_live)
+        self.undelivered, self.log = deque[tuple[str, Any]](), list[bytes]()
+        self.has_actions = self.defers_actions = False  # the former as the driver knows it
+        self.has_backlog = False  # the last batch did not handle everything
+        self.requests = state.get(("wish", self.name, ""), ())  # used only without a driver
+        self.initial_sends = deque(
+            (to, message) for to in self.layout.nodes for message in state.get((self.name, to), ())
+        )
+
+    def link(self, other: str) -> Link:
+        """Return this node's end of the link to `other`, creating it on first use."""
+        if other not in self.links:
+            self.links[other] = Link(other)
+        return self.links[other]
+
+    @abstractmethod
+    def poll_links(self) -> bool:
+        """Handle at most one event of each link, and return whether there was any."""
+
+    # ---- Handlers --------------------------------------------------------------------------------
+
+    def guarded(self, action: Callable[..., Any], *arguments: Any) -> Any:
+        """Run code that calls handlers. Once one has raised, the node does nothing in this run."""
+        try:
+            while self.initial_sends and not self.is_paused:
+                self.send(*self.initial_sends.popleft())
+            if self.node.needs_launch and not self.is_paused:
+                self.apply(self.node.launch(self.rng, self.config.uses_stubs))
+            return None if self.has_raised else action(*arguments)
+        except Exception as error:
+            # A scenario's handlers are called directly, so their exceptions are not wrapped.
+            is_direct = isinstance(self.layout, World) and not isinstance(error, ModelError)
+            if isinstance(error, HandlerError) or is_direct:
+                self.report_exception(self.config.format_error(error))
+            else:
+                self.report_failure(error)
+            return None
+
+    def schedule(self, seconds: float, *call: Any) -> asyncio.TimerHandle:
+        """Schedule a guarded call."""
+        return asyncio.get_running_loop().call_later(seconds, self.guarded, *call)
+
+    def wake(self) -> None:
+        self.guarded(self.process_inboxes)
+
+    def handle(self, event: str, *arguments: Any, connection: int | None = None) -> bool:
+        """Call the handler for `event`, and return False if it defers the event."""
+        return self.apply(
+            self.node.handle(self.rng.choice, event, *arguments, connection=connection)
+        )
+
+    def apply(self, effects: StepOutput | None, since: float | None = None) -> bool:
+        """Send and log a handler's effects. Return False if there was no step.
+
+        In timed mode, the timers that it starts count from `since`, by default from now.
+        """
+        if effects is None:
+            return False
+        for to, messages in effects.sends.items():
+            for message in messages:
+                self.send(to, message)
+        self.undelivered.extend(effects.undelivered)
+        if effects.link_requests and self.driver is None:
+            self.requests = enqueue(self.requests, effects.link_requests)
+        elif effects.link_requests:
+            self.notify_driver(wish=self.control_codec.encode(tuple(effects.link_requests)))
+        if effects.line is not None:
+            self.log.append(json_line(effects.line))
+        self.steps += 1
+        self.timers.idle.clear()
+        if self.timers.running:
+            self.timers.cancel(
+                *self.timers.running if effects.has_restarted else effects.reset_timers
+            )
+        if self.latency or self.timers.running:
+            self.update_timers(since)
+        self.defers_actions = False
+        return True
+
+    def send(self, to: str, message: Any) -> None:
+        """Send a message. One addressed to this node goes straight to its inbox."""
+        self.reset_peer_timer(to)
+        if (
+            self.layout.policy.reports_losses and self.draws_loss()
+        ):  # here, since the sender must learn of it
+            self.lost += 1
+            self.undelivered.append((to, message))
+        elif to == self.name:
+            self.link(to).inbox.append(message)
+        else:
+            self.link(to).send(message, self.codec)
+
+    def draws_loss(self) -> bool:
+        return bool(self.loss_rate) and self.rng.random() < self.loss_rate
+
+    def process_inboxes(self) -> None:
+        """Handle the pending messages and timeouts, then send acknowledgements."""
+        self.has_backlog = False
+        for _ in range(BATCH_SIZE):
+            if self.is_paused:
+                return
+            if self.undelivered:
+                self.handle("returned", *self.undelivered.popleft())
+                continue
+            has_progressed = self.poll_links()
+            if self.timers.due and (name := self.timers.next_due()) is not None:
+                self.fire_timer(name)
+            elif not has_progressed:
+                break
+        else:
+            self.has_backlog = True
+            asyncio.get_running_loop().call_soon(self.wake)
+        for link in self.links.values():
+            link.send_ack()
+        self.update_timers()
+        has_actions = not self.defers_actions and bool(self.layout.actions(self.node.state))
+        if has_actions != self.has_actions:
+            self.has_actions = has_actions
+            self.notify_driver(has_actions=has_actions)
+
+    def deliver_next(self, link: Link) -> bool:
+        """Deliver one message of a link; return whether one was consumed.
+
+        On an unordered channel, messages behind a deferred one are tried too.
+        """
+        other, is_blocked = link.peer, link.peer in self.blocked
+        available = (
+            len(link.inbox)
+            if link.up and not (self.undelivered and self.layout.policy.reports_losses)
+            else 0
+        )
+        for position in range(min(available, 1) if self.layout.policy.is_fifo else available):
+            message = link.inbox[position]
+            if link.delivered < link.stale_count:
+                message = self.layout.after_graceful_close(message)
+            lost = not (is_blocked or self.layout.policy.reports_losses) and self.draws_loss()
+            if lost or is_blocked or self.handle("receive", other, message, connection=link.number):
+                if not is_blocked:
+                    self.reset_peer_timer(other)
+                self.lost += lost
+                link.delivered += 1
+                del link.inbox[position]
+                return True
+        return False
+
+    # ---- Timers ----------------------------------------------------------------------------------
+
+    def update_timers(self, since: float | None = None) -> None:
+        """Start the timers that the node lists, and cancel the others."""
+        ranges = timer_ranges(self.layout, self.node.state)
+        for name in () if self.latency else ranges.keys() & self.links.keys():
+            if name < self.name:  # stagger the timers of two peers that wait for each other
+                ranges[name] = 1.5 * ranges[name][0], 1.5 * ranges[name][1]
+        self.timers.update(ranges, since)
+
+    def reset_peer_timer(self, other: str) -> None:
+        """Cancel the timer named after `other`; `update_timers` restarts it."""
+        if other in self.timers.running and other != self.name and not self.latency:
+            self.timers.cancel(other)
+
+    def fire_timer(self, name: str) -> None:
+        """Call `timeout`. In timed mode, a deferred timer stays due and periods do not drift."""
+        deadline, effects = self.timers.due[name], self.node.fire_timer(self.rng.choice, name)
+        if effects is not None or not self.latency:
+            self.timers.cancel(name)
+        if not self.apply(effects, deadline if self.latency else None):
+            self.timers.idle.add(name)
+
+    # ---- Reports ---------------------------------------------------------------------------------
+
+    def notify_driver(self, **fields: Any) -> None:
+        if self.driver is not None:
+            self.driver.send_line(json_line(fields))
+
+    def report_exception(self, text: str) -> None:
+        self.log.append(json_line({RAISED: text}))
+        self.has_raised = self.driver is not None
+        self.notify_driver(raised=True)
+        if self.driver is None:
+            logging.getLogger(__name__).error("%s: %s", self.name, text)
+
+    def report_failure(self, error: BaseException) -> None:
+        """Report an error that is not a handler's exception; it ends the command."""
+        text = " ".join(str(error).split())
+        if not isinstance(error, ModelError):
+            frame = traceback.extract_tb(error.__traceback__)[-1]
+            text = f"{self.name}: {type(error).__name__}: {text} ({frame.filename}:{frame.lineno})"
+        self.notify_driver(failed=text)
+        if self.driver is not None:
+            self.driver.flush()
+        else:
+            logging.getLogger(__name__).error("%s", text)

@@ -1,0 +1,66 @@
+"""A node on the default transport: one acknowledged link per peer, which outlasts a crash."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from .node import Node
+from .wire import Connection, Link
+
+
+class LinkNode(Node):
+    def poll_links(self) -> bool:
+        return sum(map(self.deliver_next, self.all_links())) > 0
+
+    def attach(self, wire: Connection) -> bool:
+        if (old := self.link(wire.peer).wire) is not None:
+            self.connection_lost(old)  # the peer reconnected before we saw it leave
+        wire.delay = self.delay
+        self.link(wire.peer).connect(wire, self.codec)
+        return not self.node.state.linked(wire.peer)
+
+    def connection_lost(self, wire: Connection) -> None:
+        """Take the link down if its connection closed without a command from the driver."""
+        link = self.links.get(wire.peer)
+        if link is not None and link.wire is wire and link.up:
+            link.up = False
+            self.guarded(self.detect_disconnect, wire.peer, link)
+
+    def detect_disconnect(self, other: str, link: Link) -> None:
+        """Tell the node that the link to `other` is down, once it is not paused."""
+        if self.links.get(other) is not link:  # the link belongs to an earlier run
+            return
+        if self.is_paused:
+            self.schedule(0.001, self.detect_disconnect, other, link)
+            return
+        self.unlink(other)
+        self.apply(self.node.detect_disconnect(other, link.unacknowledged))
+        self.notify_driver(noticed=other)
+        self.process_inboxes()
+
+    def unlink(self, other: str) -> None:
+        """Remove the link and close its connection."""
+        link = self.links.pop(other, None)
+        if link is not None and link.wire is not None:
+            link.wire.ignore_input()
+            link.wire.half_close()
+
+    def on_unplug(self, of: str) -> int:
+        """Stop delivering messages from the peer `of`, and return how many were delivered."""
+        self.link(of).up = False
+        return self.link(of).delivered
+
+    def on_falls(self, of: str, taken: int, after: float | None) -> None:
+        """Acknowledge `taken` messages, and detect the disconnect from `of` in `after` seconds."""
+        self.link(of).on_ack(taken)
+        if after is not None:
+            self.schedule(after, self.detect_disconnect, of, self.link(of))
+
+    def on_parts(self, of: str, sent: int) -> None:
+        """Mark the first `sent` messages from the peer `of` as sent before the two parted."""
+        self.link(of).stale_count = sent
+
+    def on_report(self) -> dict[str, Any]:
+        report = super().on_report()
+        report["busy"] |= not all(link.up for link in self.links.values())
+        return report

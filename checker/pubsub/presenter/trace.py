@@ -17,11 +17,11 @@ from roamcheck.checker.traces.fates import (
     DELIVERED,
     DROPPED,
     LOST,
-    Channel,
     TrackedMessage,
     track_messages,
 )
 from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep
+from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Model, State, Step, Value, step_input
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
 from roamcheck.model.pubsub.overlay import Overlay

@@ -84,7 +84,11 @@ class Node:
 
     def cancel_timer(self, name: str) -> None:
         """Stop a timer that `set_timer` started. Does nothing if it is not running."""
-        handler_effects("cancel_timer", CONSTRUCTION).timers.pop(name, None)
+        effects = handler_effects("cancel_timer", CONSTRUCTION)
+        effects.timers.pop(name, None)
+        # A later handler of the same step may set it again, and must not inherit its deadline.
+        if name in effects.running and not hasattr(type(self), "timers"):
+            effects.sends.append(ResetTimer(name))
 
     def choose(self, options: Iterable[T]) -> T:
         """Return any one of the options. The checker tries them all."""

@@ -17,6 +17,7 @@ from roamcheck.spec.errors import ModelError
 from roamcheck.spec.node import (
     NodeState,
 )
+from roamcheck.spec.sends import ResetTimer
 from roamcheck.spec.snapshot import NO_OBJECTS
 
 Channel = tuple[str, str]  # sender, receiver
@@ -123,13 +124,17 @@ class NodeLayout(ABC):
 
     def append_to_node(self, name: str, value: Value, calls: tuple[Any, ...]) -> Value:
         """Apply handler calls that were appended to a node's slot. They must not send."""
-        state = self.wrap_node(name, value)
+        state = before = self.wrap_node(name, value)
+        resets = []
         for event, *arguments in calls:
             state, sends = self.react_deterministically(name, state, event, *arguments)
-            if sends:
+            if not all(isinstance(send, ResetTimer) for send in sends):
                 raise ModelError(
                     f"{name}.{event} sends {list(sends)}; this handler may only update its node"
                 )
+            resets += [(name, "reset_timer", (send.name,)) for send in sends]
+        for fault in self.faults:
+            state = fault.with_timers(name, before, state, resets)
         return self.unwrap_node(state)  # type: ignore[no-any-return]
 
     def wrap_node(self, name: SlotName, value: Any) -> Any:

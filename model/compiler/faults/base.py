@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
 from roamcheck.model.compiler.bounds import Bounds
 from roamcheck.model.compiler.channels import Arrival
-from roamcheck.model.compiler.execution import StepExecution
+from roamcheck.model.compiler.execution import Event, StepExecution
 from roamcheck.model.compiler.layout import Accesses, Channel, SlotName
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.steps import Act, SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Step, Value
 from roamcheck.model.network import ALL, Move, Network
+from roamcheck.spec.node import NodeState
 
 Append = Callable[[Any, tuple[Any, ...]], Value]
 
@@ -67,6 +68,12 @@ class Fault(ABC):
     def append_function(self, name: SlotName, inner: Append) -> Append:
         """Return the function that appends to a slot, given the one so far."""
         return inner
+
+    def with_timers(
+        self, node: str, before: NodeState, after: NodeState, events: Collection[Event]
+    ) -> NodeState:
+        """Return a node's next state with the clocks that result from `events`."""
+        return after
 
     def finish(self, execution: StepExecution) -> None:
         """Adjust the result of any step. Calling this twice must have the same effect as once."""

@@ -107,16 +107,16 @@ class Time(Fault):
         def append(value: Any, items: tuple[Any, ...]) -> Value:
             if items[0] is TICK:  # an unordered channel must be sorted again
                 return inner((), aged(value)) if is_channel else aged(value)
-            if isinstance(name, str):  # a note may change a node's timers
-                return self.with_timers(name, value, inner(value, items))
+            if isinstance(name, str):
+                return inner(value, items)
             stamp = partial(Timed, earliest=earliest, latest=self.latency[1])
             return inner(value, tuple(m if isinstance(m, Removal) else stamp(m) for m in items))
 
         return append
 
     def with_timers(
-        self, node: str, before: NodeState, after: Any, events: Container[Any] = ()
-    ) -> Value:
+        self, node: str, before: NodeState, after: NodeState, events: Container[Any]
+    ) -> NodeState:
         """Return `after` with its newly listed or restarted timers started, and no others."""
         running = {
             clock[0]: clock
@@ -127,7 +127,7 @@ class Time(Fault):
             running.get(name) or (name, *self.in_ticks(duration, f"timer {name!r} of {node}"))
             for name, duration in sorted(self.layout.timers(after).items())
         )
-        return after.with_clocks(clocks)  # type: ignore[no-any-return]
+        return after.with_clocks(clocks)
 
     def finish(self, execution: StepExecution) -> None:
         values = execution.values

@@ -6,9 +6,14 @@ matter only to liveness, and other networks do without them.
 
 from __future__ import annotations
 
-from roamcheck.model.compiler.execution import StepExecution
+from collections.abc import Collection
+from typing import Any
+
+from roamcheck.model.compiler.execution import Event, StepExecution
 from roamcheck.model.network import Network
-from roamcheck.spec.node import ClockedState
+from roamcheck.spec.errors import HandlerError
+from roamcheck.spec.identity import is_same
+from roamcheck.spec.node import ClockedState, NodeState
 
 from .base import Fault
 
@@ -19,12 +24,54 @@ class TimerResets(Fault):
         return net.latency is None and bool(net.at_last or net.leads_to or net.rests)
 
     def finish(self, execution: StepExecution) -> None:
-        resets = {(node, key) for node, event, key in execution.events if event == "reset_timer"}
-        if not resets and ClockedState not in map(type, execution.source.values()):
-            return
-        for node in self.layout.nodes.keys() & execution.values.keys():
-            before, after = execution.source[node], execution.values[node]
-            if bits := {*before.clocks} ^ {key for owner, key in resets if owner == node}:
-                running = self.layout.timers(before).keys() & self.layout.timers(after).keys()
-                bits = {key for key in bits if key[0] in running}
-            execution.values[node] = after.with_clocks(tuple(sorted(bits)))
+        resets = [event for event in execution.events if self.is_postponement(execution, event)]
+        source, values = execution.source, execution.values
+        if resets or ClockedState in map(type, source.values()):
+            for node in self.layout.nodes.keys() & values.keys():
+                values[node] = self.with_timers(node, source[node], values[node], resets)
+
+    def with_timers(
+        self, node: str, before: NodeState, after: NodeState, events: Collection[Event]
+    ) -> NodeState:
+        if bits := {*before.clocks} ^ {key for owner, _, key in events if owner == node}:
+            running = self.layout.timers(before).keys() & self.layout.timers(after).keys()
+            bits = {key for key in bits if key[0] in running}
+        return after.with_clocks(tuple(sorted(bits)))
+
+    def is_postponement(self, execution: StepExecution, event: Event) -> bool:
+        """Return whether an event is a reset that may keep a timer from having an effect.
+
+        Other resets flip no bit, because that would make a quiescent state look active.
+        """
+        node, kind, key = event
+        if kind != "reset_timer" or (node, "timeout", key) in execution.events:
+            return False
+        before = execution.source[node]
+        return key[0] in self.layout.timers(before) and not (
+            is_unchanged(before, execution.values[node]) and self.is_idle(execution, node, *key)
+        )
+
+    def is_idle(self, execution: StepExecution, node: str, timer: str) -> bool:
+        """Return whether, before this step, a timer was disabled or would have changed nothing."""
+        source = execution.source
+        trial = self.layout.begin_step(source)
+        reads_channels = execution.events[0][:2] == (node, "timeout") and timer != node
+        channels = self.layout.slot.keys() & {(node, timer), (timer, node)}
+        if reads_channels and any(map(trial.has_traffic, channels)):
+            return True
+        try:
+            return all(
+                after.error is None
+                and not any(after.appended.values())
+                and all(is_unchanged(value, after.values[name]) for name, value in source.items())
+                for after in trial.call_branching(node, "timeout", timer)
+            )
+        except HandlerError:  # the timer's own step reports it
+            return False
+
+
+def is_unchanged(before: Any, after: Any) -> bool:
+    """Compare two values of a slot, ignoring the fairness bits."""
+    if isinstance(before, NodeState):
+        return is_same(before.with_clocks(), after.with_clocks())
+    return is_same(before, after)

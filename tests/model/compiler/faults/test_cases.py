@@ -1,0 +1,63 @@
+"""Small protocols with known bugs and fixes, checked by roamcheck and by the oracle.
+
+In cases/cases.json, `oracle_states` is the count of a separate prototype of the semantics.
+"""
+
+import json
+import re
+import runpy
+from ast import literal_eval
+from pathlib import Path
+
+import pytest
+
+from support.commands import roamcheck
+from support.oracle.explorer import explore
+
+FOLDER = Path(__file__).with_name("cases")
+CASES = json.loads((FOLDER / "cases.json").read_text())
+MAX_FAST_STATES = 30
+MAX_INTEGRATION_STATES = 3_000
+
+
+def cases_with(key):
+    return [
+        pytest.param(case, id=" ".join([case["file"], *case["args"][1::2]]), marks=tier(case))
+        for case in CASES
+        if key in case
+    ]
+
+
+def tier(case):
+    states = case.get("oracle_states", 0)
+    if states > MAX_INTEGRATION_STATES:
+        return pytest.mark.slow
+    return pytest.mark.integration if states > MAX_FAST_STATES else ()
+
+
+def parse(text):
+    try:
+        return literal_eval(text)
+    except ValueError:
+        return text
+
+
+@pytest.mark.parametrize("case", cases_with("exit"))
+def test_check_gives_the_expected_result(case, tmp_path):
+    form = ["--json", "-"] if "verdicts" in case else []
+    done = roamcheck("check", FOLDER / case["file"], *case["args"], *form, cwd=tmp_path)
+    assert done.returncode in case["exit"], done.stderr
+    if "says" in case:
+        assert re.search(case["says"], done.stdout + done.stderr)
+    if form:
+        properties = json.loads(done.stdout)["properties"]
+        assert [{name: prop["verdict"] for name, prop in properties.items()}] == case["verdicts"]
+
+
+@pytest.mark.parametrize("case", cases_with("oracle_states"))
+def test_oracle_reproduces_the_verdicts_and_state_count(case):
+    path, settings = FOLDER / case["file"], (arg.split("=") for arg in case["args"][1::2])
+    build = runpy.run_path(str(path))[path.stem]
+    graph = explore(build(**{name: parse(text) for name, text in settings}))
+    assert [graph.verdicts()] == case["verdicts"]
+    assert len(graph.states) == case["oracle_states"]

@@ -1,0 +1,49 @@
+"""roamcheck and the oracle agree on the reachable node states and verdicts of random networks."""
+
+import pytest
+
+from support.oracle.comparison import actual, expected
+from support.oracle.explorer import TooLarge, explore
+from support.oracle.generator import random_network, with_class_nodes
+
+BATCH = 25
+
+
+def count_agreeing(seeds, max_states, **options):
+    """Compare both kinds of node on each network that is small enough. Return their number."""
+    count = 0
+    for seed in seeds:
+        network = random_network(seed)
+        try:
+            graph = explore(network, max_states)
+        except TooLarge:
+            continue
+        if graph.states:  # otherwise `start` already exceeds the capacity
+            result = expected(graph)
+            assert actual(network, **options) == result, f"seed {seed}, frozen nodes"
+            assert actual(with_class_nodes(network), **options) == result, f"seed {seed}, classes"
+            count += 1
+    return count
+
+
+def test_small_networks_agree_with_the_oracle():
+    assert count_agreeing(range(20), max_states=60) >= 3
+
+
+@pytest.mark.parametrize(
+    "first",
+    [
+        pytest.param(first, marks=pytest.mark.integration if first < 75 else pytest.mark.slow)
+        for first in range(0, 1_000, BATCH)
+    ],
+)
+def test_networks_agree_with_the_oracle(first):
+    assert count_agreeing(range(first, first + BATCH), max_states=300) >= 3
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    "options", [{"engine": "reference"}, {"max_memory": 2**32}], ids=["reference", "compiled"]
+)
+def test_other_engines_agree_with_the_oracle(options):
+    assert count_agreeing(range(1_000, 1_030), max_states=150, **options) >= 5

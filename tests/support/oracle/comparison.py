@@ -1,0 +1,39 @@
+"""Compare roamcheck with the oracle on a network from `generator`."""
+
+from dataclasses import replace
+
+from roamcheck import check
+from support.oracle.generator import local_state
+
+
+def observe(net):
+    nodes = tuple(local_state(net.nodes[name]) for name in sorted(net.nodes))
+    return nodes, tuple(sorted(net.links)), tuple(sorted(net.down))
+
+
+def expected(graph):
+    """Return the oracle's verdicts, and the node states and links that it reaches."""
+    return {
+        "reachable": {observe(net) for net in graph.views},
+        "quiescent": {observe(graph.views[i]) for i in graph.quiescent},
+        "bounded": graph.is_bounded,
+        **graph.verdicts(),
+    }
+
+
+def actual(network, **options):
+    """Return the same as `expected`, according to `check`."""
+    seen = {"reachable": set(), "quiescent": set()}
+
+    def reachable(net):
+        seen["reachable"].add(observe(net))
+        return True
+
+    def quiescent(net):
+        seen["quiescent"].add(observe(net))
+        return True
+
+    observers = {"always": [*network.always, reachable], "at_rest": [*network.at_rest, quiescent]}
+    result = check(replace(network, **observers), **options)
+    verdicts = {name: result[name].status for name in result}
+    return {**verdicts, **seen, "bounded": result["reachable"].bounded}

@@ -1,0 +1,283 @@
+"""Seeded random networks that combine dialling, faults, transports and time."""
+
+from dataclasses import dataclass, replace
+from itertools import combinations
+from random import Random
+from zlib import crc32
+
+from roamcheck import (
+    ALL,
+    LATER,
+    Close,
+    Crash,
+    Heal,
+    LinkDown,
+    LinkUp,
+    Network,
+    Node,
+    Open,
+    Partition,
+    ResetTimer,
+    Restart,
+    Tell,
+    Walk,
+)
+
+PHASES = 3
+DURATIONS = (1, 2, 2, 3, (0, 1), (1, 2), (2, 3), 1.5)
+FEATURES = ("dial", "reset", "later", "choice", "self", "actions", "durable", "endless")
+
+
+def pick(options, *key):
+    """Choose an option as a pure function of `key`."""
+    return options[(crc32(repr(key).encode()) ** 2 >> 20) % len(options)]
+
+
+@dataclass(frozen=True)
+class Automaton:
+    """Reacts to each input in a way that depends on the seed, the phase and all arguments."""
+
+    seed: int
+    me: str
+    peers: str
+    recipients: str
+    features: tuple[str, ...]
+    phase: int = 0
+    fuel: int = 2  # the remaining reactions that may send
+
+    def pick(self, options, *key):
+        return pick(options, self.seed, self.me, self.phase, *key)
+
+    def possible_sends(self, event):
+        options = [[], []]
+        for to in self.recipients:
+            options += [[(to, "x")], [(to, "y")], [(to, "y"), (to, "x")]]
+        if "self" in self.features:
+            options.append([(self.me, "x")])
+        if "dial" in self.features:
+            x, y = (self.pick(self.peers, event, role) for role in "xy")
+            options += [[Open(x)], [Open(y)], [Close(x), Open(y)], [Open(x), Close(x)]]
+            options.append([Close(x), *self.pick(options[:4], event, "last")])
+        return options
+
+    def react(self, *event):
+        may_send = self.fuel and event[0] != "returned"  # resending could bounce forever
+        sends = self.pick(self.possible_sends(event), event, "sends") if may_send else []
+        fuel = self.fuel - bool(sends and "endless" not in self.features)
+        after = replace(self, phase=self.pick(range(PHASES), event), fuel=fuel)
+        if "reset" in self.features:
+            for name in after.timers():
+                if name not in self.timers() or self.pick((False, True), event, name):
+                    sends.append(ResetTimer(name))
+        return after, sends
+
+    def alternatives(self, *event):
+        if "later" in self.features and not self.pick(range(5), event, "later"):
+            return LATER
+        ways = self.pick((1, 1, 2), event, "ways") if "choice" in self.features else 1
+        return (self.react(*event, way) for way in range(ways))
+
+    def timers(self):
+        if "timers" not in self.features:
+            return {}
+        names = self.pick(("", "", "t", "t", self.peers[0], "t" + self.peers[-1]), "timers")
+        phase = 0 if "reset" in self.features else self.phase  # set_timer fixes the duration
+        return {name: pick(DURATIONS, self.seed, name, phase) for name in names}
+
+    def actions(self):
+        return self.pick(([], [], ["go"]), "actions") if "actions" in self.features else []
+
+    def start(self):
+        return self.react("start")
+
+    def restart(self):
+        return self if "durable" in self.features else replace(self, phase=0)
+
+    def receive(self, sender, message, *, connection):
+        return self.alternatives("receive", sender, message, connection)
+
+    def timeout(self, name):
+        return self.alternatives("timeout", name)
+
+    def act(self, action):
+        return self.alternatives("act", action)
+
+    def link_up(self, other, *, connection):
+        return self.react("link_up", other, connection)
+
+    def link_down(self, other, *, connection):
+        return self.react("link_down", other, connection)
+
+    def opened(self, other, instead_of, *, connection):
+        return self.react("opened", other, instead_of, connection)
+
+    def open_failed(self, other):
+        return self.react("open_failed", other)
+
+
+@dataclass(frozen=True)
+class ReturningAutomaton(Automaton):
+    def returned(self, other, message):
+        return self.react("returned", other, message)
+
+
+class Mutable(Node):
+    """The class node that behaves like an automaton. With resets, it uses `set_timer`."""
+
+    durable = ("inner",)
+
+    def __init__(self, inner):
+        self.inner = inner
+
+    def follow(self, result, stopped=()):
+        if result is LATER:
+            return LATER
+        before = self.inner.timers()
+        self.inner, sends = result if isinstance(result, tuple) else self.choose(list(result))
+        for send in sends:
+            match send:
+                case Open(other):
+                    self.open(other)
+                case Close(other):
+                    self.close(other)
+                case (to, message):
+                    self.send(to, message)
+        if "reset" in self.inner.features:
+            after = self.inner.timers()
+            for name in before | after:
+                if name not in after:
+                    self.cancel_timer(name)
+                elif name in stopped or ResetTimer(name) in sends:
+                    self.set_timer(name, after[name])
+        return None
+
+    def actions(self):
+        return self.inner.actions()
+
+    def start(self):
+        self.follow(self.inner.restart().start(), stopped="t" + self.inner.peers)
+
+    def receive(self, sender, message, *, connection):
+        return self.follow(self.inner.receive(sender, message, connection=connection))
+
+    def timeout(self, name):
+        return self.follow(self.inner.timeout(name), stopped=name)
+
+    def act(self, action):
+        return self.follow(self.inner.act(action))
+
+    def link_up(self, other, *, connection):
+        self.follow(self.inner.link_up(other, connection=connection))
+
+    def link_down(self, other, *, connection):
+        self.follow(self.inner.link_down(other, connection=connection))
+
+    def opened(self, other, instead_of, *, connection):
+        self.follow(self.inner.opened(other, instead_of, connection=connection))
+
+    def open_failed(self, other):
+        self.follow(self.inner.open_failed(other))
+
+
+class ReturningMutable(Mutable):
+    def returned(self, other, message):
+        self.follow(self.inner.returned(other, message))
+
+
+class Listing(Mutable):
+    def timers(self):
+        return self.inner.timers()
+
+
+class ReturningListing(ReturningMutable, Listing):
+    pass
+
+
+def with_class_nodes(network):
+    classes = {Automaton: Listing, ReturningAutomaton: ReturningListing}
+    if "reset" in network.nodes["a"].features:
+        classes = {Automaton: Mutable, ReturningAutomaton: ReturningMutable}
+    return replace(network, nodes={n: classes[type(a)](a) for n, a in network.nodes.items()})
+
+
+def local_state(node):
+    automaton = getattr(node, "inner", node)
+    return automaton.phase, automaton.fuel
+
+
+def avoids(name, phase, prefix):
+    """Return the property that node "a" or "b" is not in this phase."""
+    props = {"a": lambda a: local_state(a)[0] != phase, "b": lambda b: local_state(b)[0] != phase}
+    props[name].__name__ = f"{prefix}_{name}{phase}"
+    return props[name]
+
+
+def properties():
+    goals = [(name, phase) for name in "ab" for phase in range(PHASES)]
+    kinds = ("always", "at_rest", "at_last")
+    result = {kind: [avoids(*goal, kind) for goal in goals] for kind in kinds}
+    pairs = [(avoids(*goals[i - 2], "p"), avoids(*goal, "q")) for i, goal in enumerate(goals)]
+    return {**result, "leads_to": pairs, "rests": True}
+
+
+def random_options(random, names):
+    """Return a valid combination of transport, time, capacity and budgets."""
+    optional = {
+        "crashes": (1, 1, 2, ALL, {"a": 1}, {"a": 1, "b": ALL}),
+        "partitions": (1, 1, 2, ALL),
+        "disconnects": (1, 2, ALL),
+    }
+    options = {
+        "transport": random.choice(("link", "tcp")),
+        "latency": random.choice((None, None, None, None, 1, 2, (1, 1), (1, 2))),
+        "capacity": random.choice((1, 2, 2, 3, ALL)),
+    }
+    if options["latency"] is None:
+        optional["early"] = (1, ALL)
+    if options["transport"] == "link":
+        duplicates = (1,) if options["latency"] else (1, ALL)
+        optional |= {"losses": (1, ALL), "duplicates": duplicates, "loss_told": (True,)}
+        optional |= {"order": ("any",), "world": ("ideal",), "at_once": ([tuple(names[-2:])],)}
+    options |= {
+        key: random.choice(values) for key, values in optional.items() if random.random() < 0.2
+    }
+    if "partitions" in options:
+        options.pop("at_once", None)
+    return options
+
+
+def random_moves(random, names, may_partition):
+    """Return a short sequence of moves."""
+    a, b, *rest = random.sample(names, len(names))
+    sequences = [[Tell(a, "x")], [Crash(a), Restart(a)], [LinkDown(a, b), LinkUp(a, b)]]
+    sequences += [[LinkDown(a, b), LinkUp(b, a)], [LinkUp(a, b)]]
+    sequences += [[LinkDown(a, c), Walk(a, b, c)] for c in rest]
+    if may_partition:
+        sequences += [[Partition(a, [b, *rest]), Heal()], [Partition(a, b, one_way=True), Heal()]]
+    return random.choice(sequences)[: random.choice((1, 2, 2))]
+
+
+def random_network(seed):
+    random = Random(seed)
+    names = random.choice(("ab", "ab", "ab", "abc"))
+    options = random_options(random, names)
+    excluded = ("later", "choice", "endless") if "at_once" in options else ()
+    features = tuple(f for f in FEATURES if random.random() < 0.4 and f not in excluded)
+    if "reset" in features or random.random() < 0.4:
+        features += ("timers",)
+    links = list(combinations(names, 2))
+    if random.random() < 0.3 and len(links) > 1:
+        del links[1]
+    nodes = {}
+    for name in names:
+        peers = names.replace(name, "")
+        recipients = "".join(peer for peer in peers if {name, peer} in map(set, links))
+        cls = random.choice((Automaton, Automaton, ReturningAutomaton))
+        nodes[name] = cls(seed, name, peers, recipients, features, fuel=random.choice((0, 1, 2)))
+    may, *moves = (
+        random_moves(random, names, "at_once" not in options)
+        for _ in range(random.choice((1, 2, 2, 3)))
+    )
+    if random.random() < 0.25:
+        options |= {"may": may, "at_most": random.choice((1, 2, ALL))}
+    return Network(nodes, links, moves, **options, **properties())

@@ -1,0 +1,255 @@
+"""The oracle's steps. `candidates` lists them for a state; each function below applies one."""
+
+from itertools import combinations, permutations, product
+from typing import Any, NamedTuple
+
+from roamcheck import ALL, Close, Crash, Heal, Open, Partition, Restart, Tell, Walk
+from support.oracle.world import require, without
+
+PROTOCOL, MOVE, OPTIONAL, FAULT, FAIR_LOSS = "protocol", "move", "optional", "fault", "fair loss"
+
+
+class Step(NamedTuple):
+    kind: str
+    call: tuple  # a function or the name of a method of World, and its arguments
+    fairness: Any = None  # the fairness class; by default, the call
+    is_due: bool = False  # time waits while the step is enabled
+
+
+def candidates(world):
+    """Yield every step but the tick. Applying one can still raise Disabled."""
+    names = list(world.network.nodes)
+    for name in names:
+        yield from node_steps(world, name)
+    for sender, to in product(names, names):
+        yield from channel_steps(world, sender, to)
+    for name, peer in permutations(names, 2):
+        yield from link_steps(world, name, peer)
+    yield from budget_steps(world, names)
+    for index in range(len(world.network.moves)):
+        yield Step(MOVE, (listed_move, index))
+    for move in world.network.may:
+        yield Step(OPTIONAL, (paid, "at_most", apply_move, move))
+
+
+def node_steps(world, name):
+    for timer, earliest, latest in world["timers", name]:
+        if is_premature(world, name, timer):
+            yield Step(FAULT, (paid, "early", timeout, name, timer))
+        elif not earliest:
+            fairness = ("timer", name, timer, timer in world["flipped", name])
+            yield Step(PROTOCOL, (timeout, name, timer), fairness, not latest)
+    for action in world.listed(name, "actions"):
+        yield Step(OPTIONAL, ("call", name, "act", action))
+    for request, _, latest in world["requests", name][:1]:
+        dials = [part.other for part in split(world, name, request)[0] if isinstance(part, Open)]
+        fails = any(is_failing(world, name, peer) for peer in dials)
+        yield Step(PROTOCOL, (serve, name), is_due=not latest and not fails)
+
+
+def is_held(world, sender, to):
+    return world.network.transport == "tcp" and world.is_blocked(sender, to)
+
+
+def is_premature(world, name, timer):
+    return not world.is_timed and any(
+        world["channel", *pair] or any(items for _, items in world["ended", *pair])
+        for pair in ((name, timer), (timer, name))
+        if not is_held(world, *pair)
+    )
+
+
+def channel_steps(world, sender, to):
+    network, items = world.network, world["channel", sender, to]
+    if not items or is_held(world, sender, to) or not (sender == to or world["live", sender, to]):
+        return
+    for index, item in enumerate(items):
+        if item.earliest:
+            continue
+        args, fairness = (sender, to, index), ("message", sender, to, item.value)
+        if network.losses:
+            kind = FAIR_LOSS if network.losses == ALL else FAULT
+            yield Step(kind, (paid, "losses", lose, *args), fairness)
+        if index == 0 or network.order == "any":
+            yield Step(PROTOCOL, (deliver, *args), fairness, not item.latest)
+            yield Step(FAULT, (paid, "duplicates", arrive, sender, to, item.value))
+
+
+def link_steps(world, name, peer):
+    if world["returns", name, peer]:
+        yield Step(PROTOCOL, (return_message, name, peer))
+    if world.network.transport == "link":
+        if world["linked", name, peer] and not world["live", name, peer]:
+            yield Step(PROTOCOL, ("notice", name, peer))
+        return
+    if name < peer and world["live", name, peer] and world.is_cut(name, peer):
+        yield Step(PROTOCOL, ("disconnect", name, peer))
+    for index, (number, items) in enumerate(world["ended", peer, name]):
+        if not items or world.is_blocked(peer, name):
+            yield Step(PROTOCOL, ("notice", name, peer, index), ("notice", name, peer, number))
+        elif not items[0].earliest:
+            fairness = ("read", name, peer, number)
+            yield Step(PROTOCOL, (read_ended, name, peer, index), fairness, not items[0].latest)
+
+
+def budget_steps(world, names):
+    for name in names:
+        budget = ("crashes", name) if isinstance(world.network.crashes, dict) else "crashes"
+        if world["recovering", name]:
+            yield Step(MOVE, ("restart", name))
+        elif world["budget", budget]:
+            yield Step(OPTIONAL, (paid, budget, crash_and_recover, name))
+    for a, b in combinations(names, 2):
+        if world["budget", "disconnects"] and world["live", a, b]:
+            yield Step(OPTIONAL, (paid, "disconnects", "disconnect", a, b))
+    if world["blocked", "budget"]:
+        yield Step(MOVE, (heal, "budget"))
+    elif world["budget", "partitions"]:
+        groups = (group for size in range(1, len(names)) for group in combinations(names, size))
+        for group, one_way in product(groups, (False, True)):
+            rest = tuple(name for name in names if name not in group)
+            yield Step(OPTIONAL, (paid, "partitions", block, "budget", group, rest, one_way))
+
+
+def apply(world, function, *args):
+    (getattr(type(world), function) if isinstance(function, str) else function)(world, *args)
+
+
+def paid(world, budget, *call):
+    world.spend(budget)
+    apply(world, *call)
+
+
+def start(world):
+    network = world.network
+    for budget in ("losses", "duplicates", "early", "at_most", "partitions", "disconnects"):
+        world["budget", budget] = getattr(network, budget)
+    if isinstance(network.crashes, dict):
+        world.update({("budget", ("crashes", name)): n for name, n in network.crashes.items()})
+    else:
+        world["budget", "crashes"] = network.crashes
+    for link in combinations(network.nodes, 2) if network.links is None else network.links:
+        for pair in permutations(link):
+            world["linked", *pair], world["live", *pair] = True, (0,)
+    world.update({("node", name): node for name, node in network.nodes.items()})
+    for name in network.nodes:
+        world.call(name, "start")
+
+
+def timeout(world, name, timer):
+    if world.is_timed:
+        world.resets.add((name, timer))
+    world.call(name, "timeout", timer)
+
+
+def take(world, key, index=0):
+    item = world[key][index]
+    world[key] = without(world[key], index)
+    return item
+
+
+def deliver(world, sender, to, index):
+    arrive(world, sender, to, take(world, ("channel", sender, to), index).value)
+
+
+def arrive(world, sender, to, message):
+    if not world.is_blocked(sender, to):
+        number = None if sender == to else world["live", to, sender][0]
+        world.call(to, "receive", sender, message, connection=number)
+
+
+def lose(world, sender, to, index):
+    message = take(world, ("channel", sender, to), index).value
+    if world.network.loss_told:
+        world.call(sender, "returned", to, message)
+
+
+def return_message(world, name, peer):
+    world.call(name, "returned", peer, take(world, ("returns", name, peer)))
+
+
+def read_ended(world, name, peer, index):
+    ended = list(world["ended", peer, name])
+    number, items = ended[index]
+    ended[index] = (number, items[1:])
+    world["ended", peer, name] = tuple(ended)
+    world.call(name, "receive", peer, items[0].value, connection=number)
+
+
+def split(world, name, request):
+    """Return the part of a request that one step serves, and the rest."""
+    first, rest = request[0], request[1:]
+    if not rest or rest[0].other != first.other:
+        return request, ()
+    has_effect = isinstance(first, Close) == bool(world["linked", name, first.other])
+    return ((first,), rest) if has_effect else (request, ())
+
+
+def is_failing(world, name, peer):
+    return not world["linked", name, peer] and (world["down", peer] or world.is_cut(name, peer))
+
+
+def serve(world, name):
+    item = take(world, ("requests", name))
+    parts, rest = split(world, name, item.value)
+    if rest:
+        world["requests", name] = (item._replace(value=rest), *world["requests", name])
+    left = None
+    for part in parts:
+        is_linked = world["linked", name, part.other]
+        if isinstance(part, Close):
+            require(world.network.transport == "tcp" or not world.is_half_open(name, part.other))
+            if is_linked:
+                left = part.other
+                world.leave(name, left, is_graceful=True)
+        elif is_failing(world, name, part.other):
+            world.call(name, "open_failed", part.other)
+        elif not is_linked:
+            world.connect(name, part.other, left)
+
+
+def crash_and_recover(world, name):
+    world.crash(name)
+    world["recovering", name] = True
+
+
+def block(world, cause, a, b, one_way):
+    a, b = ([group] if isinstance(group, str) else group for group in (a, b))
+    backward = () if one_way else product(b, a)
+    world["blocked", cause] = frozenset((*world["blocked", cause], *product(a, b), *backward))
+
+
+def heal(world, cause):
+    require(world.pop(("blocked", cause), ()))
+
+
+def listed_move(world, index):
+    entry, done = world.network.moves[index], world.get(("done", index), 0)
+    sequence = entry if isinstance(entry, list | tuple) else [entry]
+    require(done < len(sequence))
+    world["done", index] = done + 1
+    apply_move(world, sequence[done])
+
+
+def apply_move(world, move):
+    match move:
+        case Tell(to, message):
+            require(not world["down", to])
+            world.call(to, "receive", None, message, connection=None)
+        case Walk(who, leaves, joins):
+            require(not world["down", who])
+            if leaves:
+                require(world["linked", who, leaves])
+                world.leave(who, leaves, is_graceful=False)
+            if joins:
+                world.connect(who, joins, leaves)
+        case Crash(who):
+            world.crash(who)
+        case Restart(who):
+            world.restart(who)
+        case Partition(a, b, one_way):
+            block(world, "move", a, b, one_way)
+        case Heal():
+            heal(world, "move")
+        case _:
+            raise NotImplementedError(move)

@@ -1,0 +1,176 @@
+"""The oracle's mutable state during one step: nodes, timers, queues and budgets.
+
+A state is a set of `(key, value)` facts, such as `(("channel", "a", "b"), items)`. Facts with a
+false value are left out, so equal states have equal sets.
+"""
+
+from inspect import isgenerator
+from typing import Any, NamedTuple
+
+from roamcheck import ALL, LATER, Close, Open, ResetTimer
+
+QUEUES = ("channel", "requests", "returns", "ended")
+
+
+class Disabled(Exception):
+    """The step is not enabled."""
+
+
+class NeedsChoice(Exception):
+    """The step must run again for each of `args[0]` options."""
+
+
+class NeedsFinerTick(Exception):
+    """The tick does not divide the microseconds in `args`."""
+
+
+class Item(NamedTuple):
+    """A message, request or timer with its remaining ticks, which are 0 without `latency`."""
+
+    value: Any
+    earliest: int = 0
+    latest: int = 0
+
+
+def require(condition):
+    if not condition:
+        raise Disabled
+
+
+def aged(items):
+    return tuple(Item(value, max(low - 1, 0), max(high - 1, 0)) for value, low, high in items)
+
+
+def without(items, index):
+    return items[:index] + items[index + 1 :]
+
+
+class World(dict):
+    """The rules that both transports share. Subclasses add `transmit` and the link events."""
+
+    def __init__(self, network, tick, state=(), choices=()):
+        super().__init__(state)
+        self.network, self.tick, self.choices = network, tick, list(choices)
+        self.is_timed = network.latency is not None
+        self.called, self.resets = set(), set()
+
+    def __missing__(self, key):
+        return ()
+
+    def choose(self, options):
+        if len(options) == 1:
+            return options[0]
+        if not self.choices:
+            raise NeedsChoice(len(options))
+        return options[self.choices.pop(0)]
+
+    def spend(self, budget):
+        require(self["budget", budget])
+        self["budget", budget] -= 1
+
+    def is_cut(self, a, b):
+        return self.is_blocked(a, b) or self.is_blocked(b, a)
+
+    def is_blocked(self, sender, to):
+        return any((sender, to) in self["blocked", cause] for cause in ("move", "budget"))
+
+    def has_handler(self, name, handler):
+        return hasattr(self["node", name], handler)
+
+    def listed(self, name, method):
+        """Return a node's `timers` or `actions`."""
+        is_listing = self.has_handler(name, method) and not self["down", name]
+        return getattr(self["node", name], method)() if is_listing else {}
+
+    def call(self, name, handler, *args, connection=0):
+        """Run a handler, unless the node is down or lacks it, and apply its sends."""
+        self.called.add(name)
+        if self["down", name] or not self.has_handler(name, handler):
+            return
+        method = getattr(self["node", name], handler)
+        keywords = {"connection": connection} if method.__code__.co_kwonlyargcount else {}
+        result = method(*args, **keywords)
+        if isgenerator(result):
+            result = self.choose(list(result))
+        require(result is not LATER)
+        if result is None:
+            return
+        self["node", name], sends = result if isinstance(result, tuple) else (result, ())
+        self.request(name, tuple(send for send in sends if isinstance(send, Open | Close)))
+        for send in sends:
+            if isinstance(send, ResetTimer):
+                self.resets.add((name, send.name))
+            elif not isinstance(send, Open | Close):
+                self.send(name, *send)
+
+    def send(self, sender, to, message):
+        earliest, latest = self.latency()
+        if sender == to:
+            self["channel", to, to] += (Item(message, 0, latest),)
+        elif self["linked", sender, to]:
+            self.transmit(sender, to, Item(message, earliest, latest))
+        else:
+            self.call(sender, "returned", to, message)
+
+    def request(self, name, request):
+        """Queue a request, unless it equals the latest one that names any of its peers."""
+        peers = {part.other for part in request}
+        pending = [item.value for item in self["requests", name]]
+        related = [other for other in pending if peers & {part.other for part in other}]
+        if request and related[-1:] != [request]:
+            self["requests", name] += (Item(request, 0, self.latency()[1]),)
+
+    def crash(self, name):
+        require(not self["down", name])
+        self["down", name], self["requests", name] = True, ()
+        self.called.add(name)
+
+    def restart(self, name):
+        require(self["down", name])
+        self["down", name] = self["recovering", name] = False
+        node, initial = self["node", name], self.network.nodes[name]
+        self["node", name] = node.restart() if hasattr(node, "restart") else initial
+        self.call(name, "start")
+
+    def latency(self):
+        latency = self.network.latency or 0
+        return self.ticks(latency if isinstance(latency, tuple) else (0, latency))
+
+    def ticks(self, seconds):
+        """Convert a duration or a range to `(earliest, latest)`."""
+        if not self.is_timed:
+            return 0, 0
+        bounds = seconds if isinstance(seconds, tuple) else (seconds, seconds)
+        low, high = (round(bound * 1e6) for bound in bounds)
+        if not self.tick or low % self.tick or high % self.tick:
+            raise NeedsFinerTick(low, high)
+        return low // self.tick, high // self.tick
+
+    def age(self):
+        for key, value in self.items():
+            if key[0] in ("channel", "requests", "timers"):
+                self[key] = aged(value)
+            elif key[0] == "ended":
+                self[key] = tuple((number, aged(items)) for number, items in value)
+
+    def update_timers(self, name):
+        listed = self.listed(name, "timers")
+        running = {item.value: item for item in self["timers", name]}
+        reset = {timer for timer in running if (name, timer) in self.resets}
+        self["timers", name] = tuple(
+            running[timer] if timer in running.keys() - reset else Item(timer, *self.ticks(seconds))
+            for timer, seconds in sorted(listed.items())
+        )
+        if not self.is_timed:
+            self["flipped", name] = (frozenset(self["flipped", name]) ^ reset) & set(listed)
+
+    def finish(self):
+        """End the step, and return the next state."""
+        for name in self.called:
+            self.update_timers(name)
+        if self.network.order == "any":
+            collect = set if self.network.duplicates == ALL else list
+            for key in self:
+                if key[0] == "channel":
+                    self[key] = tuple(sorted(collect(self[key])))
+        return frozenset(fact for fact in self.items() if fact[1])

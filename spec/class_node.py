@@ -80,7 +80,6 @@ class Node:
         may_be_listed = hasattr(type(self), "timers") and effects.event not in CONSTRUCTION
         if (name in effects.running or may_be_listed) and ResetTimer(name) not in effects.sends:
             effects.sends.append(ResetTimer(name))
-        effects.started += (name,)
 
     def cancel_timer(self, name: str) -> None:
         """Stop a timer that `set_timer` started. Does nothing if it is not running."""
@@ -148,7 +147,6 @@ class Effects(ABC):
     def __init__(self, name: str, timers: Mapping[str, Any] | Iterable[Any] = ()) -> None:
         self.name, self.event = name, ""
         self.timers: dict[str, Any] = dict(timers)  # those started with `set_timer`
-        self.started: tuple[str, ...] = ()  # the timers that this call started or restarted
         self.running: tuple[str, ...] = ()  # the timers from before this call
         self.sends: list[Any] = []
         self.refusal: str | None = None

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from random import Random
 
-from roamcheck.model.network import Change
+from roamcheck.model.network import Change, Partition
 from roamcheck.model.runtime.faults import latency_range, uses_tcp
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.model.runtime.moves import ACT, RuntimeMove, runtime_moves
@@ -84,6 +84,9 @@ class Driver:
         self.next_failed_dial = dict.fromkeys(cluster.nodes, start)
         view = cluster.view
         await cluster.dial((u, v) for u in view.links for v in view.links[u] & cluster.nodes.keys())
+        splits = [move for move in self.moves if isinstance(view.effect_of(move), Partition)]
+        if splits and self.rng.random() < 0.3:  # a later one would miss the first messages
+            await self.apply_random(splits)
         await cluster.broadcast("go", cluster.nodes)
         is_quiescent = await self.apply_moves(start + timing.time_limit)
         await cluster.broadcast("hold", cluster.nodes)  # so that the counts agree with the logs

@@ -15,7 +15,7 @@ class LinkNode(Node):
     def attach(self, wire: Connection) -> bool:
         if (old := self.link(wire.peer).wire) is not None:
             self.connection_lost(old)  # the peer reconnected before we saw it leave
-        wire.delay = self.delay
+        wire.delay = self.draw_delay(wire.peer)
         self.link(wire.peer).connect(wire, self.codec)
         return not self.node.state.linked(wire.peer)
 

@@ -9,10 +9,12 @@ from collections.abc import Sequence
 from typing import Any
 
 from roamcheck.model.network import Change
+from roamcheck.model.runtime.faults import has_faults
 
 from .event_loop import NodeLoop
 from .wire import Connection, Link, json_line
 
+MAX_JITTER = 0.01  # seconds; the added latency that lets faults catch messages in flight
 DRIVER = "(driver)"  # the name in the driver's greeting
 
 
@@ -35,6 +37,17 @@ class Node(NodeLoop):
 
     def link_of(self, wire: Connection) -> Link:
         return self.link(wire.peer)
+
+    def may_delay_input(self, peer: str) -> bool:
+        """Return whether delaying messages cannot break the model's assumptions about time."""
+        has_timers = any(self.layout.has_handler(name, "timers") for name in (self.name, peer))
+        return not (self.latency or has_timers)
+
+    def draw_delay(self, peer: str) -> float:
+        """Return the latency to add to a new socket's input."""
+        may_vary = self.run and has_faults(self.layout) and self.may_delay_input(peer)
+        is_slow = may_vary and self.rng.random() < 0.5
+        return self.delay + (self.rng.uniform(0, MAX_JITTER) if is_slow else 0)
 
     # ---- Sockets ---------------------------------------------------------------------------------
 

@@ -15,8 +15,6 @@ from roamcheck.model.network import Change, Crash
 from .node import Node
 from .wire import Connection, LineCodec, Link
 
-MAX_JITTER = 0.01  # seconds; the added latency that lets faults catch messages in flight
-
 
 class TcpLink(Link):
     """A node's end of one connection. It has no acknowledgements, since nothing is returned."""
@@ -67,11 +65,6 @@ class TcpNode(Node):
     def link_of(self, wire: Connection) -> Link:
         return next(link for link in self.connections if link.wire is wire)
 
-    def may_delay_input(self, peer: str) -> bool:
-        """Return whether delaying messages cannot break the model's assumptions about time."""
-        has_timers = any(self.layout.has_handler(name, "timers") for name in (self.name, peer))
-        return not (self.latency or has_timers)
-
     def attach(self, wire: Connection) -> bool:
         peer = wire.peer
         is_new = peer not in self.links or self.links[peer].wire is not None
@@ -79,9 +72,7 @@ class TcpNode(Node):
             if peer in self.links:
                 self.newest(peer).end()
             self.add_connection(peer)
-        wire.delay = self.delay
-        if self.run and self.may_delay_input(peer) and self.rng.random() < 0.5:
-            wire.delay += self.rng.uniform(0, MAX_JITTER)
+        wire.delay = self.draw_delay(peer)
         self.links[peer].connect(wire, self.codec)
         return is_new
 

@@ -29,8 +29,10 @@ class Timers:
         return not self.idle.issuperset(self.running)
 
     def next_due(self) -> str | None:
-        """Return the timer that has been due for longest and is not idle."""
-        return min(self.due.keys() - self.idle, key=self.due.__getitem__, default=None)
+        """Return the timer with the earliest deadline that is not idle, if it is due."""
+        names = self.running.keys() - self.idle
+        first = min(names, key=lambda name: self.running[name].when(), default=None)
+        return first if first in self.due else None
 
     def cancel(self, *names: str) -> None:
         """Stop these timers; the next `update` restarts those that are still listed."""
@@ -47,7 +49,8 @@ class Timers:
             loop, seconds = get_running_loop(), self.rng.uniform(low, high) if low < high else low
             if name in self.idle:
                 seconds = max(seconds, MIN_IDLE_SECONDS)
-            self.running[name] = loop.call_at((since or loop.time()) + seconds, self.expire, name)
+            since = since or loop.time()
+            self.running[name] = loop.call_at(since + seconds, self.expire, name)
             self.longest = max(self.longest, high)
 
     def expire(self, name: str) -> None:

@@ -256,7 +256,8 @@ def outcome(
     )
     unknown = "?" if validation.verdict is Conformance.NONE else "–"
     violated = ", ".join(validation.violations) or unknown
-    if not record.is_quiescent and validation.exception is None:
+    is_cut_off = not record.is_quiescent and validation.exception is None
+    if is_cut_off and validation.verdict is not Conformance.NONE:
         return deliveries, violated, "cut off"
     if validation.verdict is Conformance.NONE:
         return (
@@ -298,6 +299,7 @@ def print_summary(
         for row in (columns, *rows):
             del row[1]
     report.table(columns, rows)
+    report.paragraphs([*outcome_notes(runs)])
     violated = Counter(prop for _, validation in runs for prop in validation.violations)
     first = {
         prop: n
@@ -321,6 +323,20 @@ def print_summary(
         option = "" if system.required_target is None else f" --of {name}"
         command = f"`roamcheck validate DIR/{min(first.values()):04}{option} --tell`"
         report.say(f"to see the first violation, rerun with --logs DIR, then use {command}")
+
+
+def outcome_notes(runs: Runs) -> Iterator[str]:
+    """Explain the outcomes that depend on real time."""
+    if any(not record.is_quiescent and result.exception is None for record, result in runs):
+        yield (
+            "cut off: the nodes were still active at the time limit (--for), so liveness was not"
+            " checked"
+        )
+    if any("latency" in (result.alternative or "") for _, result in runs):
+        yield (
+            "a message or timer was later than the model allows; a busy machine or --fault delay"
+            " can cause that"
+        )
 
 
 def format_verdict(verdict: Verdict) -> str:

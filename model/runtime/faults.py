@@ -6,6 +6,10 @@ from collections import Counter
 from collections.abc import Mapping
 
 from roamcheck.model.compiler.durations import MICROSECONDS, parse_duration
+from roamcheck.model.compiler.faults.crashes import Crashes
+from roamcheck.model.compiler.faults.disconnects import Disconnects
+from roamcheck.model.compiler.faults.partitions import Partitions
+from roamcheck.model.compiler.faults.tcp import Tcp
 from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.network import Change, Crash, Heal, Partition, Restart
@@ -14,7 +18,13 @@ TIMEOUT = "connection timeout"  # the one fault that has no budget
 
 
 def uses_tcp(layout: NodeLayout) -> bool:
-    return isinstance(layout, NetworkLayout) and layout.net.transport == "tcp"
+    return isinstance(layout, NetworkLayout) and Tcp.is_used(layout.net)
+
+
+def has_faults(layout: NodeLayout) -> bool:
+    """Return whether the network has tcp, partitions or a fault budget."""
+    kinds = Tcp, Crashes, Partitions, Disconnects
+    return isinstance(layout, NetworkLayout) and any(kind.is_used(layout.net) for kind in kinds)
 
 
 def latency_range(layout: NodeLayout) -> tuple[float, float] | None:

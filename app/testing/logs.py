@@ -43,6 +43,8 @@ class LogAssertions:
         for name in [*map(property_name, names)] or filter(self.result.system.is_required, known):
             if name not in known:
                 fail(self._item, f"unknown property {name!r}; choose from {', '.join(known)}")
+            if name in self.result.undecided:
+                fail(self._item, f"{self.folder}: {self.result}")
             if name in self.result.violations:
                 step, violation = self.result.violations[name]
                 fail(

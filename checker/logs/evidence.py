@@ -6,16 +6,80 @@ the real one did not.
 
 from __future__ import annotations
 
-from collections.abc import Hashable
-from dataclasses import replace
+from collections.abc import Collection, Hashable
+from dataclasses import is_dataclass, replace
+from time import monotonic
+from typing import Any
 
 from roamcheck.checker.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.sampling.monitor import Monitor
 from roamcheck.model.interface import Property, PropertyKind
+from roamcheck.spec.snapshot import Snapshot
 
 from .fault_search import Exploration, FaultSearch, Visit
 from .matching import Cursor, Match, MonitorFailure
-from .search import LogMatch
+from .search import GRACE_SECONDS, LogMatch
+
+
+def find_replacements(
+    search: FaultSearch, explanation: LogMatch, violated: Collection[str]
+) -> tuple[dict[str, LogMatch], list[str]]:
+    """Return a matching execution that satisfies each property, and those left undecided."""
+    replacements, undecided = {}, []
+    for prop in search.model.properties:
+        if prop.name in violated and not is_recorded(search, explanation, prop):
+            search.deadline = max(search.deadline, monotonic() + GRACE_SECONDS)
+            others = SatisfyingSearch(search, prop)
+            if (replacement := others.replacement(explanation)) is not None:
+                replacements[prop.name] = replacement
+            elif others.gave_up:
+                undecided.append(prop.name)
+    return replacements, undecided
+
+
+def is_recorded(search: FaultSearch, match: LogMatch, prop: Property) -> bool:
+    """Return whether the logged `changes` spell out the violation, which saves the search.
+
+    They determine each state of a single node, and the last state of all nodes.
+    """
+    slot, known = search.layout.slot, known_initial_slots(search)
+    if not search.layout.channels:  # a property that reads `net` would pass for one of nodes
+        return False
+    cursor = search.initial_cursor(match.initial)
+    is_invariant = prop.kind is PropertyKind.EVERY_STATE
+
+    def is_violated() -> bool:
+        return any(
+            predicate.check(tuple(cursor.state[n] for n in predicate.reads)) is not None
+            for predicate in prop.predicates
+            if known.issuperset(predicate.reads) and (len(predicate.reads) == 1 or not is_invariant)
+        )
+
+    for number in match.steps:
+        if is_invariant and is_violated():
+            return True
+        step = search.try_step(cursor, number)
+        assert isinstance(step, Match)
+        recorded = {node for node, line in step.lines if "changes" in line.data}
+        known -= {slot[node] for node, *_ in step.context.events if node not in recorded}
+        search.advance(cursor, step)
+    is_final = prop.kind is PropertyKind.EVENTUALLY_ALWAYS and is_whole_run(search, match)
+    return (is_invariant or is_final) and is_violated()
+
+
+def known_initial_slots(search: FaultSearch) -> set[int]:
+    """Return the slots of the nodes that have one initial state and can log all their changes."""
+    layout, slots = search.layout, set()
+    for name in search.logs:
+        states: list[Any] = [state[layout.slot[name]] for state in search.model.initial_states]
+        has_fields = is_dataclass(states[0].node) or isinstance(states[0].node, Snapshot)
+        if has_fields and len(set(states)) == 1 and not layout.has_handler(name, "noted"):
+            slots.add(layout.slot[name])
+    return slots
+
+
+def is_whole_run(search: FaultSearch, match: LogMatch) -> bool:
+    return match.is_complete and not match.pending and search.have_logs_ended
 
 
 class SatisfyingSearch(Exploration):
@@ -50,7 +114,7 @@ class SatisfyingSearch(Exploration):
         None means that there is none, unless `gave_up` is set.
         """
         search, monitor = self.search, self.monitor
-        must_finish = match.is_complete and not match.pending and search.have_logs_ended
+        must_finish = is_whole_run(search, match)
         try:
             for visit in self:
                 cursor, state = visit.cursor, tuple(visit.cursor.state)

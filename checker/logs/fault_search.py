@@ -11,6 +11,7 @@ from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, replace
 from heapq import heappop, heappush
 from itertools import count
+from math import inf
 from time import monotonic
 from typing import Any
 
@@ -72,10 +73,9 @@ class Exploration:
 
     def __iter__(self) -> Iterator[Visit]:
         steps, most_lines, stalled = self.steps, 0, 0
-        limit = MAX_GREEDY_STATES if self.is_greedy else steps.max_choice_points
-        for index, state in reversed([*enumerate(steps.model.initial_states)]):
-            cursor = Cursor(0, dict.fromkeys(steps.logs, (0, 0)), [*state])
-            self.push(Visit(cursor, None, index), Stage.LOGGED)
+        limit = min(steps.max_choice_points, MAX_GREEDY_STATES if self.is_greedy else inf)
+        for index in reversed(range(len(steps.model.initial_states))):
+            self.push(Visit(steps.initial_cursor(index), None, index), Stage.LOGGED)
         while self.queue:
             _, faults, _, stage, visit = heappop(self.queue)
             if stage is Stage.LOGGED:
@@ -117,6 +117,8 @@ class Exploration:
 
 class FaultSearch(FaultSteps):
     """Finds the best match of logs whose model has faults, TCP or time."""
+
+    quick_choice_points = 300  # here, since the last matched line
 
     @property
     def have_logs_ended(self) -> bool:

@@ -179,13 +179,16 @@ class Matcher:
                 return find((line.do, node), ())
             case "left" if ("left", node, data["by"]) in self.steps:
                 return find(("left", node, data["by"]), ())
-            case "left" | "joined" if data["by"] in self.logs:
+            case "left" | "joined" if data["by"] in self.logs and "connection" not in data:
                 return ()  # the peer's log line identifies the step
         actor = data.get("by", node)
         named = find(("move", actor, data.get("event", "")), [])
         return [*named, *find(("move", "", ""), [])]
 
     # ---- Matching one step -----------------------------------------------------------------------
+
+    def initial_cursor(self, index: int) -> Cursor:
+        return Cursor(0, dict.fromkeys(self.logs, (0, 0)), [*self.model.initial_states[index]])
 
     def next_line(self, cursor: Cursor, node: str) -> Line | None:
         return self.logs[node].line(*cursor.positions[node])

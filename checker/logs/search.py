@@ -57,6 +57,7 @@ class LogSearch(Matcher):
     """A backtracking search over the interleavings of the logs."""
 
     max_choice_points, deadline = MAX_CHOICE_POINTS, inf  # the deadline is a monotonic() time
+    quick_choice_points = 2_000  # the limit when trying another assumption
     most_lines = 0  # that any path has matched
 
     def advance(self, cursor: Cursor, match: Match) -> None:
@@ -95,10 +96,10 @@ class LogSearch(Matcher):
     def search(self) -> LogMatch:
         """Return the best match over all initial states."""
         matches = []
-        for initial, state in enumerate(self.model.initial_states):
+        for initial in range(len(self.model.initial_states)):
             path: list[int] = []
             try:
-                matches.append(self.from_state(initial, state, path))
+                matches.append(self.from_state(initial, path))
             except MonitorFailure as failure:
                 self.exception, lines = failure.args
                 last = state_after(self.model, initial, path)
@@ -128,9 +129,9 @@ class LogSearch(Matcher):
                     return index
         return None
 
-    def from_state(self, initial: int, state: State, path: list[int]) -> LogMatch:
+    def from_state(self, initial: int, path: list[int]) -> LogMatch:
         """Search depth first from one initial state. `run` holds the current path."""
-        cursor = Cursor(0, dict.fromkeys(self.logs, (0, 0)), [*state])
+        cursor = self.initial_cursor(initial)
         # Each entry has a cursor, the path's length there, and the untried steps.
         choice_points = deque[tuple[Cursor, int, Iterator[Match]]](maxlen=MAX_BACKTRACK_DEPTH)
         seen, furthest, stuck, attempts_left = set[int](), None, cursor, MAX_EXTRA_ATTEMPTS

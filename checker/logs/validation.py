@@ -31,15 +31,14 @@ from roamcheck.model.runtime.log import log_codec
 from roamcheck.spec.errors import ModelError
 from roamcheck.spec.violation import Violation
 
-from .evidence import SatisfyingSearch
+from .evidence import find_replacements
 from .fault_search import FaultSearch
 from .fault_steps import has_fault_model
 from .reader import read_logs
-from .search import GRACE_SECONDS, LogMatch, LogSearch
+from .search import LogMatch, LogSearch
 
 MAX_CACHED_STATES = 20_000
 MAX_LINES_SHOWN = 3
-MAX_ALTERNATIVE_CHOICE_POINTS = 2_000  # per weaker assumption
 BASE_TIMEOUT, MIN_BYTES_PER_SECOND = 10, 200_000  # the timeout in seconds grows with the logs
 
 
@@ -190,7 +189,7 @@ def validate_logs(system: System, folder: Path) -> ValidationResult:
 
 def fits(variant: System, folder: Path) -> bool:
     """Return whether a short search matches every line of the logs."""
-    search = partial(match_logs, folder, MAX_ALTERNATIVE_CHOICE_POINTS, monotonic())
+    search = partial(match_logs, folder, monotonic(), is_quick=True)
     try:
         return variant.with_layout(search)[1].is_complete
     except ModelError:  # the assumption does not apply, such as losses over TCP
@@ -200,7 +199,7 @@ def fits(variant: System, folder: Path) -> bool:
 def validate_model(
     system: System, folder: Path, start_time: float, model: Model, layout: NodeLayout
 ) -> ValidationResult:
-    search, explanation = match_logs(folder, None, start_time, model, layout)
+    search, explanation = match_logs(folder, start_time, model, layout)
     divergence = search.divergence
     if divergence is not None and explanation.mismatches:
         source = system.presenter.source_lines(model.steps[divergence.step], divergence.state)
@@ -245,31 +244,16 @@ def validate_model(
     )
 
 
-def find_replacements(
-    search: FaultSearch, explanation: LogMatch, violated: Collection[str]
-) -> tuple[dict[str, LogMatch], list[str]]:
-    """Return a matching execution that satisfies each property, and those left undecided."""
-    replacements, undecided = {}, []
-    for prop in search.model.properties:
-        if prop.name in violated:
-            search.deadline = max(search.deadline, monotonic() + GRACE_SECONDS)
-            others = SatisfyingSearch(search, prop)
-            if (replacement := others.replacement(explanation)) is not None:
-                replacements[prop.name] = replacement
-            elif others.gave_up:
-                undecided.append(prop.name)
-    return replacements, undecided
-
-
 def match_logs(
-    folder: Path, max_choice_points: int | None, start_time: float, model: Model, layout: NodeLayout
+    folder: Path, start_time: float, model: Model, layout: NodeLayout, is_quick: bool = False
 ) -> tuple[LogSearch, LogMatch]:
     """Search for the longest execution of `model` that matches the logs."""
     logs = read_logs(folder, valid_names(layout))
     search_class = FaultSearch if has_fault_model(layout) else LogSearch
     search = search_class(model, layout, log_codec(layout), logs)
     size = sum(len(log.text) for log in logs.values())
-    search.max_choice_points = max_choice_points or search.max_choice_points
+    if is_quick:
+        search.max_choice_points = search.quick_choice_points
     search.deadline = deadline = start_time + BASE_TIMEOUT + size / MIN_BYTES_PER_SECOND
     if monotonic() > deadline:
         return search, LogMatch(0, (), 0, False, True, model.initial_states[0])

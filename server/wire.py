@@ -57,7 +57,7 @@ class Connection(asyncio.Protocol):
 
     def ignore_input(self) -> None:
         """Keep reading, but report nothing more."""
-        self.on_lines = self.on_close = lambda *_: None
+        self.on_lines, self.on_close = lambda *_: None, lambda _: None
 
     def half_close(self) -> None:
         """Send what is pending, then end of file. The socket closes when the peer does the same.

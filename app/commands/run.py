@@ -255,7 +255,8 @@ def outcome(
         f"{s}: {', '.join(received_events(record.logs[s])) or '–'}" for s in system.subscribers
     )
     unknown = "?" if validation.verdict is Conformance.NONE else "–"
-    violated = ", ".join(validation.violations) or unknown
+    possible = [f"possibly {prop}" for prop in (*validation.ambiguous, *validation.undecided)]
+    violated = ", ".join([*validation.violations, *possible]) or unknown
     is_cut_off = not record.is_quiescent and validation.exception is None
     if is_cut_off and validation.verdict is not Conformance.NONE:
         return deliveries, violated, "cut off"
@@ -326,7 +327,9 @@ def print_summary(
 
 
 def outcome_notes(runs: Runs) -> Iterator[str]:
-    """Explain the outcomes that depend on real time."""
+    """Explain the outcomes that the table abbreviates."""
+    if any(result.ambiguous or result.undecided for _, result in runs):
+        yield "possibly: an execution that fits the logs violates the property, but others may not"
     if any(not record.is_quiescent and result.exception is None for record, result in runs):
         yield (
             "cut off: the nodes were still active at the time limit (--for), so liveness was not"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from functools import partial
 from typing import Any
@@ -17,6 +17,7 @@ from roamcheck.model.network import Change, Crash, Heal, Move, Partition, Restar
 from roamcheck.model.pubsub.build import overlay_steps
 from roamcheck.model.pubsub.moves import moves
 from roamcheck.model.pubsub.world import World
+from roamcheck.spec.errors import ModelError
 
 from .faults import TIMEOUT, uses_tcp
 from .log import actor_of
@@ -143,6 +144,9 @@ def fault_moves(compiler: NetworkCompiler) -> Iterator[RuntimeMove]:
     """Yield the budgeted faults, their recoveries, and the connection timeouts."""
     net, convert = compiler.net, partial(network_runtime_move, compiler, cost=None)
     nodes = [name for name in compiler.participants if name not in compiler.monitors]
+    for name, budget in net.crashes.items() if isinstance(net.crashes, Mapping) else ():
+        if budget and name not in nodes:
+            raise ModelError(f"crashes names the monitor {name}, which `run` cannot crash")
     for name in nodes if net.crashes else ():
         yield replace(convert(Crash(name), StepKind.MAY), fault="crashes")
         yield replace(convert(Restart(name), StepKind.ENVIRONMENT), fault="crashes")

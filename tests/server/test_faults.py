@@ -7,7 +7,7 @@ import asyncio
 import json
 import socket
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from random import Random
 
@@ -38,6 +38,7 @@ from roamcheck.server.timers import Timers
 from roamcheck.spec.errors import ModelError, UsageError
 from support.commands import roamcheck
 from support.networks import Reader, Sender
+from support.oracle.generator import random_network, with_class_nodes
 
 TAKEOVER = Path(__file__).parents[2] / "examples" / "classes" / "mqtt_takeover.py"
 
@@ -109,6 +110,34 @@ def test_budgets_are_spent_and_followed_by_their_recoveries(transport, tmp_path)
         del counts["connection timeout"]
         assert counts == {"crash": 2, "restart": 2, "partition": 1, "heal": 1, "disconnect": 1}
         assert "crash(a)" not in record.moves
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("seed", range(20))
+def test_logs_of_random_networks_with_faults_match_the_model(seed, tmp_path):
+    network = random_network(seed)
+    nodes = {  # without the features that keep a run going
+        name: replace(
+            node, features=(*sorted({*node.features} - {"timers", "endless", "actions"}),)
+        )
+        for name, node in network.nodes.items()
+    }
+    no_properties = dict.fromkeys(("always", "at_rest", "at_last", "leads_to"), ())
+    network = replace(network, nodes=nodes, at_once=(), latency=None, **no_properties)
+    run(with_class_nodes(network) if seed % 2 else network, tmp_path)
+
+
+def test_monitor_is_exempt_from_faults_and_cannot_be_named_in_them(tmp_path):
+    class Monitor(Node):
+        def sent(self, sender, to, message):
+            pass
+
+    nodes = {"a": Redialler(), "b": Reader(), "m": Monitor()}
+    network = Network(nodes, transport="tcp", crashes=2, disconnects=1)
+    (record,) = run(network, tmp_path)
+    assert not any("m)" in move for move in record.moves)
+    with pytest.raises(ModelError, match="monitor"):
+        run(replace(network, crashes={"m": 1}), tmp_path)
 
 
 def test_run_with_an_unlimited_budget_ends(tmp_path):

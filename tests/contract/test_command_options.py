@@ -231,7 +231,7 @@ FORMS = [
         "serve MODEL b1 --peers PEERS",
         required="peers",
         refused="stubs",
-        reaches={f"{COMMAND}.serve.Node": "set", NODES: PROTOCOL},
+        reaches={f"{COMMAND}.serve.make_node": "set", NODES: PROTOCOL},
     ),
     Form(
         "validate LOGS",

@@ -11,18 +11,22 @@ from roamcheck.checker.result import display_status
 from roamcheck.checker.sweeps.store import Store
 from roamcheck.checker.sweeps.sweep import Plan, json_results
 
+from .sweep_tables import print_fault_models
+
 
 def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -> ExitCode:
     """Print the finished combinations of the plan, and return their exit code."""
     first_point, world = next(iter(plan.jobs)).payload
     axes = [*first_point, *(["world"] if world else [])]
-    rows, codes, searches = [], set(), 0
+    rows, fault_models, codes, searches = [], [], set(), 0
     for record in json_results(store, plan.jobs):
         lines.add(record)
         codes.add(ExitCode(record["exit_code"]))
         searches += len(record["searches"])
         values = [record["set"][name] for name in first_point] + [record["world"]] * bool(world)
-        warn_problems(" ".join(map("{}={}".format, axes, values)) or target, record)
+        label = " ".join(map("{}={}".format, axes, values)) or target
+        warn_problems(label, record)
+        fault_models.append({"label": label, "fault_model": record.get("fault_model")})
         states = "error" if "error" in record else f"{record['states']:,}"
         rows.append(((*values, states), verdict_cells(record)))
     lines.close()
@@ -32,6 +36,7 @@ def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -
         report.table((*axes, "states", *names), table)
         if searches:
             report.say(f"random searches after incomplete explorations: {searches:,}")
+        print_fault_models(fault_models, ["label"])
     return worst(codes)
 
 

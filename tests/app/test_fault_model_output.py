@@ -81,7 +81,7 @@ def test_sweep_states_fault_models_and_its_traces_replay_in_a_new_process(
 ):
     pytest.importorskip("pyarrow")
     model, local = EXAMPLES / f"{name}.py", (tmp_path / "out", "--master", "none")
-    roamcheck("sweep", model, "--set", axis, "--out", *local)
+    assert phrase in roamcheck("sweep", model, "--set", axis, "--out", *local).stdout
     assert phrase in roamcheck("report", *local, "--json", tmp_path / "report.json").stdout
     summary = json.loads((tmp_path / "report.json").read_text())
     assert phrase in "; ".join(summary["combinations"][-1]["fault_model"])

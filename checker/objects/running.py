@@ -6,11 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import cached_property
-from random import Random
 from typing import Any
 
 from roamcheck.model.network import Network
-from roamcheck.model.runtime.live import LiveLayout, LiveSnapshot
+from roamcheck.model.runtime.live import LiveLayout, LiveSnapshot, RandomSource
 from roamcheck.spec.class_node import Blueprint
 from roamcheck.spec.errors import HandlerError, ModelError
 from roamcheck.spec.identity import canonical
@@ -49,7 +48,7 @@ class UnbuiltNode(LiveSnapshot):
         self.definition, self.kind = definition, definition.kind
         self.digest = digest(canonical((definition.name, self.kind, definition.arguments)))
 
-    def launch(self, rng: Random, uses_stubs: bool) -> LiveSnapshot:
+    def launch(self, rng: RandomSource, uses_stubs: bool) -> LiveSnapshot:
         with reporting_failures(HandlerCall(self.definition.name, "__init__")):
             return RunningState(RunningNode(self.definition, uses_stubs, rng))
 
@@ -75,7 +74,7 @@ class UnbuiltNode(LiveSnapshot):
 class RunningNode(LiveNode):
     """A live node, with what its successive states share."""
 
-    def __init__(self, definition: NodeDefinition, uses_stubs: bool, rng: Random) -> None:
+    def __init__(self, definition: NodeDefinition, uses_stubs: bool, rng: RandomSource) -> None:
         super().__init__(definition, uses_stubs)
         self.rng = rng
         self.state: RunningState | None = None  # that the object is in; None after a failed call

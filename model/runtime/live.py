@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import cached_property
-from random import Random
-from typing import Any
+from typing import Any, Protocol
 
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -14,11 +13,19 @@ from roamcheck.spec.node import NodeState, call_actions, call_timers
 from roamcheck.spec.snapshot import Snapshot
 
 
+class RandomSource(Protocol):
+    """The caller's generator, such as a `random.Random`; `model/` has none of its own."""
+
+    def randrange(self, stop: int, /) -> int: ...
+    def choice(self, options: Sequence[Any], /) -> Any: ...
+    def sample(self, options: Sequence[Any], count: int, /) -> list[Any]: ...
+
+
 class LiveSnapshot(Snapshot):
     """A state of a class node whose handlers really run: once each, with random choices."""
 
     @abstractmethod
-    def launch(self, rng: Random, uses_stubs: bool) -> LiveSnapshot:
+    def launch(self, rng: RandomSource, uses_stubs: bool) -> LiveSnapshot:
         """Build a new object, and return its state after `__init__`."""
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from random import Random
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.durations import parse_duration, timer_range
@@ -14,7 +13,7 @@ from roamcheck.model.compiler.moves import apply_move
 from roamcheck.model.network import Change, Crash, Restart
 
 from .faults import latency_range, uses_tcp
-from .live import LiveSnapshot
+from .live import LiveSnapshot, RandomSource
 from .log import LogCodec, log_line
 
 Choose = Callable[[Sequence[Any]], Any]  # resolves a nondeterministic choice
@@ -68,14 +67,14 @@ class NodeRunner:
         self.is_live = isinstance(getattr(state, "node", None), LiveSnapshot)
         self.needs_launch = self.is_live  # other nodes' initial states include their `start`
 
-    def launch(self, rng: Random, uses_stubs: bool) -> StepOutput:
+    def launch(self, rng: RandomSource, uses_stubs: bool) -> StepOutput:
         """Build and start a class node. The model begins after that, so it is not logged."""
         self.needs_launch = False
         self.state = replace(self.state, node=self.state.node.launch(rng, uses_stubs))
         (execution,) = self.begin_step({}).call_branching(self.name, "start")
         return self.commit(execution)._replace(line=None)
 
-    def act(self, rng: Random) -> StepOutput | None:
+    def act(self, rng: RandomSource) -> StepOutput | None:
         """Perform a random application action. Return None if the node defers them all."""
         actions = self.layout.actions(self.state)
         for action in rng.sample(actions, len(actions)):

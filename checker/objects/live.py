@@ -10,7 +10,6 @@ from collections.abc import Callable, Sequence
 from contextlib import nullcontext, suppress
 from typing import Any, NamedTuple, TypeVar
 
-from roamcheck.model.runtime.savepoint import Savepoint
 from roamcheck.spec.class_node import (
     CONSTRUCTION,
     Effects,
@@ -26,6 +25,7 @@ from roamcheck.spec.outcomes import HandlerCall
 
 from .calls import NodeDefinition, Script
 from .freezing import freeze
+from .savepoint import Savepoint
 
 T = TypeVar("T")
 Chooser = Callable[[Sequence[Any]], int]  # returns the index of one of the options

@@ -22,8 +22,8 @@ from roamcheck.spec.identity import attributes, is_standard
 from roamcheck.spec.snapshot import Packet
 
 from .codec import TYPE, Conversion, MessageCodec, is_value_type, network_definitions
+from .containers import CONTAINERS, content_of, refill
 from .live import node_classes
-from .savepoint import CONTAINERS, content_of, refill
 
 STANDARD_TYPES = (*CONTAINERS, Counter, defaultdict, SimpleNamespace)
 RESERVED_KEYS = ("kind", "took", "welcome")  # the last two begin control lines on a link

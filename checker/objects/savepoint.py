@@ -7,7 +7,6 @@ happens inside those cannot be undone.
 from __future__ import annotations
 
 from array import array
-from collections import OrderedDict, deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from enum import Enum
@@ -17,10 +16,10 @@ from random import Random
 from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any
 
+from roamcheck.model.runtime.containers import CONTAINERS, content_of, refill
 from roamcheck.spec.identity import SCALARS, attributes
 
 SHARED = (type, ModuleType, Enum, Logger)  # never part of a node's state
-CONTAINERS = (OrderedDict, dict, list, set, deque, bytearray)
 
 
 class Savepoint:
@@ -68,29 +67,6 @@ class Savepoint:
             self.undo.append(partial(value.__setitem__, slice(None), value[:]))
         elif type(value) is Random:
             self.undo.append(partial(value.setstate, value.getstate()))
-
-
-def container_base(value: object) -> Any:
-    return next(base for base in CONTAINERS if isinstance(value, base))
-
-
-def content_of(container: Any) -> tuple[Any, ...] | bytes:
-    """Return a container's items, without calling the methods of a subclass."""
-    base = container_base(container)
-    if base is bytearray:
-        return bytes(container)
-    return tuple(base.items(container) if issubclass(base, dict) else base.__iter__(container))
-
-
-def refill(container: Any, items: Any) -> None:
-    """Replace a container's items by those that `content_of` returned."""
-    base = container_base(container)
-    base.clear(container)
-    if issubclass(base, dict):
-        for key, value in items:
-            base.__setitem__(container, key, value)
-    else:
-        (base.update if base is set else base.extend)(container, items)
 
 
 def restore_slots(value: object, stored: dict[str, Any]) -> None:

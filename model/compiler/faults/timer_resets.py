@@ -6,10 +6,12 @@ matter only to liveness, and other networks do without them.
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import Any
 
+from roamcheck.model.compiler.dialling import enqueue
 from roamcheck.model.compiler.execution import Event, StepExecution
+from roamcheck.model.compiler.layout import SlotName
 from roamcheck.model.network import Network
 from roamcheck.spec.errors import HandlerError
 from roamcheck.spec.identity import is_same
@@ -56,18 +58,26 @@ class TimerResets(Fault):
         source = execution.source
         trial = self.layout.begin_step(source)
         reads_channels = execution.events[0][:2] == (node, "timeout") and timer != node
-        channels = self.layout.slot.keys() & {(node, timer), (timer, node)}
+        channels = [end for end in ((node, timer), (timer, node)) if end in self.layout.slot]
         if reads_channels and any(map(trial.has_traffic, channels)):
             return True
         try:
             return all(
                 after.error is None
-                and not any(after.appended.values())
+                and all(adds_nothing(execution, *entry) for entry in after.appended.items())
                 and all(is_unchanged(value, after.values[name]) for name, value in source.items())
                 for after in trial.call_branching(node, "timeout", timer)
             )
         except HandlerError:  # the timer's own step reports it
             return False
+
+
+def adds_nothing(execution: StepExecution, name: SlotName, items: Sequence[Any]) -> bool:
+    """Return whether there are no items, or only requests that a failing dial has pending."""
+    node, event, _ = execution.events[0]
+    if event == "open_failed" and name == ("wish", node, ""):  # that step reads the queue
+        return is_same(enqueue(execution.source[name], items), execution.source[name])
+    return not items
 
 
 def is_unchanged(before: Any, after: Any) -> bool:

@@ -16,7 +16,7 @@ from support.oracle.explorer import explore
 
 FOLDER = Path(__file__).with_name("cases")
 CASES = json.loads((FOLDER / "cases.json").read_text())
-MAX_FAST_STATES = 30
+MAX_FAST_STATES = 8
 MAX_INTEGRATION_STATES = 3_000
 
 

@@ -98,6 +98,7 @@ def test_invalid_options_are_refused(check_model, options):
     assert_refused(check_model(options), REFUSED[options])
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("options", ACCEPTED)
 def test_valid_options_are_accepted(check_model, options):
     done = check_model(options)

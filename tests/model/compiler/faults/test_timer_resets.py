@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcheck import LATER, Harness, Network, Node, Tell, Walk, check
+from roamcheck import LATER, Crash, Harness, Network, Node, Tell, Walk, check
 
 
 class Poller(Node):
@@ -54,6 +54,26 @@ class Roamer(Node):
         self.is_late |= not self.done
 
 
+class Dialler(Node):
+    """Dials again when a dial fails and when its timer fires."""
+
+    done = False
+
+    def start(self):
+        self.open("b")
+        self.set_timer("redial")
+
+    def timeout(self, name):
+        self.start()
+
+    def open_failed(self, other):
+        self.start()
+
+    def opened(self, other, instead_of):
+        self.done = True
+        self.cancel_timer("redial")
+
+
 class Station(Node):
     def receive(self, sender, message):
         self.note("a", message)
@@ -88,6 +108,12 @@ def test_cancelled_timer_loses_its_deadline(moves, status):
     nodes = {"a": Roamer(), "b": Station(), "c": Station()}
     network = Network(nodes, [("a", "b")], moves, latency=1, always=[on_time])
     assert check(network)["on_time"].status == status
+
+
+def test_redialling_in_vain_is_quiescent():
+    nodes = {"a": Dialler(), "b": Station()}
+    network = Network(nodes, [], [Crash("b")], at_rest=[done], rests=True)
+    assert check(network)["done"].status == "violated"
 
 
 def test_harness_does_not_list_timer_changes_as_sends():

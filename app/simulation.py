@@ -26,7 +26,8 @@ from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Counterexample, ExitCode
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
-from roamcheck.simulator.events import Agenda, EventTable, declared_latency
+from roamcheck.model.runtime.faults import latency_range
+from roamcheck.simulator.events import Agenda, EventTable
 from roamcheck.simulator.scheduler import Scheduler
 from roamcheck.simulator.timing import Timing
 from roamcheck.spec.errors import ModelError, UsageError
@@ -218,7 +219,7 @@ def simulate_system(
         properties = {
             p.name: Occurrences(p.kind is PropertyKind.REACHABILITY) for p in model.properties
         }
-        delays = timing.within(declared_latency(layout))
+        delays = timing.within(latency_range(layout))
         result = SimulationResult(system, model, seed, delays, properties)
         graph, table = LazyGraph(model), EventTable(model, layout)
 

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from roamcheck.model.compiler.durations import MICROSECONDS, parse_duration, timer_range
+from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import NodeLayout
-from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.interface import (
     Disabled,
     Model,
@@ -19,7 +18,9 @@ from roamcheck.model.interface import (
     evaluate_step,
     step_input,
 )
+from roamcheck.model.runtime.node import timer_ranges
 from roamcheck.spec.errors import HandlerError
+from roamcheck.spec.sends import ResetTimer
 
 from .queues import QueueKey, Queues
 from .timing import Span
@@ -105,14 +106,15 @@ class EventTable:
         if self.tick:  # as the model has rounded them
             return {name: (low * self.tick, high * self.tick) for name, low, high in node.clocks}
         try:
-            return {name: timer_range(name, s) for name, s in self.layout.timers(node).items()}
+            return timer_ranges(self.layout, node)
         except HandlerError:  # the node's timeout step raises it, without delay
             return {}
 
     def restarted_timers(self, agenda: Agenda, index: int) -> list[Timer]:
         """Return the running timers that a step resets, or whose node it restarts."""
         if index not in agenda.restarts:
-            events = node_events(self.model.steps[index], agenda.state) if agenda.timers else ()
+            step, may_reset = self.model.steps[index], agenda.timers and index != self.tick_step
+            events = node_events(self.layout, step, agenda.state) if may_reset else ()
             agenda.restarts[index] = [
                 (node, name)
                 for node, name in agenda.timers
@@ -121,23 +123,28 @@ class EventTable:
         return agenda.restarts[index]
 
 
-def declared_latency(layout: NodeLayout) -> Span | None:
-    """Return a timed network's latency in seconds."""
-    if not isinstance(layout, NetworkLayout) or layout.net.latency is None:
-        return None
-    low, high = parse_duration(layout.net.latency, "latency", is_maximum=True)
-    return low / MICROSECONDS, high / MICROSECONDS
-
-
-def node_events(step: Step, state: State) -> Sequence[object]:
+def node_events(layout: NodeLayout, step: Step, state: State) -> Sequence[object]:
     """Return the handler calls and timer resets of an enabled step."""
     before = step_input(step, state)
     try:
         after = evaluate_step(step, step.footprint, before.head, before.values())
+        assert not isinstance(after, Disabled)
+        events = [*after.events]
+        for slot, calls in after.sent.items():  # notes and monitors' events
+            if isinstance(name := layout.names[slot], str) and layout.has_handler(name, "timers"):
+                events += appended_resets(layout, name, after.get(slot, state[slot]), calls)
     except HandlerError:  # the run ends with this step
         return ()
-    assert not isinstance(after, Disabled)
-    return after.events
+    return events
+
+
+def appended_resets(
+    layout: NodeLayout, name: str, node: Any, calls: Sequence[Any]
+) -> Iterator[Any]:
+    """Yield the timer resets of handler calls that a step appends to a node's slot."""
+    for event, *arguments in calls:
+        node, sends = layout.react_deterministically(name, node, event, *arguments)
+        yield from ((name, "reset_timer", (s.name,)) for s in sends if isinstance(s, ResetTimer))
 
 
 def position(step: Step) -> Hashable:

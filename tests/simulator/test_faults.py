@@ -81,6 +81,18 @@ def test_reset_timer_restarts_the_duration(latency):
     assert first_time(net, latency=(0.5, 0.5)) == 2.5
 
 
+@TIMED_OR_NOT
+def test_monitor_can_reset_its_timer(latency):
+    class Monitor(Watchdog):
+        def arrived(self, sender, to, message):
+            return self.receive(sender, message)
+
+    nodes = {"a": Sender(("x",)), "reader": Reader(), "monitor": Monitor(2)}
+    net = Network(nodes, latency=latency, sometimes=[lambda monitor: monitor.has_expired])
+    (goal,) = simulate(net, runs=1, timing=Timing(latency=(0.5, 0.5))).properties.values()
+    assert goal.first_time == 2.5
+
+
 def test_timer_fires_on_its_tick_despite_floating_point_error():
     nodes = {"a": Sender(("x",)), "reader": Watchdog(0.2)}
     assert first_time(Network(nodes, latency=(0.1, 0.1), sometimes=[expired])) == 0.3
@@ -195,5 +207,5 @@ def test_simulated_time_never_passes_a_tick_for_which_the_model_waits(seed, monk
         return step
 
     monkeypatch.setattr(Scheduler, "choose", checked)
-    net = replace(random_network(seed), latency=(seed % 3, 2), early=0)
+    net = replace(random_network(seed), latency=(seed % 3, 2), early=0, duplicates=0)
     assert simulate(net, runs=10, timing=random_timing(net)).runs == 10

@@ -23,6 +23,7 @@ nav:
   - Guides:
       - Writing a model: docs/your-protocol.md
       - Timers and bounds: docs/guides/timers.md
+      - Choosing a fault model: docs/guides/faults.md
       - Recipes: docs/guides/recipes.md
       - Checking a library: docs/guides/libraries.md
       - Testing with pytest: docs/guides/tests.md
@@ -34,6 +35,7 @@ nav:
   - Reference:
       - Glossary: docs/reference/glossary.md
       - Network semantics: docs/reference/networks.md
+      - Faults and time: docs/reference/faults.md
       - Class nodes: docs/reference/class-nodes.md
       - State identity: docs/reference/state.md
       - Python API: docs/reference/api.md

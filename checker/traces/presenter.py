@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext, redirect_stdout
 from dataclasses import dataclass
+from io import StringIO
 from typing import Any
 
 from roamcheck.checker.failures import INDENT, summarize
@@ -73,7 +73,7 @@ class NodePresenter(Presenter):
         if self.describe is None:
             return None
         try:
-            with self.imports(), redirect_stdout(sys.stderr):
+            with self.imports(), redirect_stdout(StringIO()):  # a print would corrupt exports
                 text = self.describe(unpack(message))
                 return None if text is None else str(text)
         except (Exception, SystemExit) as error:  # must not cost the user a counterexample

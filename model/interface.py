@@ -111,6 +111,8 @@ class Footprint:
     reads: tuple[Slot, ...] = ()
     appends: tuple[Slot, ...] = ()
     message: SlotItem | None = None
+    # Channels in `reads` that the step never overwrites, and only tests for being empty.
+    emptiness_only: tuple[Slot, ...] = ()
 
 
 class StepContext(dict[Slot, Any]):

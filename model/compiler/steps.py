@@ -13,6 +13,7 @@ from functools import lru_cache, partial
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
+from roamcheck.model.effects import BranchLimitExceeded as BranchLimitExceeded
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -25,9 +26,6 @@ from roamcheck.model.interface import (
 from roamcheck.model.network import (
     Change,
     PermanentReason,
-)
-from roamcheck.spec.errors import (
-    RebuildModel,
 )
 from roamcheck.spec.identity import ExactTuple, distinct, is_same, memoize
 
@@ -47,13 +45,6 @@ Outcomes = tuple[Outcome | Disabled, ...]
 BranchLimits = Mapping[str, int]  # the most outcomes by action, and DISTINCT_MESSAGES
 DISTINCT_MESSAGES = "distinct messages on an unordered channel"
 NO_BRANCHING: BranchLimits = MappingProxyType({})
-
-
-class BranchLimitExceeded(RebuildModel):
-    """An action has more outcomes than allocated steps, so the model must be rebuilt.
-
-    The arguments are the number needed and its key in the branch limits.
-    """
 
 
 class Action(NamedTuple):

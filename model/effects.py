@@ -1,0 +1,137 @@
+"""Evaluate all outcomes of a nondeterministic action at once.
+
+A model has one deterministic step per outcome, which is what `fire` and traces see. The memoizing
+engines treat those steps as a group, so that the action runs once per distinct input.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import NamedTuple
+
+from roamcheck.spec.errors import RebuildModel
+
+from .interface import (
+    Disabled,
+    Footprint,
+    Model,
+    Slot,
+    SlotItem,
+    Step,
+    StepContext,
+    Value,
+    evaluate_step,
+)
+
+
+class BranchLimitExceeded(RebuildModel):
+    """An action has more outcomes than allocated steps, so the model must be rebuilt.
+
+    The arguments are the number needed and its key in the branch limits.
+    """
+
+
+class Effect(NamedTuple):
+    """What one outcome does after its message has been dequeued: first writes, then appends."""
+
+    writes: Sequence[tuple[Slot, Value]]  # a written value may be the same state as the old one
+    sends: Sequence[tuple[Slot, tuple[SlotItem, ...]]]  # at most one entry per slot
+
+
+Effects = Sequence[Effect | Disabled | Exception]  # by outcome; its step raises the exception
+
+
+class BranchingAction(ABC):
+    """An action that is split into `limit` consecutive steps, which differ only in their `act`."""
+
+    key: Hashable  # see `StepGroup.key`
+    limit: int
+
+    @abstractmethod
+    def apply(self, choice: int, context: StepContext) -> Disabled | None:
+        """Act as the step of one outcome. Raises BranchLimitExceeded."""
+
+    @abstractmethod
+    def effects(
+        self, footprint: Footprint, message: SlotItem | None, values: Sequence[Value]
+    ) -> Effects:
+        """Return at least one result, and possibly more than `limit`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Branch:
+    """The `Step.act` of one outcome of an action."""
+
+    action: BranchingAction
+    choice: int
+
+    def __call__(self, context: StepContext) -> Disabled | None:
+        return self.action.apply(self.choice, context)
+
+
+class StepGroup(NamedTuple):
+    """Consecutive steps, one per outcome of an action. Any other step is a group of its own."""
+
+    first: int  # the index of `step`
+    size: int
+    step: Step  # its footprint, hints, cost and guards are those of the whole group
+    action: BranchingAction | None
+
+    @property
+    def key(self) -> Hashable:
+        """Groups with equal keys have the same effects for a footprint, message and values.
+
+        That also holds between models that share their `ReductionHints.learned`.
+        """
+        return self.step.act if self.action is None else self.action.key
+
+    def evaluate(
+        self, footprint: Footprint, head: SlotItem | None, values: Sequence[Value]
+    ) -> Effects:
+        """Return the result of step `first + k` at position k. Steps past the end are disabled.
+
+        `values` are those of `footprint.reads`. An exception that is raised here is the first
+        step's. The result does not depend on `size`, so pass its length to `require_steps`.
+        """
+        if self.action is not None:
+            return self.action.effects(
+                footprint, footprint.message if head is None else head, values
+            )
+        context = evaluate_step(self.step, footprint, head, values)
+        if isinstance(context, Disabled):
+            return (context,)
+        writes = [
+            (slot, context[slot])
+            for slot, old in zip(footprint.reads, values, strict=True)
+            if context[slot] is not old or slot == footprint.takes
+        ]
+        return (Effect(writes, [*context.sent.items()]),)
+
+    def require_steps(self, outcomes: int) -> None:
+        """Raise BranchLimitExceeded, as the first step does, if there are too many outcomes."""
+        if outcomes > self.size:
+            raise BranchLimitExceeded(outcomes, self.step.action)
+
+
+def step_groups(model: Model) -> list[StepGroup]:
+    """Partition the model's steps into groups, in order."""
+    groups, first = [], 0
+    while first < len(model.steps):
+        step = model.steps[first]
+        action = step.act.action if isinstance(step.act, Branch) else None
+        if action is not None and is_whole(action, model.steps[first : first + action.limit]):
+            groups.append(StepGroup(first, action.limit, step, action))
+        else:
+            groups.append(StepGroup(first, 1, step, None))
+        first += groups[-1].size
+    return groups
+
+
+def is_whole(action: BranchingAction, steps: Sequence[Step]) -> bool:
+    """Return whether these are all steps of the action; a derived model may have replaced some."""
+    conditions = [(s.footprint, s.cost, s.only_when_quiescent, s.guards) for s in steps]
+    branches = [Branch(action, choice) for choice in range(action.limit)]
+    return [s.act for s in steps] == branches and all(a == b for a, b in pairwise(conditions))

@@ -1,8 +1,9 @@
 """Call a node's handler and verify that it is a pure function.
 
 The engines memoize handlers, so each call is checked for mutation (`mutation.py`) and repeated to
-detect nondeterminism. If its input contains sets, it is repeated under their iteration orders
-(`set_order.py`), and different results become alternative outcomes.
+detect nondeterminism, unless its code rules that out (`determinism.py`). If its input contains
+sets, it is repeated under their iteration orders (`set_order.py`), and different results become
+alternative outcomes.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from inspect import signature
 from typing import Any, Final
 
 from .errors import HandlerError, ModelError, RebuildModel, RoamcheckError
-from .identity import SET, identity, is_copy, node_identity
+from .identity import SET, identity, is_copy, node_identity, referents
 from .mutation import MutationGuard
 from .outcomes import (
     HandlerCall,
@@ -21,7 +22,7 @@ from .outcomes import (
     parse_outcomes,
 )
 from .sends import FIFO, SendOrder
-from .set_order import MAX_ORDERS, SetView, convert_sets, order_error, try_orders
+from .set_order import MAX_ORDERS, SetView, convert_sets, node_view, order_error, try_orders
 
 PARAMETERS: Final = {  # of each handler, after self
     "start": "",
@@ -51,24 +52,35 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
 
     Raises HandlerError if it raises, and ModelError if it is not a pure function.
     """
-    guard = MutationGuard(node, where.arguments)
-    call = partial(
-        call_handler, where, where.bind(getattr(node, where.event)), where.arguments, node
-    )
+    arguments, handler = where.arguments, where.bind(getattr(node, where.event))
+    guard = MutationGuard(node, arguments)
+    has_sets, known_objects = SET in guard.encoding, len(referents)
     try:
-        outcomes = call()
+        outcomes = call_handler(where, handler, arguments, node)
     except HandlerError:
         guard.verify(where)
-        if SET in guard.encoding:  # raise the same exception under every hash seed
+        if has_sets:  # raise the same exception under every hash seed
             try_orders(call_on_views(where, node))
         raise
-    guard.verify(where)
-    if SET in guard.encoding:
-        outcomes = outcomes_in_any_order(where, node, order, outcomes)
-    else:
-        require_repeatable(where, outcomes, call())
-    guard.verify(where)
+    if guard.is_needed:
+        guard.verify(where)
+    should_repeat = guard.shared.should_repeat() or has_new_objects(outcomes, known_objects)
+    if has_sets:
+        outcomes = outcomes_in_any_order(where, node, order, outcomes, should_repeat)
+    elif should_repeat:
+        require_repeatable(where, outcomes, call_handler(where, handler, arguments, node))
+    if guard.is_needed:
+        guard.verify(where)
     return outcomes
+
+
+def has_new_objects(outcomes: list[Outcome], known: int) -> bool:
+    """Return whether the outcomes hold a new object that compares by address, such as a lambda."""
+    for node, sends in outcomes:
+        node_identity(node)
+        for send in sends:
+            identity(send[1] if type(send) is tuple else send)
+    return len(referents) != known
 
 
 def outcome_key(outcome: Outcome) -> str:
@@ -93,13 +105,13 @@ def require_repeatable(where: HandlerCall, first: list[Outcome], second: list[Ou
 
 def call_on_views(where: HandlerCall, node: Any) -> partial[list[Outcome]]:
     """Return the call with copies of its node and arguments whose set order can be chosen."""
-    view = convert_sets(node, SetView, is_node=True)
+    view = node_view(node)
     arguments = convert_sets(where.arguments, SetView)
     return partial(call_handler, where, where.bind(getattr(view, where.event)), arguments, view)
 
 
 def outcomes_in_any_order(
-    where: HandlerCall, node: Any, order: SendOrder, native: list[Outcome]
+    where: HandlerCall, node: Any, order: SendOrder, native: list[Outcome], should_compare: bool
 ) -> list[Outcome]:
     """Merge the outcomes of all set orders. `native` are those of the interpreter's own order."""
 
@@ -118,7 +130,8 @@ def outcomes_in_any_order(
 
     results, is_complete = try_orders(call_on_views(where, node), is_broadcast)
     if len(results) == 1:
-        require_repeatable(where, native, results[0])
+        if should_compare:
+            require_repeatable(where, native, results[0])
         return native
     can_branch = where.event in MAY_BRANCH and is_complete
     if not can_branch and not agree([*results, native], False):

@@ -41,7 +41,7 @@ Encoder = Callable[[Any], str]
 SERIAL = re.compile("\0[^\1]*\1")
 MUTABLE = "\2"  # occurs in the encoding of a value with a part that can change
 SET = "\3"  # occurs in the encoding of a value that contains a frozenset
-CACHE_BYTES = 1 << 22
+CACHE_BYTES = 1 << 24
 ENTRY_BYTES = 200  # the approximate overhead of one cached encoding
 SCALARS = (NoneType, bool, int, float, complex, str, bytes)
 PLAIN = frozenset({NoneType, bool, int, str})  # their repr() is exact
@@ -62,14 +62,14 @@ class NestingError(ModelError, RecursionError):
 def identity(value: Any) -> str:
     """Return a text that two values of this process share only if they are the same state."""
     global _recent_bytes
+    known = _recent.get(id(value))
+    if known is not None:
+        return known[0]
     kind = type(value)
     if kind is str or kind is bool or value is None:
         return repr(value)
     if kind is int:
         return hex(value)
-    known = _recent.get(id(value))
-    if known is not None:
-        return known[0]
     try:
         text = (encoders.get(kind) or encoders.setdefault(kind, _encoder(kind)))(value)
     except RecursionError:
@@ -240,13 +240,17 @@ def _sequence(items: Iterable[Any]) -> str:
     return f"({','.join(map(identity, items))})"
 
 
-def _tuple(items: tuple[Any, ...]) -> str:
-    if PLAIN.issuperset(map(type, items)):
+def encode_tuple(items: tuple[Any, ...]) -> str:
+    """Return `identity(items)` without caching it, for a tuple that is used only once."""
+    for item in items:
+        if type(item) not in PLAIN:
+            break
+    else:
         try:
             return repr(items)
         except ValueError:  # an integer with too many digits
             pass
-    return f"({','.join(map(identity, items))})"
+    return f"({','.join([identity(item) for item in items])})"
 
 
 def _frozenset(value: frozenset[Any]) -> str:
@@ -260,7 +264,7 @@ def _float(value: float) -> str:
 
 # How to encode the built-in content of an instance of these types or of their subclasses.
 CONTENTS: dict[Any, Encoder] = {
-    tuple: lambda value: _tuple((*tuple.__iter__(value),)),
+    tuple: lambda value: encode_tuple((*tuple.__iter__(value),)),
     frozenset: _frozenset,
     str: str.__repr__,
     bytes: bytes.__repr__,
@@ -274,8 +278,8 @@ CONTENTS: dict[Any, Encoder] = {
     MappingProxyType: lambda value: _sequence(value) + _sequence(value.values()),
 }
 encoders: dict[type, Encoder] = {  # by exact type; filled on demand
-    tuple: _tuple,
-    ExactTuple: _tuple,
+    tuple: encode_tuple,
+    ExactTuple: encode_tuple,
     frozenset: _frozenset,
     float: _float,
     bytes: repr,
@@ -343,9 +347,7 @@ def _instance_encoder(kind: Any) -> Encoder:
 def _dataclass_encoder(kind: Any, fallback: Encoder) -> Encoder:
     """Return a fast encoder for instances that hold exactly their fields."""
     tag, names = _reference(kind), [field.name for field in fields(kind)]
-    read: Callable[[Any], tuple[Any, ...]] = (
-        attrgetter(*names) if names[1:] else lambda value: (*map(value.__getattribute__, names),)
-    )
+    read, is_single = attrgetter(*names) if names else lambda _: (), len(names) == 1
     declared, has_dict = {*names, *_layout(kind)[1]}, bool(kind.__dictoffset__)
     if has_dict and not _layout(kind)[0] and kind.__eq__ is not object.__eq__:
         _dict_records.add(kind)
@@ -357,7 +359,7 @@ def _dataclass_encoder(kind: Any, fallback: Encoder) -> Encoder:
             parts = read(value)
         except AttributeError:  # a field with init=False that has no value
             return fallback(value)
-        return tag + _tuple(parts)
+        return tag + encode_tuple((parts,) if is_single else parts)
 
     return encode if declared.issuperset(_layout(kind)[0]) else fallback
 

@@ -17,6 +17,7 @@ from gc import get_referents
 from types import CellType, CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 
+from .determinism import has_pure_defaults, is_pure_builtin, is_pure_library_value
 from .errors import ModelError
 from .identity import (
     MUTABLE,
@@ -24,6 +25,7 @@ from .identity import (
     SERIAL,
     attributes,
     clear_cache,
+    encode_tuple,
     identity,
     is_standard,
     node_identity,
@@ -31,6 +33,8 @@ from .identity import (
 )
 
 UNFREEZING_NAMES = {"__setattr__", "__delattr__", "__dict__", "vars", "setattr", "delattr"}
+REPEATED_CALLS, REPEAT_INTERVAL = 500, 32  # see `SharedState.should_repeat`
+UNSCANNED_LOADS = ("IMPORT_NAME", "LOAD_NAME")
 CONSTRUCTORS = ("__init__", "__post_init__", "__new__", "__setattr__", "__delattr__")
 
 
@@ -72,12 +76,14 @@ class SharedState:
         self.readers: list[tuple[str, Callable[[], Any]]] = []  # each returns a shallow copy
         self.namespaces: list[tuple[str, Callable[[], Any]]] = []
         self.can_unfreeze = self.sets_attributes = False
+        self.is_deterministic, self.calls = True, 0
         queue = [(getattr(root, "__name__", type(root).__name__), root) for root in self.roots]
         visited = set()
         for name, value in queue:  # the queue grows during the loop
             if type(value) not in SCALARS and id(value) not in visited:
                 visited.add(id(value))
                 queue += self.visit(name, value)
+                self.is_deterministic &= is_predictable(value)
         if self.sets_attributes or self.can_unfreeze:
             self.readers += self.namespaces
         self.snapshot = [read() for _, read in self.readers]
@@ -130,6 +136,9 @@ class SharedState:
         self.can_unfreeze |= code.co_name not in CONSTRUCTORS and bool(names & UNFREEZING_NAMES)
         cells = dict(zip(code.co_freevars, function.__closure__ or (), strict=True))
         for operation, name in sorted(used):
+            is_builtin = operation == "LOAD_GLOBAL" and name not in scope
+            if operation in UNSCANNED_LOADS or (is_builtin and not is_pure_builtin(name)):
+                self.is_deterministic = False
             if operation in ("STORE_ATTR", "DELETE_ATTR"):
                 self.sets_attributes = True
             elif operation in ("STORE_GLOBAL", "DELETE_GLOBAL"):
@@ -149,6 +158,14 @@ class SharedState:
         for default in (*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()):
             yield f"a default argument of {code.co_name}", default
 
+    def should_repeat(self) -> bool:
+        """Count a call, and return whether it must run twice to show that it is deterministic.
+
+        Code that the scan has cleared is still sampled, in case a global was rebound since.
+        """
+        self.calls = calls = self.calls + 1
+        return not (self.is_deterministic and calls > REPEATED_CALLS and calls % REPEAT_INTERVAL)
+
     def changed(self) -> str | None:
         """Return the name of something that has changed since the last scan."""
         for (name, read), before in zip(self.readers, self.snapshot, strict=True):
@@ -157,9 +174,23 @@ class SharedState:
         return None
 
 
+def is_predictable(value: Any) -> bool:
+    """Return whether a value is deterministic, provided that the parts that the scan visits are."""
+    if isinstance(value, type) and is_user_code(value):
+        return has_pure_defaults(value)
+    definition = value if isinstance(value, FunctionType) else type(value)
+    return is_user_code(definition) or is_pure_library_value(value)
+
+
 def is_metadata(part: Any) -> bool:
     """Return whether this is the attribute dictionary of a static or class method."""
     return type(part) is dict and "__qualname__" in part
+
+
+@lru_cache(1024)
+def shared_state_of(*serials: str) -> SharedState:
+    """Return `shared_state` for serial numbers as they occur in an encoding."""
+    return shared_state(frozenset(serials))
 
 
 @lru_cache(1024)
@@ -171,13 +202,16 @@ def shared_state(serials: frozenset[str]) -> SharedState:
 class MutationGuard:
     """Records the state before a handler is called; `verify` compares it afterwards."""
 
+    __slots__ = ("arguments", "encoding", "is_needed", "node", "node_encoding", "shared")
+
     def __init__(self, node: Any, arguments: tuple[Any, ...]) -> None:
         self.node, self.arguments = node, arguments
-        self.node_encoding = node_identity(node)
-        self.encoding = self.node_encoding + identity(arguments)
-        self.shared = shared = shared_state(frozenset(SERIAL.findall(self.encoding)))
+        self.node_encoding = node_encoding = node_identity(node)
+        self.encoding = encoding = node_encoding + encode_tuple(arguments)
+        self.shared = shared = shared_state_of(*SERIAL.findall(encoding))
         if shared.readers and shared.changed():  # by the caller, between two checks
             shared.scan()
+        self.is_needed = shared.can_unfreeze or bool(shared.readers) or MUTABLE in encoding
 
     def verify(self, where: object) -> None:
         """Raise ModelError if anything has changed."""

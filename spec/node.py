@@ -72,7 +72,7 @@ from .sends import Note as Note
 from .sends import Open as Open
 from .sends import ResetTimer as ResetTimer
 from .set_order import call_order_free
-from .snapshot import Digested, Snapshot, node_class, unpack
+from .snapshot import Digested, Snapshot, is_snapshot, node_class, unpack
 
 N = TypeVar("N")
 Sends: TypeAlias = Iterable[tuple[str, Any] | Note | Open | Close | ResetTimer]
@@ -126,48 +126,59 @@ class NodeState:
         neighbours. Raises ModelError for an invalid return value, and HandlerError if the handler
         raises.
         """
-        where = HandlerCall(me, event, arguments, connection)
-        if method_of(self.node, event) is None:
+        where, before, links = HandlerCall(me, event, arguments, connection), self.node, self.links
+        if method_of(before, event) is None:
             if event in REQUIRED_HANDLERS:
-                kind = node_class(self.node).__name__
+                kind = node_class(before).__name__
                 raise ModelError(f"{where}: {kind} has no method `{event}`; write one")
             return ((self, ()),)
         outcomes: list[tuple[NodeState, tuple[Any, ...]]] = []
-        if known is not None and method_of(self.node, "returned") is not None:
-            order = SendOrder(order.is_fifo, {*order.observed, *({*known} - self.links)})
-        for node, sends in node_outcomes(where, self.node, order):
-            if type(node) is not type(self.node):
-                kind = type(self.node).__name__
+        if known is not None and len(known) != len(links) and method_of(before, "returned"):
+            order = SendOrder(order.is_fifo, {*order.observed, *({*known} - links)})
+        for node, sends in node_outcomes(where, before, order):
+            if type(node) is not type(before):
+                kind = type(before).__name__
                 raise ModelError(f"{where} returned {node!r}; expected a {kind} or ({kind}, sends)")
-            require_hashable(node, where)
-            branches: list[tuple[NodeState, tuple[Any, ...]]] = [
-                (NodeState(node, self.links, self.up), ())
-            ]
+            try:
+                hash((node, sends))
+            except TypeError:
+                for value in (node, *sends):
+                    require_hashable(value, where)
+            after = self if node is before else NodeState(node, links, self.up)
             for send in sends:
-                require_hashable(send, where)
-                if isinstance(send, REQUESTS):
-                    branches = [(state, (*sent, send)) for state, sent in branches]
-                    continue
-                if known is not None and send[0] not in known:
-                    others = ", ".join(sorted({*known} - {me}))
-                    hint = f"possible neighbours: {others}" if others else "add a link"
-                    raise ModelError(
-                        f"{where} sends {send!r}, but {me} is never linked to {send[0]}; {hint}"
-                    )
-                if send[0] in self.links:
-                    branches = [(state, (*sent, send)) for state, sent in branches]
-                elif method_of(node, "returned") is not None:
-                    branches = [
-                        (after, (*sent, *resent))
-                        for state, sent in branches
-                        for after, resent in state.react(
-                            me, "returned", *send, known=known, order=order
-                        )
-                    ]
-            outcomes += branches
+                if isinstance(send, tuple) and send[0] not in links:
+                    outcomes += after.with_returns(where, sends, known, order)
+                    break
+            else:
+                outcomes.append((after, sends))
         if not outcomes and event not in MAY_DEFER:
             raise ModelError(f"{where} returned LATER; only receive and timeout can be deferred")
         return tuple(outcomes)
+
+    def with_returns(
+        self, where: HandlerCall, sends: Sends, known: Collection[str] | None, order: SendOrder
+    ) -> list[tuple[NodeState, tuple[Any, ...]]]:
+        """Pass the sends to unlinked peers to `returned`, and return each (state, other sends)."""
+        me = where.name
+        branches: list[tuple[NodeState, tuple[Any, ...]]] = [(self, ())]
+        for send in sends:
+            if isinstance(send, REQUESTS) or send[0] in self.links:
+                branches = [(state, (*sent, send)) for state, sent in branches]
+            elif known is not None and send[0] not in known:
+                others = ", ".join(sorted({*known} - {me}))
+                hint = f"possible neighbours: {others}" if others else "add a link"
+                raise ModelError(
+                    f"{where} sends {send!r}, but {me} is never linked to {send[0]}; {hint}"
+                )
+            else:
+                branches = [
+                    (after, (*sent, *resent))
+                    for state, sent in branches
+                    for after, resent in state.react(
+                        me, "returned", *send, known=known, order=order
+                    )
+                ]
+        return branches
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -183,7 +194,7 @@ class ClockedState(NodeState):
 
 def node_outcomes(call: HandlerCall, node: Any, order: SendOrder) -> list[Outcome]:
     """Return the outcomes of a handler of either kind of node."""
-    if isinstance(node, Snapshot):
+    if is_snapshot(node):
         return node.outcomes(call)
     if call.arguments and isinstance(call.arguments[-1], Digested):  # a class node's message
         call = replace(call, arguments=(*map(unpack, call.arguments),))
@@ -200,18 +211,20 @@ encoders[ClockedState] = lambda state: encode_node_state(state) + identity(state
 
 def call_timers(state: NodeState) -> Any:
     """Return the node's timers, in an order that is the same in every process."""
-
-    def key(timers: Any) -> frozenset[str]:
-        return frozenset(map(identity, timers.items()) if isinstance(timers, Mapping) else ())
-
-    if isinstance(state.node, Snapshot):
-        return state.node.timers()
-    where, guard = f"{type(state.node).__name__}.timers()", MutationGuard(state.node, ())
-    timers = state.node.timers()
-    guard.verify(where)
-    if SET in guard.encoding:
-        return call_order_free(where, methodcaller("timers"), state.node, key)
+    node = state.node
+    if is_snapshot(node):
+        return node.timers()
+    guard = MutationGuard(node, ())
+    timers = node.timers()
+    if guard.is_needed or SET in guard.encoding:
+        guard.verify(where := f"{type(node).__name__}.timers()")
+        if SET in guard.encoding:
+            return call_order_free(where, methodcaller("timers"), node, timers_key)
     return timers
+
+
+def timers_key(timers: Any) -> frozenset[str]:
+    return frozenset(map(identity, timers.items()) if isinstance(timers, Mapping) else ())
 
 
 def call_actions(state: NodeState) -> tuple[Any, ...]:

@@ -46,8 +46,9 @@ class HandlerCall:
 
     def bind(self, handler: Any) -> Any:
         """Return the handler with `connection` filled in, if it is a keyword-only parameter."""
-        function = getattr(handler, "__func__", handler)
-        if self.event not in CONNECTION_EVENTS or not takes_connection(function):
+        if self.event not in CONNECTION_EVENTS or not takes_connection(
+            getattr(handler, "__func__", handler)
+        ):
             return handler
         is_local = self.event == "receive" and self.arguments[0] in (None, self.name)
         return partial(handler, connection=None if is_local else self.connection)
@@ -64,6 +65,8 @@ def takes_connection(function: Any) -> bool:
 
 def parse_outcomes(answer: Any, node: Any, where: HandlerCall | str) -> list[Outcome]:
     """Normalize a handler's return value to a list of (node, sends); empty if it defers."""
+    if type(answer) is type(node):
+        return [(answer, ())]
     if answer is LATER:
         return []
     if answer is None:
@@ -110,7 +113,13 @@ def take_bounded(items: Iterable[Any], where: HandlerCall | str, noun: str) -> l
 
 def validate_sends(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
     """Return a handler's sends as a tuple. Raises ModelError if they are malformed."""
-    if type(sends) is not list and (isinstance(sends, str) or not isinstance(sends, Iterable)):
+    if type(sends) is list:  # the common case
+        for send in sends:
+            if type(send) is not tuple or len(send) != 2 or type(send[0]) is not str:
+                break
+        else:
+            return tuple(sends)
+    elif isinstance(sends, str) or not isinstance(sends, Iterable):
         raise ModelError(f"{where} sends {sends!r}; expected a list of (to, message)")
     items = tuple(sends if type(sends) in (list, tuple) else take_bounded(sends, where, "sends"))
     if type(sends) is set or type(sends) is frozenset:

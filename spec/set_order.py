@@ -12,14 +12,26 @@ import sys
 from collections.abc import Callable, Hashable, Iterator
 from contextvars import ContextVar
 from dataclasses import dataclass, field, is_dataclass
+from functools import partial
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from .errors import ModelError
-from .identity import MUTABLE, SCALARS, SET, attributes, encoders, identity, is_standard
+from .identity import (
+    MUTABLE,
+    SCALARS,
+    SET,
+    attributes,
+    encoders,
+    identity,
+    is_standard,
+    memoize,
+    node_identity,
+)
 from .set_usage import Usage, usage_in
 
 T = TypeVar("T")
 MAX_ORDERS = 120  # all orders of five members
+MAX_CACHED_VIEWS = 10_000
 
 
 @dataclass(slots=True)
@@ -141,6 +153,15 @@ def convert_sets(value: Any, target: type, is_node: bool = False) -> Any:
     return copy
 
 
+def node_view(node: Any) -> Any:
+    """Return a node with SetViews. An immutable one is converted once for all its inputs."""
+    is_mutable = MUTABLE in node_identity(node) or type(node).__eq__ is object.__eq__
+    return convert_sets(node, SetView, is_node=True) if is_mutable else cached_view(node)
+
+
+cached_view = memoize(partial(convert_sets, target=SetView, is_node=True), MAX_CACHED_VIEWS)
+
+
 class Orders(NamedTuple, Generic[T]):
     results: list[T]  # the first is that of the sorted order
     is_complete: bool
@@ -156,6 +177,8 @@ def try_orders(
     """
     first = Schedule()
     results = [first.run(call)]
+    if not first.widths:
+        return Orders(results, True)
     if is_broadcast and first.only_broadcasts and len(first.widths) > 2:
         probes = [Schedule(is_reversed=True), Schedule(rotation=1)]
         results += [probe.run(call) for probe in probes]

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, TypeGuard
 
 from .identity import encoders
 from .outcomes import HandlerCall, Outcome
@@ -95,6 +95,11 @@ def unpack(message: Any) -> Any:
     return message.unpack() if isinstance(message, Digested) else message  # type: ignore[attr-defined]
 
 
+def is_snapshot(node: Any) -> TypeGuard[Snapshot]:
+    """Return whether a node is a class node. This avoids the slow `isinstance` of an ABC."""
+    return isinstance(node, Digested)
+
+
 def node_class(node: Any) -> Any:
     """Return the user's class of a frozen node or a snapshot."""
-    return node.kind if isinstance(node, Digested) else type(node)  # type: ignore[attr-defined]
+    return node.kind if is_snapshot(node) else type(node)

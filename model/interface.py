@@ -28,6 +28,7 @@ Slot = int  # an index into the state vector
 Value = Hashable  # the immutable content of a slot
 SlotItem = Hashable  # appended to a slot: a message, or an update of auxiliary state
 State = tuple[Value, ...]
+Projection = Callable[[Any], Hashable]  # maps a slot's value to a key for the part that is read
 
 
 class StepKind(Enum):
@@ -214,6 +215,25 @@ class Predicate:
     # `check` accesses only the values that it needs, by index.
     reads_lazily: bool = False
     ignores_appends: tuple[Slot, ...] = ()  # appending to these slots never changes the result
+    # Optional optimizations, which the reference explorer ignores; see `observed` and `fails`.
+    projections: dict[Slot, Projection | None] | None = field(
+        default=None, compare=False, repr=False
+    )
+    test: Callable[[tuple[Value, ...]], bool] | None = field(
+        default=None, compare=False, repr=False
+    )
+
+    @property
+    def observed(self) -> dict[Slot, Projection | None]:
+        """The slots that decide `fails`, each with its projection, or None for the whole value.
+
+        States with equal keys in these slots have the same result, but not the same violation text.
+        """
+        return dict.fromkeys(self.reads) if self.projections is None else self.projections
+
+    def fails(self, values: tuple[Value, ...]) -> bool:
+        """Return whether `check` finds a violation, if possible without formatting it."""
+        return self.check(values) is not None if self.test is None else self.test(values)
 
 
 @deprecated.former_keywords("mendable", scope="kind", decisive="required")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
+from time import monotonic
 
 from roamcheck.model.interface import Model
 from roamcheck.spec.errors import RebuildModel, ReplayMismatch, RoamcheckError
@@ -91,12 +92,14 @@ def check_past_failures(result: Result, options: EngineOptions, progress: Observ
 def check_once(
     system: System, engine: str, options: EngineOptions, progress: Observer | None
 ) -> Result:
-    """Run one search, which ends at the first exception in a handler."""
+    """Run one search, which ends at the first exception in a handler.
+
+    Its time includes the attempts that ended in a rebuild of the model.
+    """
     dispatch.prepare_checkpoint(system, engine, options)
     with dispatch.engine_resources(system, engine, options) as resources:
-        return system.with_model(
-            partial(check_model, system, engine, options, progress, **resources)
-        )
+        attempt = partial(check_model, system, engine, options, progress, monotonic(), **resources)
+        return system.with_model(attempt)
 
 
 def check_model(
@@ -104,6 +107,7 @@ def check_model(
     engine: str,
     options: EngineOptions,
     progress: Observer | None,
+    began: float,
     model: Model,
     **resources: object,
 ) -> Result:
@@ -125,6 +129,7 @@ def check_model(
             stopped = Unknown("the search stopped at an exception")
             verdicts = {n: stopped if isinstance(v, Unknown) else v for n, v in verdicts.items()}
             verdicts[NO_EXCEPTION] = Violated(failure)
+        exploration = replace(exploration, seconds=monotonic() - began)
         stats = Stats.from_exploration(exploration, model.describe_bounds())
         return make_result(system, engine, model, verdicts, stats, shortest, exploration)
     except RebuildModel:

@@ -167,19 +167,42 @@ class NetworkSystem(System):
                 try:
                     compiler = self.new_compiler(reactions)
                     model = compile_model(compiler, self.name, self.excluded_failures)
-                    result = use(self.restricted(model), compiler)
+                    result = self.with_enough_steps(use, self.restricted(model), compiler)
                     for lowering in self.lowerings:
                         lowering.verify()
                     return result
                 except BranchLimitExceeded as exceeded:
-                    needed, key = exceeded.args
-                    self.branching({key: max(needed, 2 * self.branch_limits.get(key, 1))})
+                    self.raise_limit(*exceeded.args)
                 except DiallingDetected:
                     self.branching({RELINKS: 1})
                 except (RoamcheckError, MemoryError):
                     raise
                 except (Exception, SystemExit) as error:  # in a property or a move
                     raise ModelError(format_error(error)) from error
+
+    def with_enough_steps(
+        self, use: Callable[[Model, NodeLayout], T], model: Model, compiler: NetworkCompiler
+    ) -> T:
+        """Call `use` again with more steps until they suffice. Engines keep their memo tables."""
+        learned: dict[Any, Any] = {}
+        model = replace(model, hints=replace(model.hints, learned=learned))
+        try:
+            while True:
+                try:
+                    return use(model, compiler)
+                except BranchLimitExceeded as exceeded:
+                    needed, key = exceeded.args
+                    has_other_changes = self.branch_limits != compiler.branch_limits
+                    if has_other_changes or not compiler.only_adds_steps(key):
+                        raise
+                self.raise_limit(needed, key)
+                model = compiler.with_more_steps(model, self.branching())
+        finally:  # the model may live on in a result
+            learned.clear()
+            compiler.effect_cache.clear()
+
+    def raise_limit(self, needed: int, key: str) -> None:
+        self.branching({key: max(needed, 2 * self.branch_limits.get(key, 1))})
 
     def new_compiler(self, reactions: dict[Any, Any]) -> NetworkCompiler:
         """Return a compiler for the current branch limits. It reuses earlier handler calls."""

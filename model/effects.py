@@ -10,6 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
+from operator import attrgetter
 from typing import NamedTuple
 
 from roamcheck.spec.errors import RebuildModel
@@ -25,6 +26,8 @@ from .interface import (
     Value,
     evaluate_step,
 )
+
+CONDITIONS = attrgetter("footprint", "cost", "only_when_quiescent", "guards")
 
 
 class BranchLimitExceeded(RebuildModel):
@@ -48,6 +51,7 @@ class BranchingAction(ABC):
     """An action that is split into `limit` consecutive steps, which differ only in their `act`."""
 
     key: Hashable  # see `StepGroup.key`
+    narrowed_key: Hashable  # replaces `key` if the steps have a dynamic footprint
     limit: int
 
     @abstractmethod
@@ -79,14 +83,9 @@ class StepGroup(NamedTuple):
     size: int
     step: Step  # its footprint, hints, cost and guards are those of the whole group
     action: BranchingAction | None
-
-    @property
-    def key(self) -> Hashable:
-        """Groups with equal keys have the same effects for a footprint, message and values.
-
-        That also holds between models that share their `ReductionHints.learned`.
-        """
-        return self.step.act if self.action is None else self.action.key
+    # Groups with equal keys have the same cost, and the same effects for a footprint, message and
+    # values. That also holds between models that share their `ReductionHints.learned`.
+    key: Hashable
 
     def evaluate(
         self, footprint: Footprint, head: SlotItem | None, values: Sequence[Value]
@@ -123,15 +122,18 @@ def step_groups(model: Model) -> list[StepGroup]:
         step = model.steps[first]
         action = step.act.action if isinstance(step.act, Branch) else None
         if action is not None and is_whole(action, model.steps[first : first + action.limit]):
-            groups.append(StepGroup(first, action.limit, step, action))
+            is_narrowed = (step.action, step.arguments) in model.hints.dynamic_footprints
+            key = action.narrowed_key if is_narrowed else action.key
+            groups.append(StepGroup(first, action.limit, step, action, key))
         else:
-            groups.append(StepGroup(first, 1, step, None))
+            groups.append(StepGroup(first, 1, step, None, object()))
         first += groups[-1].size
     return groups
 
 
 def is_whole(action: BranchingAction, steps: Sequence[Step]) -> bool:
     """Return whether these are all steps of the action; a derived model may have replaced some."""
-    conditions = [(s.footprint, s.cost, s.only_when_quiescent, s.guards) for s in steps]
     branches = [Branch(action, choice) for choice in range(action.limit)]
-    return [s.act for s in steps] == branches and all(a == b for a, b in pairwise(conditions))
+    return [step.act for step in steps] == branches and all(
+        a == b for a, b in pairwise(map(CONDITIONS, steps))
+    )

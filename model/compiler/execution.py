@@ -24,6 +24,7 @@ from .dialling import make_request
 from .layout import ORIGIN, Channel, NodeLayout, SlotName
 from .validation import require_node
 
+DIALS = (Open, Close)
 Event = tuple[str, str, tuple[Any, ...]]  # a handler call: node, handler, arguments
 
 
@@ -56,7 +57,7 @@ class StepExecution:
     ) -> None:
         self.layout, self.values = layout, dict(values)
         self.source = values  # as the step found them
-        self.appended = {name: [*items] for name, items in (appended or {}).items()}
+        self.appended = {name: [*items] for name, items in appended.items()} if appended else {}
         self.sync_queue = [*sync_queue]  # undelivered messages on synchronous links
         self.events = [*events]
         self.error = error  # of a handler that raised in this branch only
@@ -132,7 +133,9 @@ class StepExecution:
 
     def send(self, node: str, sends: Sequence[Any]) -> None:
         """Route a handler's messages, notes and link requests."""
-        if dials := [send for send in sends if isinstance(send, Open | Close)]:
+        if not sends:
+            return
+        if dials := [send for send in sends if isinstance(send, DIALS)]:
             for dial in dials:
                 require_node(dial.other, self.layout.nodes, f"{node} sends {dial}")
             if Close(node) in dials:
@@ -143,7 +146,9 @@ class StepExecution:
                 raise DiallingDetected
             self.append(("wish", node, ""), make_request(dials))
         for send in sends:
-            if isinstance(send, Note):
+            if type(send) is tuple:
+                self.transmit(node, *send)
+            elif isinstance(send, Note):
                 require_node(send.to, self.layout.nodes, f"{node} sends {send}")
                 if not self.layout.has_handler(send.to, "noted"):
                     raise ModelError(f"{node} sends {send}, but {send.to} has no method `noted`")
@@ -152,7 +157,7 @@ class StepExecution:
                 self.events.append((node, "reset_timer", (send.name,)))
             elif isinstance(send, Raised):
                 self.error, self.sync_queue = self.error or send.error, []
-            elif not isinstance(send, Open | Close):
+            elif not isinstance(send, DIALS):
                 self.transmit(node, *send)
 
     def transmit(self, node: str, to: str, message: Any) -> None:
@@ -160,7 +165,7 @@ class StepExecution:
         if not self.values[node].linked(to):
             self.return_to_sender(node, to, message)
             return
-        if not self.layout.has_handler(to, "receive"):
+        if not self.layout.can_receive(to):
             raise ModelError(f"{node} sends {message!r} to {to}, which has no method `receive`")
         for monitor in self.layout.monitors:
             self.append(monitor, ("sent", node, to, message))
@@ -208,7 +213,10 @@ class StepExecution:
         return self.values[other].up and not any(map(self.values.get, flags))
 
     def has_traffic(self, channel: Channel) -> bool:
-        """Return whether a timer that is named after a peer must wait for this channel."""
+        """Return whether a timer that is named after a peer must wait for this channel.
+
+        Of the channel's own slot, only its emptiness may matter (`Footprint.emptiness_only`).
+        """
         return bool(self.values[channel])
 
     def pending_detection(

@@ -9,6 +9,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import cache
 from typing import Any
 
 from roamcheck.model.interface import Value
@@ -77,6 +78,7 @@ class NodeLayout(ABC):
         self.channels = [(n[0], n[1]) for n in names if isinstance(n, tuple) and len(n) == 2]
         self.return_channels = [(name[1], name[2]) for name in names if has_tag(name, "back")]
         self.half_open_ends = [(name[1], name[2]) for name in names if has_tag(name, "fallen")]
+        self.can_receive = cache(lambda name: self.has_handler(name, "receive"))
 
     @abstractmethod
     def begin_step(self, values: Mapping[SlotName, Any]) -> Any:

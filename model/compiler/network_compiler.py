@@ -33,6 +33,7 @@ from roamcheck.spec.node import NodeState
 from roamcheck.spec.snapshot import NO_OBJECTS, ObjectLayer
 
 from .actions import action_steps
+from .branching import EffectCache
 from .budget import BudgetCost
 from .channels import is_overdue
 from .dialling import Queue, parts_of, serve
@@ -43,6 +44,7 @@ from .layout import BUDGET, Accesses, has_tag, without_origin
 from .moves import apply_move, move_accesses, move_label, move_outcomes
 from .network_layout import NetworkLayout
 from .steps import (
+    DISTINCT_MESSAGES,
     NO_BRANCHING,
     Act,
     BranchLimitExceeded,
@@ -72,7 +74,8 @@ class NetworkCompiler(NetworkLayout):
         self.branch_limits, self.objects = branch_limits, objects
         super().__init__(net, has_dialling, RESETS in branch_limits)
         self.deferred_timers: dict[str, str] = {}  # by node, a peer timer that waited for a message
-        self.factory = StepFactory(self, branch_limits, self.keeps_delivered)
+        self.effect_cache: EffectCache = {}
+        self.factory = StepFactory(self, branch_limits, self.keeps_delivered, self.effect_cache)
 
     @cached_property
     def keeps_delivered(self) -> bool:
@@ -257,6 +260,17 @@ class NetworkCompiler(NetworkLayout):
             self.factory.dynamic_footprints, commute=self.commute, seems_idle=self.seems_idle
         )
         return Model(name, layout, initial_states, steps, (), hints=hints)
+
+    def only_adds_steps(self, key: str) -> bool:
+        """Return whether raising this branch limit leaves all states and effects as they are."""
+        return key == DISTINCT_MESSAGES or any(key == action for action, _ in self.factory.labels)
+
+    def with_more_steps(self, model: Model, branch_limits: BranchLimits) -> Model:
+        """Return this compiler's `model` after limits have grown for which `only_adds_steps`."""
+        self.branch_limits = branch_limits
+        self.factory = StepFactory(self, branch_limits, self.keeps_delivered, self.effect_cache)
+        hints = replace(model.hints, dynamic_footprints=self.factory.dynamic_footprints)
+        return replace(model, steps=tuple(self.steps()), hints=hints)
 
     def commute(self, slot: Slot, first: Step, second: Step) -> bool:
         """Return whether `slot` is the budget and the two steps spend independent parts of it."""

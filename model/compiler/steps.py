@@ -7,12 +7,14 @@ during the search: a step raises BranchLimitExceeded, and the caller rebuilds th
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
+from roamcheck.model.effects import Branch
 from roamcheck.model.effects import BranchLimitExceeded as BranchLimitExceeded
 from roamcheck.model.interface import (
     Disabled,
@@ -29,19 +31,18 @@ from roamcheck.model.network import (
 )
 from roamcheck.spec.identity import ExactTuple, distinct, is_same, memoize
 
+from .branching import NO_DEFERRAL, EffectCache, NodeAction, Outcomes
+from .branching import Act as Act
+from .branching import SlotValues as SlotValues
 from .channels import Arrival, Removal, is_ready, payload
 from .execution import Outcome, StepExecution
 from .hints import StepKey
 from .layout import BUDGET, GROUND, Accesses, Channel, NodeLayout, SlotName, nonempty_guard
 
-OUTCOME_CACHE_SIZE = 100_000
-NO_DEFERRAL = "no receiver in this step returns LATER"
+SELECTION_CACHE_SIZE = 1_000  # values of one channel
 Arguments = tuple[tuple[str, str], ...]
 Cost = Callable[[Any], Value | Disabled]  # maps a budget to what remains of it
 DynamicFootprint = Callable[[Any], Footprint | Disabled]
-SlotValues = Mapping[SlotName, Any]  # the slots that a step reads
-Act = Callable[[SlotValues, Any], Iterator[Outcome | Disabled]]
-Outcomes = tuple[Outcome | Disabled, ...]
 BranchLimits = Mapping[str, int]  # the most outcomes by action, and DISTINCT_MESSAGES
 DISTINCT_MESSAGES = "distinct messages on an unordered channel"
 NO_BRANCHING: BranchLimits = MappingProxyType({})
@@ -56,10 +57,18 @@ class Action(NamedTuple):
     outcomes: Callable[[tuple[Any, ...]], Outcomes]  # takes (slots read, head, *their values)
 
 
+@lru_cache(1_000)
+def deferral(node: str, handler: str, synchronous: frozenset[Channel]) -> Disabled:
+    if any(sender == node for sender, _ in synchronous):
+        return Disabled(f"neither {node}.{handler} nor an at_once receiver returns LATER")
+    return Disabled(f"{node}.{handler} does not return LATER")
+
+
 class StepFactory:
     """Creates steps over a layout, and collects their dynamic footprints.
 
-    With `keeps_delivered`, a message stays on its channel and can be delivered again.
+    With `keeps_delivered`, a message stays on its channel and can be delivered again. With
+    an `effect_cache`, the steps of an unordered channel share their effects on a message.
     """
 
     def __init__(
@@ -67,11 +76,14 @@ class StepFactory:
         layout: NodeLayout,
         branch_limits: BranchLimits = NO_BRANCHING,
         keeps_delivered: bool = False,
+        effect_cache: EffectCache | None = None,
     ) -> None:
         self.layout, self.policy = layout, layout.policy
         self.branch_limits, self.keeps_delivered = branch_limits, keeps_delivered
         self.dynamic_footprints: dict[StepKey, tuple[Slot, DynamicFootprint]] = {}
         self.actions: list[Action] = []
+        self.effect_cache = effect_cache
+        self.labels: Counter[StepKey] = Counter()
 
     def make_steps(
         self,
@@ -83,6 +95,7 @@ class StepFactory:
         takes: SlotName | None = None,
         serves: SlotName | None = None,
         cost: Cost | None = None,
+        narrowed_key: Hashable = None,
     ) -> Iterator[Step]:
         """Split a nondeterministic action into one deterministic step per outcome.
 
@@ -90,59 +103,32 @@ class StepFactory:
         defers. `accesses` lists the slots (state variables) that it reads and appends to. `takes`
         is the channel from which `message` is dequeued, `serves` the slot whose pending work it
         processes, and `cost` charges a budget. A step raises BranchLimitExceeded if there are more
-        outcomes than steps.
+        outcomes than steps. For `narrowed_key`, see `BranchingAction`.
         """
-
-        def outcomes(key: tuple[Any, ...]) -> Outcomes:
-            head, values = key[1], zip(key[0], key[2:], strict=True)
-            slots = {
-                self.layout.names[slot]: self.layout.wrap_node(self.layout.names[slot], value)
-                for slot, value in values
-            }
-            return tuple(act(slots, head)) or (Disabled(NO_DEFERRAL),)
-
-        limit = self.branch_limits.get(action, 1)
-        if limit > 1:
-            outcomes = lru_cache(OUTCOME_CACHE_SIZE)(outcomes)  # shared by the branches
-
-        def choose(choice: int, slots: StepContext) -> Disabled | None:
-            results = outcomes(ExactTuple((tuple(slots), slots.head, *slots.values())))
-            if len(results) > limit:
-                raise BranchLimitExceeded(len(results), action)
-            outcome = results[choice if choice < len(results) else 0]
-            if isinstance(outcome, Disabled):
-                return outcome
-            if choice >= len(results):
-                return Disabled(f"the action has at least {choice + 1} alternative outcomes")
-            if outcome.error is not None:
-                raise outcome.error.with_traceback(None)
-            for slot in slots:
-                slots[slot] = self.layout.unwrap_node(outcome.values[self.layout.names[slot]])
-            for name, messages in outcome.appended.items():
-                slots.send(self.layout.slot[name], *messages)
-            slots.events = outcome.events
-            return None
-
+        limit, footprint = self.branch_limits.get(action, 1), self.footprint(accesses, takes)
+        self.labels[action, arguments] += 1
+        key = f"{action}{arguments}{self.labels[action, arguments]}"
+        keys = key, narrowed_key or key
+        branching = NodeAction(self.layout, action, act, footprint, limit, keys, self.effect_cache)
         is_fair_loss = action == "lose" and self.policy.has_unlimited_losses
         # A message's class does not depend on its position in an unordered channel.
         subject = tuple(pair for pair in arguments if pair[0] != "which")
 
         def fairness_class(choice: int, slots: StepContext) -> Hashable:
-            outcome = outcomes(ExactTuple((tuple(slots), slots.head, *slots.values())))[choice]
+            outcome = branching.outcomes_in(slots)[choice]
             detail = None if isinstance(outcome, Disabled) else outcome.fairness_key
             return ExactTuple(("deliver" if is_fair_loss else action, subject, detail))
 
-        footprint = self.footprint(accesses, takes)
         source = None if serves is None else self.layout.slot.get(serves)
         if source is not None and kind is StepKind.PROTOCOL:
             label = f"{action}({', '.join(value for _, value in arguments)})"
-            self.actions.append(Action(label, source, footprint, outcomes))
+            self.actions.append(Action(label, source, footprint, branching.outcomes))
         for choice in range(limit):
             yield Step(
                 action,
                 (*arguments, ("way", str(choice + 1))) if choice else arguments,
                 kind,
-                partial(choose, choice),
+                Branch(branching, choice),
                 footprint,
                 cost=None if cost is None else (self.layout.slot[BUDGET], cost),
                 serves=source,
@@ -182,9 +168,7 @@ class StepFactory:
 
     def deferral(self, node: str, handler: str) -> Disabled:
         """Return why a step is disabled when its handler defers the event by returning LATER."""
-        if any(sender == node for sender, _ in self.policy.synchronous):
-            return Disabled(f"neither {node}.{handler} nor an at_once receiver returns LATER")
-        return Disabled(f"{node}.{handler} does not return LATER")
+        return deferral(node, handler, self.policy.synchronous)
 
     # ---- messages --------------------------------------------------------------------------------
 
@@ -309,33 +293,42 @@ class StepFactory:
         limit = 1 if self.policy.is_fifo else self.branch_limits.get(DISTINCT_MESSAGES, 1)
         reads, appends = accesses
 
+        for_message = memoize(lambda message: replace(narrowed, message=message))
+        is_empty = Disabled(nonempty_guard(channel))
+        too_few = [
+            Disabled(f"the channel holds at least {n + 1} distinct messages") for n in range(limit)
+        ]
+
+        @partial(memoize, limit=SELECTION_CACHE_SIZE)
+        def selectable(value: Any) -> list[Footprint]:
+            return [*map(for_message, value[:1] if self.policy.is_fifo else distinct(value))]
+
         def dynamic_footprint(number: int, value: Any) -> Footprint | Disabled:
-            messages = distinct(value)[: 1 if self.policy.is_fifo else None]
-            if len(messages) > limit:
-                raise BranchLimitExceeded(len(messages), DISTINCT_MESSAGES)
-            if not messages:
-                return Disabled(nonempty_guard(channel))
-            if number >= len(messages):
-                return Disabled(f"the channel holds at least {number + 1} distinct messages")
-            return replace(narrowed, message=messages[number])
+            if not value:
+                return is_empty
+            footprints = selectable(value)
+            if len(footprints) > limit:
+                raise BranchLimitExceeded(len(footprints), DISTINCT_MESSAGES)
+            return footprints[number] if number < len(footprints) else too_few[number]
 
         def act_on_message(
             number: int, slots: SlotValues, head: Any
-        ) -> Iterator[Outcome | Disabled]:
+        ) -> Iterable[Outcome | Disabled]:
             if channel not in slots:  # the dynamic footprint has selected the message
-                yield from act(slots, head)
-            elif isinstance(picked := dynamic_footprint(number, slots[channel]), Disabled):
-                yield picked
-            else:
-                yield from act(slots, picked.message)
+                return act(slots, head)
+            picked = dynamic_footprint(number, slots[channel])
+            return [picked] if isinstance(picked, Disabled) else act(slots, picked.message)
 
+        shared_key = None if self.effect_cache is None else f"{action}{channel}"
         narrowed = self.footprint((reads, [*appends, channel]))
         accesses = [*reads, channel], [*appends, channel]
         for number in range(limit):
             ends = (("from", channel[0]), ("to", channel[1]), ("which", str(number + 1)))
             arguments = ends if number else ends[:2]
             picked = partial(act_on_message, number)
-            steps = self.make_steps(action, arguments, kind, picked, accesses, None, serves, cost)
+            steps = self.make_steps(
+                action, arguments, kind, picked, accesses, None, serves, cost, shared_key
+            )
             yield from self.with_dynamic_footprint(
                 steps, channel, partial(dynamic_footprint, number)
             )

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from dataclasses import replace
+from functools import cache
 
 from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
 from roamcheck.spec.errors import HandlerError
@@ -62,6 +64,7 @@ class UntimedTimeouts:
             if peer != node
         }
         self.reads, self.appends = self.layout.handler_accesses(node)
+        self.cached_footprint = cache(self.footprint)
 
     def steps(self, cost: Cost | None = None) -> Iterator[Step]:
         action = "timeout too early" if self.is_early else "timeout"
@@ -77,9 +80,15 @@ class UntimedTimeouts:
         observed = self.layout.fault_reads("observe", *channels)
         return [*self.reads, *channels, *observed], self.appends
 
+    def footprint(self, *peers: str) -> Footprint:
+        """Return the footprint while timers for these peers are active."""
+        ends = [end for peer in peers for end in self.channels[peer] if end not in self.reads]
+        tested = tuple(self.layout.slot[end] for end in ends)
+        return replace(self.factory.footprint(self.accesses(*peers)), emptiness_only=tested)
+
     def dynamic_footprint(self, state: NodeState) -> Footprint | Disabled:
         if timers := self.layout.timers(state):
-            return self.factory.footprint(self.accesses(*timers))
+            return self.cached_footprint(*filter(timers.__contains__, self.channels))
         return self.no_timer(state)
 
     def no_timer(self, state: NodeState) -> Disabled:

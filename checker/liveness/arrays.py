@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
-from functools import cache
+from functools import cache, cached_property
+from itertools import pairwise
+from typing import Any
 
 import numpy as np
 
@@ -11,120 +14,175 @@ from roamcheck.checker.engines.compiled import scc
 from roamcheck.checker.engines.compiled.kernels.arrays import Integers, Mask, StateVectors
 from roamcheck.checker.engines.compiled.predicates import failing_rows, group_rows
 from roamcheck.model.interface import Model, Predicate, Value, step_input
+from roamcheck.spec.identity import ExactTuple
 
+from .edge_arrays import EdgeArrays
 from .fairness import Fairness
 from .lasso import Edge, FairRegion
-from .properties import ExploredGraph, Path
+from .properties import UNREACHED, ExploredGraph, Path, ShortestPaths
+
+UNLABELLED = -2  # the fairness class depends on the state, and is not computed yet
+CLASS_BITS = 32  # a state or an SCC shares one integer with a fairness class
 
 
 class ArrayGraph(ExploredGraph):
-    """States as `rows` of indices into `values`, and every enabled step as an edge.
-
-    The edges are sorted by source. A target of -1 lies outside the graph.
-    """
+    """States as `rows` of indices into `values`, and every enabled step as an edge."""
 
     def __init__(
         self,
         model: Model,
         values: list[Value],
         rows: StateVectors,
-        edges: Sequence[Integers],
+        edges: EdgeArrays,
         depth: Callable[[int], int],
         path: Callable[[int], Path],
     ) -> None:
         self.model, self.fairness, self.values, self.rows = model, Fairness(model), values, rows
-        self.source, self.target, self.step = edges
-        self.depth, self.path = depth, path
-        self.out = np.searchsorted(self.source, np.arange(len(rows) + 1, dtype=self.source.dtype))
+        self.edges, self.depth, self.path, self.count = edges, depth, path, len(rows)
+        self.is_fair = np.array(self.fairness.is_fair, bool)
         self.states = np.ones(len(rows), bool)
-        self.terminal = ~self.mask(self.source[self.by_edge([s.kind.is_fair for s in model.steps])])
-        self.classes = np.array(self.fairness.static, np.int32)[self.step]
-        self.is_labelled = np.zeros(len(rows), bool)  # whether its dynamic classes are filled in
+        self.terminal = edges.without_steps(np.array([s.kind.is_fair for s in model.steps], bool))
+        self.scc_ids = edges.cyclic_sccs()
+        self.cyclic = self.scc_ids[:-1] >= 0
 
-    def mask(self, states: Integers) -> Mask:
-        mask = np.zeros(len(self.rows), bool)
+    def mask(self, states: Integers | slice) -> Mask:
+        mask = np.zeros(self.count, bool)
         mask[states] = True
         return mask
 
-    def by_edge(self, by_step: Sequence[bool]) -> Mask:
-        """Expand one flag per model step into one flag per edge."""
-        return np.array(by_step, bool)[self.step]
+    def between(self, first: int, end: int) -> Mask:
+        return self.mask(slice(first, end))
 
-    def failing(self, predicate: Predicate) -> Mask:
-        return self.mask(failing_rows(self.values, self.rows, predicate))
+    def failing(self, predicate: Predicate, among: Mask) -> Mask:
+        states = np.flatnonzero(among)
+        rows = self.rows if len(states) == self.count else self.rows.take(states, 0)
+        return self.mask(states[failing_rows(self.values, rows, predicate)])
 
     def members(self, states: Mask) -> Sequence[int]:
-        return np.flatnonzero(states).tolist()
+        return np.flatnonzero(states).data
 
     def contains(self, states: Mask, state: int) -> bool:
         return bool(states[state])
 
-    def successors(self, state: int) -> list[tuple[int, int]]:
-        span = slice(self.out[state], self.out[state + 1])
-        edges = zip(self.step[span].tolist(), self.target[span].tolist(), strict=True)
-        return [(step, target) for step, target in edges if target >= 0]
+    def shortest_paths(self, sources: Mask, among: Mask, bound: int) -> ShortestPaths:
+        graph, waiting = self.edges, np.flatnonzero(sources)
+        is_open, length = np.append(among & ~sources, False), np.full(self.count, UNREACHED)
+        arrival, level = np.full(self.count, len(graph.step)), waiting[:0]
+        for depth in range(bound):
+            if not len(level) and not len(waiting):
+                break
+            joining = bisect_right(waiting.data, depth, key=self.depth)
+            level, waiting = np.concatenate([level, waiting[:joining]]), waiting[joining:]
+            length[level] = depth
+            _, edges = graph.leaving(level)
+            edges = edges[is_open[graph.target[edges]]]
+            targets = graph.target[edges]
+            np.minimum.at(arrival, targets, edges)
+            level = targets[arrival[targets] == edges].astype(np.int64)
+            is_open[level] = False
 
-    def label_edges(self, states: Mask) -> None:
-        """Compute the fairness class of these states' edges, where it depends on the state."""
-        edges = np.flatnonzero((states & ~self.is_labelled)[self.source])
-        self.is_labelled |= states
-        steps = self.step[edges]
-        for step, slots in self.fairness.dynamic.items():
-            chosen = edges[steps == step]
-            rows = self.rows[self.source[chosen]]
-            first, group = group_rows(rows, [*slots])
-            vectors = (tuple(self.values[n] for n in row) for row in rows[first].tolist())
-            classes = [
-                self.fairness.dynamic_class(step, step_input(self.model.steps[step], v))
-                for v in vectors
-            ]
-            self.classes[chosen] = np.array(classes, np.int32)[group]
+        def parent(state: int) -> tuple[int, int]:
+            edge = arrival[state]
+            return int(np.searchsorted(graph.out, edge, "right")) - 1, int(graph.step[edge])
+
+        return length.data, parent
+
+    @cached_property
+    def classes(self) -> Integers:
+        """The fairness class of each edge, or UNLABELLED."""
+        by_step = np.array(self.fairness.static, np.int32)
+        by_step[[*self.fairness.dynamic]] = UNLABELLED
+        return by_step[self.edges.step]
+
+    def label(self, source: Integers, edges: Integers) -> Integers:
+        """Return the fairness classes of `edges`, computing those that are still unknown."""
+        missing = np.flatnonzero(self.classes[edges] == UNLABELLED)
+        steps = self.edges.step[edges[missing]]
+        order = np.argsort(steps, kind="stable")
+        for first, end in pairwise(run_bounds(steps[order]).tolist()):
+            chosen = missing[order[first:end]]
+            self.classes[edges[chosen]] = self.classify(int(steps[order[first]]), source[chosen])
+        return self.classes[edges]
+
+    def classify(self, index: int, states: Integers) -> Integers:
+        """Return a step's fairness class in each of `states`, computed once per distinct input."""
+        step, rows = self.model.steps[index], self.rows.take(states, 0)
+        if (channel := step.footprint.takes) is not None and channel not in step.footprint.reads:
+            rows[:, channel] = self.merge_by_head(rows[:, channel])
+        first, group = group_rows(rows, [*self.fairness.dynamic[index]])
+        vectors = (tuple(map(self.values.__getitem__, row)) for row in rows[first].tolist())
+        classes = [self.fairness.dynamic_class(index, step_input(step, v)) for v in vectors]
+        return np.array(classes, np.int32)[group]
+
+    def merge_by_head(self, channels: Integers) -> Integers:
+        """Replace the ids of channel values that start with the same message by one of them."""
+        table, by_head = np.bincount(channels), dict[ExactTuple, int]()
+        values: list[Any] = self.values
+        ids = np.flatnonzero(table).tolist()
+        table[ids] = [by_head.setdefault(ExactTuple(values[i][:1]), i) for i in ids]
+        return table[channels]
 
     def fair_region(self, among: Mask, wanted: Mask, internal: bool = False) -> FairRegion:
-        """Return the maximal fair SCCs within `among` that contain a `wanted` state.
-
-        With `internal`, they use no step of the environment.
-        """
-        source, target, count = self.source, self.target, len(self.rows)
-        is_fair, is_loss = self.by_edge(self.fairness.is_fair), self.by_edge(self.fairness.is_loss)
-        inside = (target >= 0) & among[source] & among[target]
+        graph, scc_ids, goals = self.edges, self.scc_ids, np.flatnonzero(wanted & self.cyclic)
+        states = np.flatnonzero(among & self.cyclic)
+        source, edges = graph.leaving(states[self.mask(scc_ids[goals])[scc_ids[states]]])
+        kept = scc_ids[source] == scc_ids[graph.target[edges]]
+        source, edges = source[kept], edges[kept]
+        kept = among[graph.target[edges]]
         if internal:
-            inside &= self.by_edge(self.fairness.is_internal)
-        while True:
-            scc_ids = scc.components(source[inside], target[inside], count)
-            inside[inside] = scc_ids[source[inside]] == scc_ids[target[inside]]
-            inside &= self.mask(scc_ids[wanted])[scc_ids][source]
-            cyclic = self.mask(source[inside])
-            self.label_edges(cyclic)
-            width = int(self.classes.max(initial=0)) + 1  # pairs are coded as first * width + class
-            chosen = inside & is_fair
-            taken = scc_ids[source[chosen]] * width + self.classes[chosen]
-            chosen = cyclic[source] & is_fair
-            enabled, _ = value_counts(
-                source[chosen].astype(np.int64) * width + self.classes[chosen]
-            )
-            pairs, times = value_counts(scc_ids[enabled // width] * width + enabled % width)
-            always = pairs[times == np.bincount(scc_ids)[pairs // width]]
-            inside &= ~self.mask(always[~np.isin(always, taken)] // width)[scc_ids][source]
-            losses = np.flatnonzero(inside & is_loss)
-            unmatched = losses[
-                ~np.isin(scc_ids[source[losses]] * width + self.classes[losses], taken)
-            ]
-            if not len(unmatched):
-                return self.region(scc_ids, inside)
-            inside[unmatched] = False  # losses of messages that their SCC never delivers
+            kept &= np.array(self.fairness.is_internal, bool)[graph.step[edges]]
+        while len(edges):
+            if not kept.all():
+                source, edges = source[kept], edges[kept]
+                scc_ids = scc.components(source, graph.target[edges], self.count)
+                labels = scc_ids[source]
+                kept = (labels == scc_ids[graph.target[edges]]) & self.mask(scc_ids[goals])[labels]
+                source, edges = source[kept], edges[kept]
+            source, edges, kept = self.apply_fairness(scc_ids, source, edges)
+            if kept.all():
+                break
+        return self.region(scc_ids, source, edges)
 
-    def region(self, scc_ids: Integers, inside: Mask) -> FairRegion:
-        """Return the SCCs of the edges `inside`, converting states to Python on demand."""
-        fairness, sccs = self.fairness, dict[int, list[int]]()
-        states = np.flatnonzero(self.mask(self.source[inside]))
-        for state, label in zip(states.tolist(), scc_ids[states].tolist(), strict=True):
-            sccs.setdefault(label, []).append(state)
+    def apply_fairness(
+        self, scc_ids: Integers, source: Integers, edges: Integers
+    ) -> tuple[Integers, Integers, Mask]:
+        """Given the edges within some SCCs, return the sources and edges of the weakly fair SCCs.
+
+        The mask is false for the losses of messages that their SCC never delivers.
+        """
+        fair = self.is_fair[self.edges.step[edges]]
+        taken = distinct(pairs(scc_ids[source[fair]], self.label(source[fair], edges[fair])))
+        always = self.always_enabled(scc_ids, source[run_bounds(source)[:-1]])
+        kept = ~self.mask(always[~is_member(always, taken)] >> CLASS_BITS)[scc_ids[source]]
+        source, edges = source[kept], edges[kept]
+        loss = np.array(self.fairness.is_loss, bool)[self.edges.step[edges]]
+        lost, kept = pairs(scc_ids[source[loss]], self.label(source[loss], edges[loss])), ~loss
+        kept[loss] = is_member(lost, taken)
+        return source, edges, kept
+
+    def always_enabled(self, scc_ids: Integers, states: Integers) -> Integers:
+        """Return the `pairs` of an SCC and a class that is enabled in all of its `states`."""
+        source, edges = self.edges.leaving(states)
+        fair = self.is_fair[self.edges.step[edges]]
+        by_state = distinct(pairs(source[fair], self.label(source[fair], edges[fair])))
+        by_scc = np.sort(pairs(scc_ids[by_state >> CLASS_BITS], by_state & (1 << CLASS_BITS) - 1))
+        bounds = run_bounds(by_scc)
+        enabled = by_scc[bounds[:-1]]
+        is_always: Mask = np.diff(bounds) == np.bincount(scc_ids[states])[enabled >> CLASS_BITS]
+        return enabled[is_always]
+
+    def region(self, scc_ids: Integers, source: Integers, inner_edges: Integers) -> FairRegion:
+        """Return the SCCs with these edges, converting states to Python on demand."""
+        fairness, graph, inside = self.fairness, self.edges, np.zeros(len(self.edges.step), bool)
+        inside[inner_edges] = True
+        states = source[run_bounds(source)[:-1]]
+        states = states[np.argsort(scc_ids[states], kind="stable")]
+        members, bounds = tuple(states.tolist()), run_bounds(scc_ids[states]).tolist()
 
         def columns(state: int) -> Iterator[tuple[int, int, int, bool]]:
-            span = slice(self.out[state], self.out[state + 1])
-            arrays = (self.step, self.target, self.classes, inside)
-            return zip(*(array[span].tolist() for array in arrays), strict=True)
+            span = slice(graph.out[state], graph.out[state + 1])
+            arrays = (graph.step, graph.target, self.classes, inside)
+            return zip(*[array[span].tolist() for array in arrays], strict=True)
 
         @cache
         def edges(state: int) -> list[Edge]:
@@ -139,9 +197,30 @@ class ArrayGraph(ExploredGraph):
                 class_id for step, _, class_id, _ in columns(state) if fairness.is_fair[step]
             )
 
-        return FairRegion([*sccs.values()], edges, pending)
+        return FairRegion([members[first:end] for first, end in pairwise(bounds)], edges, pending)
 
 
-def value_counts(values: Integers) -> tuple[Integers, Integers]:
-    """Return the distinct values and how often each occurs."""
-    return np.unique(values, return_counts=True)
+def pairs(owners: Integers, classes: Integers) -> Integers:
+    """Pack each state or SCC id with a fairness class into one integer."""
+    return owners.astype(np.int64) << CLASS_BITS | classes
+
+
+def run_bounds(values: Integers) -> Integers:
+    """Return the start of each run of equal values, followed by the array's length."""
+    is_bound = np.ones(len(values) + 1, bool)
+    is_bound[1:-1] = values[1:] != values[:-1]
+    return np.flatnonzero(is_bound)
+
+
+def distinct(values: Integers) -> Integers:
+    """Return the sorted distinct values. `np.unique` hashes them, which is much slower."""
+    values = np.sort(values)
+    return values[run_bounds(values)[:-1]]
+
+
+def is_member(values: Integers, ordered: Integers) -> Mask:
+    """Return which of `values` occur in the sorted array `ordered`."""
+    if not len(ordered):
+        return np.zeros(len(values), bool)
+    result: Mask = ordered.take(np.searchsorted(ordered, values), mode="clip") == values
+    return result

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from array import array
+from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cache
-from typing import Any, Protocol
+from operator import itemgetter
+from typing import Any, Protocol, TypeAlias
 
 from roamcheck.model.interface import Model, Predicate, State, step_input
 from roamcheck.spec.identity import ExactTuple
@@ -14,8 +16,9 @@ from roamcheck.spec.violation import Violation
 
 from .fairness import Fairness
 from .lasso import Edge, FairRegion
-from .properties import ExploredGraph, Path
+from .properties import UNREACHED, ExploredGraph, Path, ShortestPaths
 
+Transition: TypeAlias = tuple[int, int, int]  # source, step and target
 PRUNED = -1  # the target of a step that leaves the state constraint, or that a guard prunes
 
 
@@ -34,6 +37,20 @@ class Adjacency:
 
     def successors(self, state: int) -> Sequence[int]:
         return self.targets[self.out[state] : self.out[state + 1]]
+
+    def trim(self, states: Collection[int]) -> set[int]:
+        """Return a superset of the states on cycles within `states`, by removing sinks.
+
+        Most edges lead to higher ids, so a few descending passes remove most acyclic parts.
+        """
+        out, targets, alive = self.out, self.targets, set(states)
+        while before := len(alive):
+            for state in sorted(alive, reverse=True):
+                if alive.isdisjoint(targets[out[state] : out[state + 1]]):
+                    alive.remove(state)
+            if 5 * len(alive) > 4 * before:
+                break
+        return alive
 
 
 def cyclic_sccs(
@@ -97,17 +114,21 @@ class ListGraph(ExploredGraph):
     def __init__(self, search: Search, states: Collection[int]) -> None:
         self.search, self.model, self.fairness = search, search.model, Fairness(search.model)
         self.depth, self.path, self.edges = search.depth, search.path, search.graph.edges
-        self.states = frozenset(states)
-        is_fair = [step.kind.is_fair for step in self.model.steps]
-        self.terminal = frozenset(
-            s for s in states if not any(is_fair[step] for step, _ in self.edges(s))
-        )
-        self.classes: dict[Hashable, int] = {}
-        self.labelled = cache(self.label_edges)
+        self.states, self.count = frozenset(states), len(search.states)
+        out, steps, targets = search.graph.out, search.graph.steps, search.graph.targets
+        fair = {index for index, step in enumerate(self.model.steps) if step.kind.is_fair}
+        self.terminal = frozenset(s for s in states if fair.isdisjoint(steps[out[s] : out[s + 1]]))
+        alive = search.graph.trim(states)
+        self.sccs = cyclic_sccs(alive, lambda s: targets[out[s] : out[s + 1]] if s in alive else ())
+        self.cyclic = frozenset[int]().union(*self.sccs)
+        self.classifiers = [*map(self.classifier, range(len(self.model.steps)))]
 
-    def failing(self, predicate: Predicate) -> frozenset[int]:
-        search = self.search
-        return frozenset(s for s in self.states if search.evaluate(predicate, search.states[s]))
+    def between(self, first: int, end: int) -> frozenset[int]:
+        return frozenset(s for s in range(first, min(end, self.count)) if s in self.states)
+
+    def failing(self, predicate: Predicate, among: frozenset[int]) -> frozenset[int]:
+        evaluate, rows = self.search.evaluate, self.search.states
+        return frozenset(s for s in sorted(among) if evaluate(predicate, rows[s]))
 
     def members(self, states: frozenset[int]) -> list[int]:
         return sorted(states)
@@ -115,53 +136,107 @@ class ListGraph(ExploredGraph):
     def contains(self, states: frozenset[int], state: int) -> bool:
         return state in states
 
-    def successors(self, state: int) -> list[tuple[int, int]]:
-        return [(step, target) for step, target in self.edges(state) if target in self.states]
+    def shortest_paths(
+        self, sources: frozenset[int], among: frozenset[int], bound: int
+    ) -> ShortestPaths:
+        length, parents = [UNREACHED] * self.count, dict[int, int]()
+        waiting, unseen, level = sorted(sources, reverse=True), set(among - sources), list[int]()
+        for depth in range(bound):
+            if not level and not waiting:
+                break
+            while waiting and self.depth(waiting[-1]) <= depth:
+                level.append(waiting.pop())
+            current, level = sorted(level), []
+            for state in current:
+                length[state] = depth
+                for target in unseen.intersection(self.search.graph.successors(state)):
+                    unseen.remove(target)
+                    parents[target] = state
+                    level.append(target)
 
-    def label_edges(self, state: int) -> list[Edge]:
-        """Return all edges of a state with their fairness classes."""
-        fairness, row, edges = self.fairness, self.search.states[state], []
-        for step, target in self.edges(state):
-            class_id = fairness.static[step]
-            if step in fairness.dynamic:
-                key = ExactTuple((step, *(row[slot] for slot in fairness.dynamic[step])))
-                if key not in self.classes:
-                    context = step_input(self.model.steps[step], self.search.state(row))
-                    self.classes[key] = fairness.dynamic_class(step, context)
-                class_id = self.classes[key]
-            edges.append(fairness.edge(step, target, class_id))
-        return edges
+        def parent(state: int) -> tuple[int, int]:
+            return parents[state], min(s for s, to in self.edges(parents[state]) if to == state)
+
+        return length, parent
+
+    def classifier(self, index: int) -> Callable[[int], int]:
+        """Return a memoized function from a state to the fairness class of a step enabled in it."""
+        fairness, search, rows = self.fairness, self.search, self.search.states
+        if index not in fairness.dynamic:
+            return lambda _: fairness.static[index]
+        slots, classes = fairness.dynamic[index], dict[Hashable, int]()
+
+        def exact_values(row: Any) -> Hashable:
+            return ExactTuple([row[slot] for slot in slots])
+
+        is_interned = search.state(rows[0]) is not rows[0]
+        project = itemgetter(*slots) if slots and is_interned else exact_values
+
+        def classify(state: int) -> int:
+            if (class_id := classes.get(key := project(rows[state]))) is None:
+                context = step_input(self.model.steps[index], search.state(rows[state]))
+                class_id = classes[key] = fairness.dynamic_class(index, context)
+            return class_id
+
+        return classify
 
     def pending(self, state: int) -> frozenset[int]:
         """Return the fairness classes (groups of weakly fair steps) that are enabled in a state."""
-        return frozenset(edge.taken for edge in self.labelled(state) if edge.taken is not None)
+        is_fair, classify = self.fairness.is_fair, self.classifiers
+        return frozenset([classify[step](state) for step, _ in self.edges(state) if is_fair[step]])
 
     def fair_region(
         self, among: frozenset[int], wanted: frozenset[int], internal: bool = False
     ) -> FairRegion:
-        """Return the maximal fair SCCs within `among` that contain a `wanted` state.
-
-        With `internal`, they use no step of the environment.
-        """
         allowed = [is_internal or not internal for is_internal in self.fairness.is_internal]
-        candidates = cyclic_sccs(
-            wanted, lambda s: [to for step, to in self.edges(s) if allowed[step] and to in among]
-        )
-        inside: dict[int, list[Edge]] = {}
-        fair = []
-        for scc in candidates:  # the list grows during the loop
+        fair, inside = list[frozenset[int]](), dict[int, list[tuple[int, int]]]()
+        for scc in self.sccs:
             if scc.isdisjoint(wanted):
                 continue
-            for state in scc:
-                edges = inside[state] if state in inside else self.labelled(state)
-                inside[state] = [e for e in edges if e.target in scc and allowed[e.step]]
-            taken = {None, *(edge.taken for state in scc for edge in inside[state])}
-            if not frozenset.intersection(*map(self.pending, scc)) <= taken:
-                continue
-            if all(edge.lost in taken for state in scc for edge in inside[state]):
-                fair.append(scc)
-                continue
-            for state in scc:  # drop the losses of messages that this SCC never delivers
-                inside[state] = [edge for edge in inside[state] if edge.lost in taken]
-            candidates += cyclic_sccs(scc, lambda s: [edge.target for edge in inside[s]])
-        return FairRegion(fair, inside.__getitem__, self.pending)
+            edges = [(s, step, to) for s in scc for step, to in self.edges(s) if to in scc]
+            kept = [e for e in edges if allowed[e[1]] and e[2] in among]
+            candidates = [(scc, edges)] if len(kept) == len(edges) else split(kept)
+            while candidates:
+                states, edges = candidates.pop()
+                kept = [] if states.isdisjoint(wanted) else self.apply_fairness(states, edges)
+                if len(kept) == len(edges):
+                    fair.append(states)
+                    for state, step, target in edges:
+                        inside.setdefault(state, []).append((step, target))
+                elif kept:
+                    candidates += split(kept)
+
+        @cache
+        def labelled(state: int) -> list[Edge]:
+            edge, classify = self.fairness.edge, self.classifiers
+            return [edge(step, to, classify[step](state)) for step, to in inside[state]]
+
+        return FairRegion(fair, labelled, self.pending)
+
+    def apply_fairness(self, scc: frozenset[int], edges: list[Transition]) -> list[Transition]:
+        """Return an SCC's edges without the losses of messages that it never delivers.
+
+        The result is empty if the SCC is not weakly fair.
+        """
+        is_fair, is_loss, classify = self.fairness.is_fair, self.fairness.is_loss, self.classifiers
+        taken = {classify[step](state) for state, step, _ in edges if is_fair[step]}
+        starved = None
+        for state in scc:
+            pending = self.pending(state)
+            starved = pending - taken if starved is None else starved & pending
+            if not starved:
+                return [e for e in edges if not is_loss[e[1]] or classify[e[1]](e[0]) in taken]
+        return []
+
+
+def split(edges: list[Transition]) -> list[tuple[frozenset[int], list[Transition]]]:
+    """Return the states and the edges of each SCC that contains a cycle."""
+    successors = defaultdict[int, list[int]](list)
+    for source, _, target in edges:
+        successors[source].append(target)
+    sccs = [(scc, list[Transition]()) for scc in cyclic_sccs([*successors], successors.__getitem__)]
+    edges_of = {state: inner for scc, inner in sccs for state in scc}
+    for edge in edges:
+        if (inner := edges_of.get(edge[0])) is not None and inner is edges_of.get(edge[2]):
+            inner.append(edge)
+    return sccs

@@ -7,7 +7,7 @@ greedy cycle is used and the lasso is marked as not known to be the shortest.
 
 from __future__ import annotations
 
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -53,21 +53,27 @@ def shortest_lasso(
 
     `distance` is the length of the stem to a state. Ties go to the nearest start.
     """
-    starts = [min((distance(state), state) for state in scc) for scc in region.sccs]
+    starts = [min(zip(map(distance, scc), scc, strict=True)) for scc in region.sccs]
     if not starts or min(starts)[0] + 1 >= bound:
         return None
     depth, start = min(starts)
     cycle = greedy_cycle(region, start)
     best = Lasso(start, cycle, depth + len(cycle), depth + 1)
     bound = min(bound, best.length + 1)
-    near = [scc for scc, (first, _) in zip(region.sccs, starts, strict=True) if first + 1 < bound]
-    if sum(map(len, near)) > MAX_WORK // 4:
+    near = {
+        start: [state for state in scc if distance(state) + 1 < bound]
+        for scc, (depth, start) in zip(region.sccs, starts, strict=True)
+        if depth + 1 < bound
+    }
+    if sum(map(len, near.values())) > MAX_WORK // 4:
         return best
-    search = CycleSearch(replace(region, sccs=near))
+    search = CycleSearch(region)
     shortest = min(bound, best.length)  # of all weakly fair lassos seen
-    for depth, start in sorted((distance(state), state) for state in search.edges):
+    for depth, start in sorted((distance(state), state) for scc in near.values() for state in scc):
         if depth + 1 >= bound:
             break
+        if start in near:
+            search.add({state for state in near[start] if distance(state) + 1 < bound})
         if start in search.edges and depth + search.min_length[start] < bound:
             try:
                 cycle = search.shortest_cycle(start, bound - depth)
@@ -137,26 +143,33 @@ class CycleSearch:
     """Shortest weakly fair cycles among the states that have not been tried as a start."""
 
     def __init__(self, region: FairRegion) -> None:
-        self.work = 0
-        self.edges = {state: region.edges(state) for scc in region.sccs for state in scc}
-        self.pending = {state: region.pending(state) for state in self.edges}
-        self.successors = {s: [edge.target for edge in edges] for s, edges in self.edges.items()}
-        self.predecessors: dict[int, list[int]] = {state: [] for state in self.edges}
-        for state, targets in self.successors.items():
-            for target in targets:
+        self.region, self.work = region, 0
+        self.edges: dict[int, list[Edge]] = {}
+        self.pending: dict[int, frozenset[int]] = {}
+        self.successors: dict[int, list[int]] = {}
+        self.predecessors: dict[int, list[int]] = defaultdict(list)
+        self.out_degree: dict[int, int] = {}
+        self.in_degree: dict[int, int] = {}
+        self.min_length: dict[int, float] = {}  # of a fair cycle through each state
+
+    def add(self, states: set[int]) -> None:
+        """Add those states of one SCC that are near enough to lie on a shorter lasso."""
+        for state in states:
+            self.edges[state] = [edge for edge in self.region.edges(state) if edge.target in states]
+            self.successors[state] = [edge.target for edge in self.edges[state]]
+            self.pending[state], self.min_length[state] = self.region.pending(state), 1
+            for target in self.successors[state]:
                 self.predecessors[target].append(state)
-        self.out_degree = {state: len(targets) for state, targets in self.successors.items()}
-        self.in_degree = {state: len(sources) for state, sources in self.predecessors.items()}
-        self.min_length = dict.fromkeys(self.edges, 1)  # of a fair cycle through each state
-        for scc in region.sccs:
-            for required in frozenset.intersection(*(self.pending[state] for state in scc)):
-                pairs = [(s, e.target) for s in scc for e in self.edges[s] if e.taken == required]
-                there = distances((source for source, _ in pairs), self.predecessors)
-                back = distances((target for _, target in pairs), self.successors)
-                for state in scc:
-                    self.min_length[state] = max(
-                        self.min_length[state], there[state] + 1 + back[state]
-                    )
+        for state in states:
+            self.out_degree[state] = len(self.successors[state])
+            self.in_degree[state] = len(self.predecessors[state])
+        for required in frozenset.intersection(*(self.pending[state] for state in states)):
+            pairs = [(s, e.target) for s in states for e in self.edges[s] if e.taken == required]
+            there = distances((source for source, _ in pairs), self.predecessors)
+            back = distances((target for _, target in pairs), self.successors)
+            for state in states:
+                length = there.get(state, inf) + 1 + back.get(state, inf)
+                self.min_length[state] = max(self.min_length[state], length)
 
     def remove(self, state: int) -> None:
         """Remove a state, and every state that is left without a way in or out."""

@@ -6,7 +6,6 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
-from heapq import heapify, heappop, heappush
 from math import inf
 from typing import Any, TypeAlias
 
@@ -19,6 +18,10 @@ from .lasso import FairRegion, shortest_lasso
 
 States: TypeAlias = Any  # a set or a boolean array; both support &, | and ^
 Path: TypeAlias = tuple[int, tuple[int, ...]]  # an initial state's index, and steps
+# The length of the path to each state, and a function that returns its previous state and step.
+ShortestPaths: TypeAlias = tuple[Sequence[int], Callable[[int], tuple[int, int]]]
+UNREACHED = 1 << 62
+FIRST_BLOCK_STATES = 256  # where the search for a true premise starts
 LIVENESS = (
     PropertyKind.RUN,
     PropertyKind.TERMINATION,
@@ -33,13 +36,20 @@ class ExploredGraph(ABC):
 
     model: Model
     fairness: Fairness
+    count: int  # exceeds every state id
     states: States  # all of them
+    cyclic: States  # those on a cycle
     terminal: States  # those in which no fair step is enabled
     depth: Callable[[int], int]
     path: Callable[[int], Path]
 
     @abstractmethod
-    def failing(self, predicate: Predicate) -> States: ...
+    def between(self, first: int, end: int) -> States:
+        """Return the states whose ids are in [first, end)."""
+
+    @abstractmethod
+    def failing(self, predicate: Predicate, among: States) -> States:
+        """Evaluate a predicate in the states `among`, and return those in which it is false."""
 
     @abstractmethod
     def members(self, states: States) -> Sequence[int]:
@@ -49,8 +59,11 @@ class ExploredGraph(ABC):
     def contains(self, states: States, state: int) -> bool: ...
 
     @abstractmethod
-    def successors(self, state: int) -> Iterable[tuple[int, int]]:
-        """Return the step and target of each edge that stays in the graph."""
+    def shortest_paths(self, sources: States, among: States, bound: int) -> ShortestPaths:
+        """Find the shortest paths from an initial state through `sources`, then within `among`.
+
+        Lengths from `bound` on are UNREACHED. Ties go to the least previous state, then step.
+        """
 
     @abstractmethod
     def fair_region(self, among: States, wanted: States, internal: bool = False) -> FairRegion:
@@ -87,8 +100,10 @@ def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> Livene
             refutation = Refutation(graph).fails_forever(prop)
         elif prop.kind is PropertyKind.LEADS_TO:
             refutation = Refutation(graph)
-            pairs = zip(prop.predicates[::2], prop.predicates[1::2], strict=True)
-            if not sum(refutation.misses_goal(*pair) for pair in pairs):
+            premises, goals = prop.predicates[::2], prop.predicates[1::2]
+            for premise, goal in zip(premises, goals, strict=True):
+                refutation.misses_goal(premise, goal)
+            if not is_satisfiable(graph, premises):
                 result.vacuous.add(prop.name)
         else:
             continue
@@ -98,6 +113,17 @@ def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> Livene
     if is_constrained and not result.counterexamples and not graph.members(graph.terminal):
         result.has_fair_execution = bool(graph.fair_region(graph.states, graph.states).sccs)
     return result
+
+
+def is_satisfiable(graph: ExploredGraph, predicates: Sequence[Predicate]) -> bool:
+    """Return whether any predicate holds in any state, trying ever larger blocks of states."""
+    first, end = 0, FIRST_BLOCK_STATES
+    while first < graph.count:
+        block = graph.between(first, end)
+        if any(graph.members(block ^ graph.failing(p, block)) for p in predicates):
+            return True
+        first, end = end, 4 * end
+    return False
 
 
 class Refutation:
@@ -118,29 +144,32 @@ class Refutation:
     def fails_forever(self, prop: Property) -> Refutation:
         """Refute ◇□P by a terminal state or a fair cycle in which P is false."""
         graph = self.graph
-        failing = graph.states ^ graph.states
+        failing, recurrent = graph.between(0, 0), graph.terminal | graph.cyclic
         for predicate in prop.predicates:
-            failing = failing | graph.failing(predicate)
+            failing = failing | graph.failing(predicate, recurrent)
         for state in graph.members(failing & graph.terminal)[:1]:
             self.add(finite_counterexample(graph.model, graph.path(state), prop.predicates))
         self.add_lasso(graph.fair_region(graph.states, failing), failing)
         return self
 
-    def misses_goal(self, premise: Predicate, goal: Predicate) -> bool:
-        """Refute `premise` leads to `goal`, and return whether the premise holds anywhere."""
+    def misses_goal(self, premise: Predicate, goal: Predicate) -> None:
+        """Refute `premise` leads to `goal` by a terminal state or a fair cycle without the goal."""
         graph = self.graph
-        triggered, waiting = graph.states ^ graph.failing(premise), graph.failing(goal)
-        region, ends = graph.fair_region(waiting, waiting), graph.members(waiting & graph.terminal)
-        if region.sccs or ends:
-            stems = Stems(graph, triggered & waiting, waiting)
-            if reached := [(stems.length[end], end) for end in ends if end in stems.length]:
-                self.add(finite_counterexample(graph.model, stems.path(min(reached)[1]), ()))
-            after = [scc for scc in region.sccs if next(iter(scc)) in stems.length]
-            self.add_lasso(replace(region, sccs=after), waiting, stems)
-            # The premise may also hold for the first time inside the cycle.
-            inside = [scc for scc in after if any(map(partial(graph.contains, triggered), scc))]
-            self.add_lasso(replace(region, sccs=inside), triggered)
-        return bool(graph.members(triggered))
+        stuck = graph.failing(goal, graph.terminal | graph.cyclic)
+        region, ends = graph.fair_region(stuck, stuck), graph.members(stuck & graph.terminal)
+        if not region.sccs and not ends:
+            return
+        waiting = graph.failing(goal, graph.states)
+        triggered = waiting ^ graph.failing(premise, waiting)
+        bound = UNREACHED if self.best is None else self.best.length
+        stems = Stems(graph, triggered, waiting, bound)
+        if ends and stems.length(end := min(ends, key=stems.length)) < bound:
+            self.add(finite_counterexample(graph.model, stems.path(end), ()))
+        after = [scc for scc in region.sccs if min(map(stems.length, scc)) < bound]
+        self.add_lasso(replace(region, sccs=after), waiting, stems)
+        # The premise may also hold for the first time inside the cycle.
+        inside = [scc for scc in after if any(map(partial(graph.contains, triggered), scc))]
+        self.add_lasso(replace(region, sccs=inside), triggered)
 
     def add_lasso(self, region: FairRegion, wanted: States, stems: Stems | None = None) -> None:
         """Consider the shortest lasso whose cycle visits a `wanted` state."""
@@ -151,7 +180,7 @@ class Refutation:
             classes = region.pending(state)
             return classes if graph.contains(wanted, state) else classes | {VISIT}
 
-        distance = graph.depth if stems is None else stems.length.__getitem__
+        distance = graph.depth if stems is None else stems.length
         bound = inf if self.best is None else self.best.length
         if lasso := shortest_lasso(replace(region, pending=pending), distance, bound):
             initial, stem = (stems or graph).path(lasso.start)
@@ -166,28 +195,18 @@ class Refutation:
 
 
 class Stems:
-    """Shortest paths that pass one of `sources` and stay in `among` from there (Dijkstra)."""
+    """Shortest paths, shorter than `bound`, that pass one of `sources` and then stay in `among`."""
 
-    def __init__(self, graph: ExploredGraph, sources: States, among: States) -> None:
-        self.graph = graph
-        self.length: dict[int, int] = {}
-        self.parents: dict[int, tuple[int, int]] = {}
-        queue = [(graph.depth(state), state, -1, -1) for state in graph.members(sources)]
-        heapify(queue)
-        while queue:
-            length, state, parent, step = heappop(queue)
-            if state in self.length:
-                continue
-            self.length[state], self.parents[state] = length, (parent, step)
-            for step, target in graph.successors(state):
-                if target not in self.length and graph.contains(among, target):
-                    heappush(queue, (length + 1, target, state, step))
+    def __init__(self, graph: ExploredGraph, sources: States, among: States, bound: int) -> None:
+        self.graph, self.sources = graph, sources
+        lengths, self.parent = graph.shortest_paths(sources, among, bound)
+        self.length: Callable[[int], int] = lengths.__getitem__
 
     def path(self, state: int) -> Path:
         """Return the shortest stem to `state`: an initial state's index, and steps."""
         steps = []
-        while self.parents[state][0] >= 0:
-            state, step = self.parents[state]
+        while not self.graph.contains(self.sources, state):
+            state, step = self.parent(state)
             steps.append(step)
         initial, prefix = self.graph.path(state)
         return initial, (*prefix, *reversed(steps))

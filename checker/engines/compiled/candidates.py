@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from .kernels.arrays import I64, U8, U32
+from .kernels.arrays import I64, U8, U32, Integers
 from .kernels.expand import aligned_zeros
 from .store import Chunk, SpilledChunk
 
@@ -42,6 +42,10 @@ class Candidates:
         self.is_provisional = False
         self.start, self.size = np.empty(rows, np.uint32), np.zeros(rows, np.uint16)
         self.enabled_flags = np.zeros(rows, np.uint8)  # the union of each row's step flags
+        # The rows in which a guard pruned each step; the rows and indices of the candidates that
+        # leave the state constraint.
+        self.pruned: dict[int, Integers] = {}
+        self.outside: list[tuple[Integers, Integers]] = []
 
     def with_capacity(self, rows: int, ranges: int, per_row: int, per_range: int) -> Candidates:
         """Return this buffer if it is large enough, otherwise a new, empty one."""

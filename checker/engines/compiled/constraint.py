@@ -25,6 +25,7 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
         outside = violating_rows(search, materialise_candidates(search, batch, rows, selected).rows)
         if len(outside) and search.quiescence is not None:
             search.quiescence.bounded = True
+            candidates.outside.append((rows[outside], selected[outside]))
         candidates.fingerprints[selected[outside]] = batch.fingerprints[rows[outside]]
 
 

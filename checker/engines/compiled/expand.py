@@ -170,6 +170,7 @@ class BatchExpander(StateGraph):
                     [candidates.range_offset(task, lo) for task, (lo, _) in enumerate(ranges)],
                 )
                 fired[:] = 0
+        candidates.pruned, candidates.outside = dict(self.pruned), []
         for step, pruned_rows in self.pruned.items():
             candidates.enabled_flags[pruned_rows] |= self.tables.flags[step]
         if failures:  # count the transitions before the failed step; the search ends there

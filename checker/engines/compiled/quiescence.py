@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from roamcheck.checker.liveness.properties import (
+    LIVENESS,
     Path,
     finite_counterexample,
 )
@@ -20,6 +21,7 @@ from roamcheck.model.interface import Model, PropertyKind
 from .kernels.arrays import U8
 from .kernels.expand import IS_FAIR, IS_NODE_STEP
 from .predicates import failing_rows
+from .recording import Recording
 from .store import Chunk
 
 
@@ -32,6 +34,8 @@ class QuiescenceChecker:
         self.bounded = False  # whether the state constraint has pruned a step
         # The first violating state, by property name.
         self.violations: dict[str, int] = {}
+        needs_graph = any(prop.kind in LIVENESS for prop in model.properties)
+        self.recording = Recording(model) if needs_graph else None
 
     def check_batch(self, values: list[Any], batch: Chunk, enabled_flags: U8) -> bool:
         """Check the quiescent states of an expanded batch: those with no enabled node step.

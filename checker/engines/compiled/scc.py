@@ -166,6 +166,18 @@ def edge_offsets(degree: U16) -> Integers:
     return np.concatenate([np.zeros(1, np.int64), np.cumsum(degree, dtype=np.int64)])
 
 
+def components_among(offsets: Integers, target: I32, states: Integers) -> I64:
+    """Return the SCC id of each of `states`, in the subgraph that they induce.
+
+    The graph is in compressed sparse rows. A target may be one past the last state.
+    """
+    label, scratch = np.zeros(len(offsets), np.int64), np.zeros((4, len(offsets)), np.int32)
+    scratch[0] = 1  # the other states count as visited and finished
+    label[states], scratch[0, states] = -1, 0
+    find_components(offsets, offsets.copy(), target, label, scratch)
+    return label[states]
+
+
 def components(source: Integers, target: Integers, states: int) -> I64:
     """Return the SCC id of each state. The edges must be sorted by source."""
     offsets, label = np.zeros(states + 1, np.int64), np.full(states, -1)

@@ -291,6 +291,8 @@ class CompiledSearch(BatchExpander):
                 expansion.batch.part(0, expanded_rows),
                 candidates.enabled_flags[:expanded_rows],
             )
+            if self.quiescence.recording is not None and self.memory.limit is None:
+                self.quiescence.recording.record(completed[0], candidates, self.states)
             stop |= self.quiescence.check_batch(self.tables.values, *completed) and self.first
         if kept:
             expansion.children.append(states := new.states.part(0, kept))
@@ -308,8 +310,8 @@ class CompiledSearch(BatchExpander):
         self, expansion: ExpandedBatch
     ) -> tuple[list[Callable[[], None]], Callable[[], None]]:
         """Return parallel tasks that write a batch's edges, and a function that then logs them."""
-        # After a failed step the per-range counts are stale. Liveness checks on networks recompute
-        # their edges.
+        # After a failed step the per-range counts are stale. Liveness checks on networks use a
+        # `Recording`.
         if expansion.failed is not None or (self.quiescence is not None and self.reduction is None):
             return [], lambda: None
         rows = len(expansion.batch)

@@ -13,6 +13,7 @@ from typing import NamedTuple
 import numpy as np
 
 from roamcheck.checker.liveness.arrays import ArrayGraph
+from roamcheck.checker.liveness.edge_arrays import EdgeArrays
 from roamcheck.checker.liveness.properties import (
     LivenessResult,
     Path,
@@ -155,7 +156,8 @@ def subgraph(
     termination = replace(
         model, properties=tuple(p for p in model.properties if p.kind is PropertyKind.RUN)
     )
-    return ArrayGraph(termination, [], rows, [column[order] for column in columns], depth, path)
+    arrays = EdgeArrays.from_list(len(rows), (column[order] for column in columns))
+    return ArrayGraph(termination, [], rows, arrays, depth, path)
 
 
 def edges_from_reactions(

@@ -7,12 +7,14 @@ from itertools import accumulate
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.kernels.arrays import U64, Integers
-from roamcheck.checker.engines.compiled.liveness import batch_edges, has_liveness
+from roamcheck.checker.engines.compiled.kernels.arrays import U64
+from roamcheck.checker.engines.compiled.liveness import has_liveness
+from roamcheck.checker.engines.compiled.recording import Recording
 from roamcheck.checker.engines.compiled.store import Chunk
 from roamcheck.checker.engines.system_memory import available
 from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.liveness.arrays import ArrayGraph
+from roamcheck.checker.liveness.edge_arrays import EdgeArrays
 from roamcheck.checker.liveness.properties import LivenessResult, check_liveness
 from roamcheck.spec.errors import ModelError
 
@@ -63,9 +65,10 @@ def load_expanded_states(search: DistributedSearch) -> tuple[Chunk, U64]:
     return Chunk(rows[order], fingerprints[order], busy[order], 0), labels[order]
 
 
-def regenerate_edges(search: DistributedSearch, states: Chunk) -> list[Integers]:
-    """Return the source, target and step of each edge; a target outside `states` is -1."""
-    local, parts, fired = search.expander.search, [], np.zeros_like(search.fired)
+def regenerate_edges(search: DistributedSearch, states: Chunk) -> EdgeArrays:
+    """Expand `states` again and return their edges."""
+    local, fired = search.expander.search, np.zeros_like(search.fired)
+    recording = Recording(search.model)
     order = np.argsort(states.fingerprints[:, 0]).astype(np.int32)
     known = states.fingerprints[order, 0]
     may_leave, is_closed = search.bounded or search.levels[-1] > 0, True
@@ -73,12 +76,12 @@ def regenerate_edges(search: DistributedSearch, states: Chunk) -> list[Integers]
         check_interrupt()
         batch = states.part(first, first + BLOCK_STATES)
         fired += local.expand(batch, np.ones(len(batch), np.uint8))
-        row, indices = local.candidates.by_row(len(batch))
+        _, indices = local.candidates.by_row(len(batch))
         successors = local.candidates.fingerprints[indices, 0]
         positions = np.minimum(np.searchsorted(known, successors), len(known) - 1)
         target = np.where(known[positions] == successors, order[positions], -1)
         is_closed &= bool((target >= 0).all())
-        parts.append(batch_edges(local, first, row, target, local.candidates.step[indices]))
+        recording.add_edges(len(batch), local.candidates, target, local.candidates.step[indices])
     if not np.array_equal(fired, search.fired) or not (is_closed or may_leave):
         raise ModelError(f"the model takes other steps on the executors: {NONDETERMINISM_HINT}")
-    return [np.concatenate(column) for column in zip(*parts, strict=True)]
+    return recording.edges()

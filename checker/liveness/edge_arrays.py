@@ -1,0 +1,60 @@
+"""A graph in compressed sparse rows, with NumPy algorithms that ignore fairness."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled import scc
+from roamcheck.checker.engines.compiled.kernels.arrays import I32, U16, Integers, Mask
+
+
+class EdgeArrays:
+    """The target and step of each edge; those of state i are out[i] up to out[i + 1].
+
+    `target` is changed in place: every target outside the graph becomes `count`.
+    """
+
+    def __init__(self, degree: U16, target: I32, step: Integers) -> None:
+        self.count, self.degree, self.out = len(degree), degree, scc.edge_offsets(degree)
+        self.target, self.step = target, step
+        np.minimum(target.view(np.uint32), self.count, out=target.view(np.uint32))
+
+    @classmethod
+    def from_list(cls, count: int, columns: Iterable[Integers]) -> EdgeArrays:
+        """Build a graph of `count` states from sorted sources, targets and steps."""
+        source, target, step = columns
+        degree = np.bincount(source, minlength=count).astype(np.uint16)
+        return cls(degree, target.astype(np.int32, copy=False), step)
+
+    def leaving(self, states: Integers) -> tuple[Integers, Integers]:
+        """Return the source and the index of each edge of `states`."""
+        degree = self.degree[states]
+        edges = np.repeat(self.out[states] - scc.edge_offsets(degree)[:-1], degree)
+        edges += np.arange(len(edges))
+        return np.repeat(states.astype(np.int32), degree), edges
+
+    def without_steps(self, steps: Mask) -> Mask:
+        """Return a mask of the states in which none of the marked `steps` is enabled."""
+        result: Mask = self.degree == 0
+        states = np.flatnonzero(~result)
+        states = states[~steps[self.step[self.out[states]]]]  # the first edge decides most states
+        result[states] = True
+        source, edges = self.leaving(states)
+        result[source[steps[self.step[edges]]]] = False
+        return result
+
+    def cyclic_sccs(self) -> Integers:
+        """Return the SCC id of each state and of the target `count`; -1 if it is on no cycle."""
+        block, none = scc.Block(0, self.degree, self.target.view(np.uint32)), np.empty(0, np.int64)
+        alive = np.append(np.ones(self.count, np.uint8), np.uint8(0))
+        states = scc.trim(scc.BlockGraph(lambda _: [block], none, none), alive)
+        result = np.full(self.count + 1, -1, np.int32)
+        if len(states):
+            labels = scc.components_among(self.out, self.target, states)
+            is_cyclic = np.bincount(labels)[labels] > 1
+            source = np.repeat(np.arange(self.count, dtype=np.int32), self.degree)
+            is_cyclic[np.searchsorted(states, source[source == self.target])] = True
+            result[states[is_cyclic]] = labels[is_cyclic]
+        return result

@@ -110,26 +110,33 @@ def status(label: str = "") -> Iterator[Callable[[str], None]]:
     if not sys.stderr.isatty() and not os.environ.get("FORCE_COLOR"):
         yield lambda _: None
         return
+    start_time = monotonic()
+    update: Callable[[str], None] | None = None
+    with ExitStack() as stack:
+
+        def show(text: str) -> None:
+            nonlocal update
+            seconds = monotonic() - start_time
+            if seconds >= 2:
+                update = update or stack.enter_context(spinner_line())
+                prefix = f"{label}: " if label else ""
+                update(escape_controls(f"{prefix}{text}, {seconds:,.0f} s"))
+
+        yield show
+
+
+@contextmanager
+def spinner_line() -> Iterator[Callable[[str], None]]:
+    """Show a spinner on standard error, and yield a function that sets its text."""
     from rich.console import Console  # slow to import
     from rich.live import Live
     from rich.spinner import Spinner
     from rich.text import Text
 
-    start_time = monotonic()
     spinner, console = Spinner("dots"), Console(stderr=True, emoji=False)
     # Live moves other output above the line. It must leave a piped standard output alone.
-    line = Live(spinner, console=console, transient=True, redirect_stdout=sys.stdout.isatty())
-    with ExitStack() as stack:
-        stack.callback(line.stop)
-
-        def show(text: str) -> None:
-            seconds = monotonic() - start_time
-            if seconds >= 2:
-                line.start()
-                prefix = f"{label}: " if label else ""
-                spinner.update(text=Text(escape_controls(f"{prefix}{text}, {seconds:,.0f} s")))
-
-        yield show
+    with Live(spinner, console=console, transient=True, redirect_stdout=sys.stdout.isatty()):
+        yield lambda text: spinner.update(text=Text(text))
 
 
 @contextmanager
@@ -138,6 +145,9 @@ def progress(label: str) -> Iterator[Callable[[Progress], None]]:
     with status(label) as show:
 
         def observe(snapshot: Progress) -> None:
+            if snapshot.compiled is not None:
+                show(f"compiling the search kernels, {snapshot.compiled} functions done")
+                return
             seconds, states = max(snapshot.seconds, 0.001), snapshot.states
             parts = [
                 f"{states:,} states",

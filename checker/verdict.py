@@ -244,6 +244,7 @@ class Progress:
     values: int = 0  # distinct slot values, if the engine interns them
     answers: int = 0  # entries in the memo table
     expected: int | None = None  # estimated total states, extrapolated from the BFS levels
+    compiled: int | None = None  # while the search waits for the compiler: functions finished
 
 
 class StepFailed(Exception):

@@ -16,6 +16,8 @@ from roamcheck.model.interface import Model
 
 from . import memoized
 from .growth import fastest_growing, with_growth_note
+from .handover import Handover
+from .resumption import resume_or_start, suspend
 
 if TYPE_CHECKING:
     from .compiled.checkpoint import Checkpoint
@@ -50,9 +52,12 @@ def explore(
     # The compiled engine does not check recurrence properties.
     needs_python = any(prop.kind in RECURRENCE_KINDS for prop in model.properties)
     if (max_memory is None and checkpoint is None and not debug) or needs_python:
-        search = memoized.MemoizedSearch(model, max_states, max_depth, first)
-        if not needs_python and (max_states is None or max_states > COMPILE_THRESHOLD):
-            search.stop_for_compiled_engine(COMPILE_THRESHOLD)
+        search = resume_or_start(model, max_states, max_depth, first)
+        handover = Handover(always_compiles=workers > 1)
+        if not needs_python:
+            search.milestone = COMPILE_THRESHOLD
+            if COMPILE_THRESHOLD and not (reduce and model.declares_quiescence):
+                search.on_milestone = handover
         if may_diverge:
             observe = with_growth_note(
                 observe, lambda: fastest_growing(search) if search else growth
@@ -60,13 +65,13 @@ def explore(
         result = search.explore(observe)
         if may_diverge and not result.complete and result.failed is None:
             growth = fastest_growing(search)
-        if (
-            result.interrupted
-            or not search.hit_state_limit
-            or len(search.states) == max_states
-            or search.liveness.counterexamples
-        ):
+        suspend(search, result)
+        if result.failed is None:
+            handover.finish(search)
+        if result.interrupted or not search.hands_over or search.liveness.counterexamples:
             return with_diagnosis(result, growth) if may_diverge else result
+        # A reduction must not depend on whether the kernels happen to be cached.
+        reduce = reduce and search.on_milestone is not handover
         discovered = len(search.states)
         search = None  # frees its states
     try:

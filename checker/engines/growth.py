@@ -92,6 +92,8 @@ def with_growth_note(
 
     def callback(progress: Progress) -> None:
         nonlocal deadline
+        if deadline is not None and progress.compiled is not None:
+            deadline = monotonic() + SECONDS_BEFORE_NOTE
         if deadline is not None and monotonic() > deadline:
             deadline = None
             LOG.warning("note: still searching: %s", diagnose())

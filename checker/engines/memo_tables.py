@@ -1,16 +1,20 @@
 """Interned values and memoized steps, in pure Python.
 
 A state is a *row* of value ids. Each step and predicate is evaluated once per distinct combination
-of the values that it reads.
+of the values that it reads. Steps are indexed by their *trigger*, the slot whose value alone can
+disable them, so an empty channel costs one lookup however many steps serve it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass, field
-from operator import itemgetter
-from typing import Any, NamedTuple
+from functools import cache, partial
+from itertools import chain, groupby
+from operator import attrgetter, getitem, itemgetter
+from typing import Any, NamedTuple, NoReturn, TypeVar, cast
 
+from roamcheck.model.effects import Effect, StepGroup, step_groups
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -21,31 +25,24 @@ from roamcheck.model.interface import (
     State,
     Step,
     Value,
-    evaluate_step,
 )
 from roamcheck.spec.identity import ExactTuple, identity
 
 Row = tuple[Any, ...]  # the id of each slot's value
-NO_MESSAGE = 0  # the message id for a step that receives nothing
+T = TypeVar("T")
 
 
-class Reaction(NamedTuple):
-    """The memoized effect of a step on one combination of inputs."""
+class ValueCache(dict[int, T]):
+    """A function of a value id, evaluated on the first lookup."""
 
-    changes: tuple[tuple[Slot, int], ...]  # slots, and their new values
-    # The slot, the appended messages, and a cache from old to new value ids.
-    appends: tuple[tuple[Slot, tuple[SlotItem, ...], dict[int, int]], ...]
+    __slots__ = ("function",)
 
+    def __init__(self, function: Callable[[int], T]) -> None:
+        self.function = function
 
-@dataclass(frozen=True, slots=True)
-class StepCase:
-    """A step with one of its footprints."""
-
-    footprint: Footprint
-    takes: Slot | None
-    project: Callable[[Row], Hashable]  # extracts the slots that it reads
-    # Keyed by the received message and the values read; None means disabled.
-    reactions: dict[tuple[int, Hashable], Reaction | None] = field(default_factory=dict)
+    def __missing__(self, value_id: int) -> T:
+        result = self[value_id] = self.function(value_id)
+        return result
 
 
 class Precondition(NamedTuple):
@@ -56,16 +53,39 @@ class Precondition(NamedTuple):
     guards: tuple[tuple[Guard, dict[int, bool], MemoizedFunction], ...]
 
 
-class StepTable(NamedTuple):
-    """The memo tables of one step."""
+# The records of the inner loop are plain tuples, which Python unpacks fastest.
+# One outcome of an action: its position, the slots that it overwrites with their new values,
+# and the slots that it appends to with a map from their old to their new values.
+Reaction = tuple[int, tuple[tuple[Slot, int], ...], tuple[tuple[Slot, ValueCache[int]], ...]]
+Reactions = dict[Hashable, tuple[Reaction, ...]]  # by the values read; empty if disabled
+# Placeholders for the table of a case.
+NEVER_ENABLED: Reactions = {}  # but its guards are still checked
+BY_CHANNEL: Reactions = {}  # it depends on a channel that is not the trigger
 
-    step_index: int
+
+@dataclass(slots=True)
+class Action:
+    """A group of steps, with caches for its conditions."""
+
+    group: StepGroup
+    first: int
+    step: Step
     precondition: Precondition | None
-    budget_slot: Slot | None
-    remaining_by_budget: dict[int, int | None]  # None: the budget is too small
-    selector: Slot | None  # the slot whose value selects the footprint
-    cases: dict[int, StepCase | None]  # by the selector's value
-    fixed_case: StepCase | None  # if there is no selector
+    budget: tuple[Slot, ValueCache[int | None]] | None  # what remains; None if it is too small
+    selector: tuple[Slot, Callable[[Any], Footprint | Disabled]] | None
+
+    @property
+    def trigger(self) -> Slot | None:
+        if self.selector is not None:
+            return self.selector[0]
+        if self.step.footprint.takes is None and self.budget is not None:
+            return self.budget[0]
+        return self.step.footprint.takes
+
+
+# An action as narrowed by its trigger's value: whether it has further conditions, its footprint,
+# the key function and table of its reactions, and the channel that it takes from with its tail.
+Case = tuple[Action, bool, Footprint, Callable[[Row], Hashable], Reactions, Slot | None, int]
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,14 +98,15 @@ class MemoizedFunction:
     results: dict[Hashable, Any] = field(default_factory=dict)
 
 
+@cache
 def projection(slots: tuple[Slot, ...]) -> Callable[[Row], Hashable]:
     """Return a function that extracts a hashable key for `slots` from a row."""
     return itemgetter(*slots) if slots else lambda row: None
 
 
-def make_case(footprint: Footprint) -> StepCase:
-    """Return an empty memo table for a step that accesses the variables in `footprint`."""
-    return StepCase(footprint, footprint.takes, projection(footprint.reads))
+def reraise(error: Exception, _: object) -> NoReturn:
+    """Raise an exception that was postponed until the search reaches its step."""
+    raise error
 
 
 def memoize(
@@ -109,30 +130,26 @@ class MemoTables:
     """A model's interned values and memoized transitions."""
 
     def __init__(self, model: Model) -> None:
-        self.model = model
         self.values: list[Value] = []
         self.value_ids: list[dict[str, int]] = [{} for _ in model.layout.slots]  # by identity
         self.is_busy: list[bool] = []  # by value
-        self.message_ids: dict[str, int] = {}
-        # By channel value: the ids of its head and tail.
-        self.channels: dict[int, tuple[int, int] | None] = {}
-        # By slot and appended messages: a cache from old to new value ids.
-        self.append_results: dict[tuple[Slot, str], dict[int, int]] = {}
+        self.channels: dict[int, tuple[str, int]] = {}  # by value: the head's identity, the tail
+        self.append_results: dict[tuple[Slot, str], ValueCache[int]] = {}  # by appended messages
+        self.reactions: dict[Hashable, Reactions] = {}  # by action, footprint and message
+        self.key_functions: dict[Hashable, Callable[[Row], Hashable]] = {}
+        self.index_steps(model)
+
+    def index_steps(self, model: Model) -> None:
+        """Adopt the steps of `model`, which may have more per action than the previous one."""
+        self.model = model
         self.evaluated = [0] * len(model.steps)
-        dynamic = model.hints.dynamic_footprints
-        selectors = [dynamic.get((step.action, step.arguments)) for step in model.steps]
-        self.steps = [
-            StepTable(
-                index,
-                make_precondition(step),
-                None if step.cost is None else step.cost[0],
-                {},
-                None if selector is None else selector[0],
-                {},
-                make_case(step.footprint) if selector is None else None,
-            )
-            for index, (step, selector) in enumerate(zip(model.steps, selectors, strict=True))
-        ]
+        # Each run of actions with one trigger has its own table, which preserves the step order.
+        triggers: list[Slot] = []
+        self.cases: list[ValueCache[tuple[Case, ...]]] = []
+        for trigger, actions in groupby(self.make_actions(), attrgetter("trigger")):
+            triggers.append(trigger or 0)
+            self.cases.append(ValueCache(partial(self.select_cases, [*actions])))
+        self.trigger_values = itemgetter(*triggers, 0, 0)  # padded, so that it returns a tuple
         self.budget_spent = memoize(model.budget, model.spent)
         self.current_step = 0  # identifies the step if `transitions` raises
 
@@ -176,80 +193,56 @@ class MemoTables:
 
     # ---- steps -----------------------------------------------------------------------------------
 
+    def make_actions(self) -> Iterator[Action]:
+        for group in step_groups(self.model):
+            step = group.step
+            selector = self.model.hints.dynamic_footprints.get((step.action, step.arguments))
+            budget = step.cost and (step.cost[0], ValueCache(partial(self.charge, *step.cost)))
+            yield Action(group, group.first, step, make_precondition(step), budget, selector)
+
     def transitions(self, row: Row, quiescent: bool) -> Iterator[tuple[int, Row | None]]:
         """Yield the index and successor of each enabled step; None if a guard prunes the step.
 
         A step's exception propagates.
         """
-        channels = self.channels
-        for (
-            index,
-            precondition,
-            budget_slot,
-            remaining_by_budget,
-            selector,
-            cases,
-            step_case,
-        ) in self.steps:
-            self.current_step = index
-            if precondition is not None:
-                may_be_busy, guards = precondition
-                if not (may_be_busy is None or quiescent or self.busy_slots(row) <= may_be_busy):
-                    continue
-                if guards and self.is_pruned(precondition, row):
-                    yield index, None
-                    continue
-            if budget_slot is not None:
-                value = row[budget_slot]
-                remaining = (
-                    remaining_by_budget[value]
-                    if value in remaining_by_budget
-                    else self.memoize_cost(index, row, remaining_by_budget)
-                )
-                if remaining is None:
-                    continue
-            if selector is not None:
-                value = row[selector]
-                step_case = (
-                    cases[value] if value in cases else self.memoize_case(index, cases, value)
-                )
-            if step_case is None:
-                continue
-            takes, project, reactions = step_case.takes, step_case.project, step_case.reactions
-            message = tail = NO_MESSAGE
-            if takes is not None:
-                channel = row[takes]
-                taken = (
-                    channels[channel]
-                    if channel in channels
-                    else self.memoize_receive(takes, channel)
-                )
-                if taken is None:
-                    continue
-                message, tail = taken
-            key = message, project(row)
-            reaction = (
-                reactions[key]
-                if key in reactions
-                else self.memoize_reaction(index, step_case, row, key)
-            )
-            if reaction is None:
-                continue
-            after = list(row)
-            if budget_slot is not None:
-                after[budget_slot] = remaining
-            if takes is not None:
-                after[takes] = tail
-            for slot, value in reaction.changes:
-                after[slot] = value
-            for slot, messages, appended in reaction.appends:
-                value = after[slot]
-                after[slot] = (
-                    appended[value]
-                    if value in appended
-                    else self.memoize_append(slot, messages, appended, value)
-                )
-            yield index, tuple(after)
+        cases = chain.from_iterable(map(getitem, self.cases, self.trigger_values(row)))
+        for action, is_conditional, footprint, project, table, takes, tail in cases:
+            source, choice = row, 0
+            try:
+                if is_conditional:
+                    if (precondition := action.precondition) is not None:
+                        allowed = precondition.may_be_busy
+                        if not (allowed is None or quiescent or self.busy_slots(row) <= allowed):
+                            continue
+                        if precondition.guards and self.is_pruned(precondition, row):
+                            yield from ((action.first + k, None) for k in range(action.group.size))
+                            continue
+                    if action.budget is not None:
+                        slot, remaining = action.budget
+                        if (value := remaining[row[slot]]) is None:
+                            continue
+                        source = (*row[:slot], value, *row[slot + 1 :])
+                    if table is NEVER_ENABLED:
+                        continue
+                    if table is BY_CHANNEL:
+                        if (case := self.make_case(action, footprint, row[takes or 0])) is None:
+                            continue
+                        table, takes, tail = case[4:]
+                reactions = table.get(key := project(row))
+                if reactions is None:
+                    reactions = self.evaluate_action(action, footprint, row, table, key)
+                for choice, changes, appends in reactions:
+                    after = [*source]
+                    if takes is not None:
+                        after[takes] = tail
+                    for slot, value in changes:
+                        after[slot] = value
+                    for slot, appended in appends:
+                        after[slot] = appended[after[slot]]
+                    yield action.first + choice, tuple(after)
+            except Exception:
+                self.current_step = action.first + choice
+                raise
 
     def is_pruned(self, precondition: Precondition, row: Row) -> bool:
         """Return whether one of a step's guards applies to the state and is violated."""
@@ -261,79 +254,105 @@ class MemoTables:
                 return True
         return False
 
-    def memoize_cost(
-        self, index: int, row: Row, remaining_by_budget: dict[int, int | None]
-    ) -> int | None:
-        """Cache and return the id of the budget left after a step, or None if it is too small."""
-        cost = self.model.steps[index].cost
-        assert cost is not None
-        slot, charge = cost
-        remaining = charge(self.values[row[slot]])
-        remaining_by_budget[row[slot]] = (
-            None if isinstance(remaining, Disabled) else self.intern(slot, remaining)
-        )
-        return remaining_by_budget[row[slot]]
+    def select_cases(self, actions: list[Action], value_id: int) -> tuple[Case, ...]:
+        """Return the cases of the actions that this value of their trigger may enable."""
+        cases: list[Case] = []
+        for action in actions:
+            try:
+                case = self.select_case(action, value_id)
+            except Exception as error:
+                case = action, True, Footprint(), partial(reraise, error), {}, None, 0
+            if case is not None:
+                cases.append(case)
+            elif action.step.guards:
+                cases.append((action, True, Footprint(), len, NEVER_ENABLED, None, 0))
+        return tuple(cases)
 
-    def memoize_case(
-        self, index: int, cases: dict[int, StepCase | None], value: int
-    ) -> StepCase | None:
-        """Cache and return the memo table of a step whose accessed variables depend on `value`.
-
-        Returns None if the value with that id disables the step.
-        """
-        step = self.model.steps[index]
-        footprint = self.model.hints.dynamic_footprints[step.action, step.arguments][1](
-            self.values[value]
-        )
-        cases[value] = None if isinstance(footprint, Disabled) else make_case(footprint)
-        return cases[value]
-
-    def memoize_receive(self, slot: Slot, value: int) -> tuple[int, int] | None:
-        """Cache and return the ids of a channel's head and tail, or None if it is empty."""
-        channel = self.values[value]
-        assert isinstance(channel, tuple)
-        message = (
-            self.message_ids.setdefault(identity(channel[0]), 1 + len(self.message_ids))
-            if channel
-            else NO_MESSAGE
-        )
-        self.channels[value] = (message, self.intern(slot, channel[1:])) if channel else None
-        return self.channels[value]
-
-    def memoize_reaction(
-        self, index: int, step_case: StepCase, row: Row, key: tuple[int, Hashable]
-    ) -> Reaction | None:
-        """Evaluate a step, then cache and return its effect, or None if it is disabled."""
-        step, footprint = self.model.steps[index], step_case.footprint
-        self.evaluated[index] += 1
-        head = None if footprint.takes is None else self.values[row[footprint.takes]][0]  # type: ignore[index]  # a channel
-        values = (self.values[row[slot]] for slot in footprint.reads)
-        context = evaluate_step(step, footprint, head, values)
-        if isinstance(context, Disabled):
-            step_case.reactions[key] = None
+    def select_case(self, action: Action, value_id: int) -> Case | None:
+        footprint: Footprint | Disabled = action.step.footprint
+        if action.selector is not None:
+            footprint = action.selector[1](self.values[value_id])
+        if isinstance(footprint, Disabled):
             return None
-        written = [(slot, self.intern(slot, value)) for slot, value in context.items()]
-        changes = tuple(
-            [
-                (slot, value_id)
-                for slot, value_id in written
-                if value_id != row[slot] or slot == footprint.takes
-            ]
-        )
-        appends = tuple(
-            [
-                (slot, messages, self.append_results.setdefault((slot, identity(messages)), {}))
-                for slot, messages in context.sent.items()
-            ]
-        )
-        step_case.reactions[key] = Reaction(changes, appends)
-        return step_case.reactions[key]
+        budget, takes = action.budget, footprint.takes
+        if budget is not None and budget[0] == action.trigger and budget[1][value_id] is None:
+            return None
+        if takes is not None and takes != action.trigger:
+            return action, True, footprint, self.key_function(footprint), BY_CHANNEL, takes, 0
+        return self.make_case(action, footprint, value_id)
 
-    def memoize_append(
-        self, slot: Slot, messages: tuple[SlotItem, ...], appended: dict[int, int], value: int
-    ) -> int:
-        """Cache and return the id of a slot's value after appending `messages`."""
-        appended[value] = self.intern(
-            slot, self.model.layout.slots[slot].append(self.values[value], messages)
-        )
-        return appended[value]
+    def make_case(self, action: Action, footprint: Footprint, channel: int) -> Case | None:
+        """Return an action's case, or None if it takes from `channel` and that is empty."""
+        takes, tail = footprint.takes, 0
+        if takes is None:
+            message = identity(footprint.message)
+        elif channel in self.channels:
+            message, tail = self.channels[channel]
+        elif items := cast("tuple[SlotItem, ...]", self.values[channel]):
+            message, tail = self.channels[channel] = (
+                identity(items[0]),
+                self.intern(takes, items[1:]),
+            )
+        else:
+            return None
+        accesses = takes, footprint.reads, footprint.appends, footprint.emptiness_only
+        table = self.reactions.setdefault((action.group.key, accesses, message), {})
+        is_conditional = action.precondition is not None or action.budget is not None
+        return action, is_conditional, footprint, self.key_function(footprint), table, takes, tail
+
+    def key_function(self, footprint: Footprint) -> Callable[[Row], Hashable]:
+        """Return a function that extracts from a row what a step with this footprint reads."""
+        reads, channels, values = footprint.reads, footprint.emptiness_only, self.values
+        if not channels:
+            return projection(reads)
+        if (reads, channels) not in self.key_functions:
+            project = projection(tuple(slot for slot in reads if slot not in channels))
+            self.key_functions[reads, channels] = lambda row: (
+                project(row),
+                *[not values[row[slot]] for slot in channels],
+            )
+        return self.key_functions[reads, channels]
+
+    def evaluate_action(
+        self, action: Action, footprint: Footprint, row: Row, table: Reactions, key: Hashable
+    ) -> tuple[Reaction, ...]:
+        """Evaluate an action's steps, then cache and return the effects of the enabled ones."""
+        head = None if footprint.takes is None else self.values[row[footprint.takes]][0]  # type: ignore[index]  # a channel
+        values = [self.values[row[slot]] for slot in footprint.reads]
+        self.evaluated[action.first] += 1
+        effects = action.group.evaluate(footprint, head, values)
+        action.group.require_steps(len(effects))
+        reactions = []
+        for choice, effect in enumerate(effects):
+            try:
+                if isinstance(effect, Effect):
+                    reactions.append(self.make_reaction(choice, effect))
+                elif isinstance(effect, Exception):
+                    raise effect.with_traceback(None)
+            except Exception as error:  # the earlier outcomes fire first
+                return (*reactions, (choice, (), ((0, ValueCache(partial(reraise, error))),)))
+        result = table[key] = tuple(reactions)
+        return result
+
+    def make_reaction(self, choice: int, effect: Effect) -> Reaction:
+        changes = [(slot, self.intern(slot, value)) for slot, value in effect.writes]
+        appends = []
+        for slot, messages in effect.sends:
+            if (appended := self.append_results.get(key := (slot, identity(messages)))) is None:
+                appended = self.append_results[key] = ValueCache(
+                    partial(self.append, slot, messages)
+                )
+            appends.append((slot, appended))
+        return choice, tuple(changes), tuple(appends)
+
+    def append(self, slot: Slot, messages: tuple[SlotItem, ...], value_id: int) -> int:
+        """Return the id of a slot's value after appending `messages`."""
+        spec = self.model.layout.slots[slot]
+        return self.intern(slot, spec.append(self.values[value_id], messages))
+
+    def charge(
+        self, slot: Slot, cost: Callable[[Any], Value | Disabled], value_id: int
+    ) -> int | None:
+        """Return the id of the budget left after a step, or None if it is too small."""
+        remaining = cost(self.values[value_id])
+        return None if isinstance(remaining, Disabled) else self.intern(slot, remaining)

@@ -1,15 +1,16 @@
 """The reference explorer's search, run on the memo tables of `memo_tables.py`.
 
-It needs neither NumPy nor Numba, which makes it the fastest engine for small models.
+It needs neither NumPy nor Numba, which makes it the fastest engine for small and mid-size models.
 """
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Hashable, Iterable
 from dataclasses import replace
+from typing import Any
 
-from roamcheck.checker.verdict import Exploration, Growth, StepFailed
+from roamcheck.checker.liveness.graph import PRUNED
+from roamcheck.checker.verdict import Exploration, Growth, Progress, StepFailed
 from roamcheck.model.interface import (
     Model,
     Predicate,
@@ -19,13 +20,22 @@ from roamcheck.model.interface import (
 from roamcheck.spec.violation import Violation
 
 from . import reference
+from .collector import gc_disabled
 from .memo_tables import MemoizedFunction, MemoTables, Row, memoize
-from .reference import PER_STATE_KINDS
+from .reference import PER_STATE_KINDS, StopSearch
 
-TRANSITIONS_PER_MISS = 5  # with more frequent cache misses, the kernels would not help
-# A frontier above this share of all states predicts a much larger model. That is first tested at
-# the given fraction of the compile threshold.
-LARGE_FRONTIER_RATIO, FIRST_DECISION_RATIO = 0.45, 0.3
+# A memoized predicate, preceded by its key function and results for the inner loop.
+Check = tuple[Callable[[Row], Hashable], dict[Hashable, Any], MemoizedFunction]
+
+
+def memoize_predicates(model: Model) -> dict[int, MemoizedFunction]:
+    predicates = [*model.constraints, *(p for prop in model.properties for p in prop.predicates)]
+    return {id(p): memoize(p.reads, p.check) for p in predicates}
+
+
+def written_slots(step: Step) -> frozenset[int | None]:
+    footprint, budget = step.footprint, step.cost and step.cost[0]
+    return frozenset((footprint.takes, budget, *footprint.reads, *footprint.appends))
 
 
 class MemoizedSearch(MemoTables, reference.ReferenceSearch):
@@ -36,61 +46,121 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
     ) -> None:
         reference.ReferenceSearch.__init__(self, model, max_states, max_depth, first)
         MemoTables.__init__(self, model)
-        self.state_limit = max_states  # the caller's limit; `max_states` may be lower
-        self.compile_threshold = 0
-        self.last_evaluations = self.last_transitions = 0  # as of the last `should_continue`
-        predicates = [
-            *model.constraints,
-            *(p for prop in model.properties for p in prop.predicates),
-        ]
-        self.memoized = {id(p): memoize(p.reads, p.check) for p in predicates}
-        # The property name and memoized predicate of each invariant that reads a slot.
-        self.invariants_by_slot: list[list[tuple[str, MemoizedFunction]]] = [
-            [] for _ in self.value_ids
-        ]
-        for prop in model.properties:
-            for predicate in prop.predicates if prop.kind in PER_STATE_KINDS else ():
-                function = self.memoized[id(predicate)]
-                for slot in set(function.reads):
-                    self.invariants_by_slot[slot].append((prop.name, function))
+        self.canonical: Callable[[Row], Row] | None = None  # maps a row to its representative
+        # Called at `milestone` states. It returns the next milestone, or None to hand over.
+        self.on_milestone: Callable[[MemoizedSearch], int | None] = lambda search: None
+        self.milestone: int | None = None
+        self.hands_over = False
+        self.failed_state: int | None = None  # whose expansion raised
+        self.memoized = memoize_predicates(model)
+        self.constraint_checks: list[list[Check]] = []  # by step
+        self.invariant_checks: list[list[Check]] = []  # by step
 
-    def stop_for_compiled_engine(self, threshold: int) -> None:
-        """Stop at about `threshold` states if the compiled engine is expected to be faster."""
-        self.compile_threshold, self.max_states = threshold, int(FIRST_DECISION_RATIO * threshold)
+    def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
+        with gc_disabled():
+            return super().explore(observe)
 
-    def add(self, state: Row, origin: int, arrival: int) -> None:
-        """Add a state, postponing the switch to the compiled engine if this one is still faster."""
-        if len(self.states) == self.max_states != self.state_limit and self.should_continue(origin):
-            self.max_states = min(
-                max(self.compile_threshold, 2 * self.max_states), self.state_limit or sys.maxsize
-            )
-        super().add(state, origin, arrival)
+    def run(self, observe: Callable[[Progress], None] | None) -> None:
+        self.constraint_checks = self.checks_by_step(self.model.constraints)
+        self.index_invariants()
+        if self.failed_state is not None:  # see `resumption.py`
+            for i in range(self.failed_state, self.levels[-1]):
+                self.expand(i)
+        super().run(observe)
 
-    def should_continue(self, current: int) -> bool:
-        """Return whether to stay in Python rather than switch to the compiled engine.
-
-        It stays if few states after `current` await expansion, or if memo lookups often miss.
-        """
-        states, evaluations, transitions = len(self.states), sum(self.evaluated), sum(self.fired)
-        misses_often = (
-            evaluations - self.last_evaluations
-        ) * TRANSITIONS_PER_MISS > transitions - self.last_transitions
-        self.last_evaluations, self.last_transitions = evaluations, transitions
-        return misses_often or (
-            states < self.compile_threshold and states - current < LARGE_FRONTIER_RATIO * states
+    def index_invariants(self) -> None:
+        self.invariant_checks = self.checks_by_step(
+            predicate
+            for prop in self.model.properties
+            if prop.kind in PER_STATE_KINDS and prop.name not in self.counterexamples
+            for predicate in prop.predicates
         )
 
-    def successors(self, i: int) -> Iterator[tuple[int, Row | None]]:
-        row: Row = self.states[i]
+    def checks_by_step(self, predicates: Iterable[Predicate]) -> list[list[Check]]:
+        """Return for each step the predicates that read a slot which it may change."""
+        functions = [self.memoized[id(predicate)] for predicate in predicates]
+        checks = [(function.project, function.results, function) for function in functions]
+        if self.canonical is not None:  # which may change any slot
+            return [checks] * len(self.model.steps)
+        written = [*map(written_slots, self.model.steps)]
+        affected = {
+            slots: [check for check in checks if not slots.isdisjoint(check[2].reads)]
+            for slots in set(written)
+        }
+        return [affected[slots] for slots in written]
+
+    def encode(self, state: Row) -> Row:
+        row = super().encode(state)
+        return row if self.canonical is None else self.canonical(row)
+
+    def expand(self, i: int) -> None:
+        row, fired, lookup, canonical = self.states[i], self.fired, self.ids.get, self.canonical
+        steps, targets, is_active = [], [], False
+        self.current_step = -1
         try:
-            yield from self.transitions(row, bool(self.quiescent[i]))
-        except MemoryError:
-            raise
+            for step, after in self.transitions(row, self.quiescent[i] > 0):
+                target: int | None = PRUNED
+                if after is not None:
+                    fired[step] += 1
+                    if (target := lookup(after)) == i:
+                        if not self.needs_effect[step]:
+                            steps.append(step)
+                            targets.append(i)
+                        continue
+                    if target is None and canonical is not None:
+                        target = lookup(after := canonical(after))
+                    if target is None:
+                        target = self.discover(after, i, step)
+                is_active = is_active or self.is_node_step[step]
+                steps.append(step)
+                targets.append(target)
         except Exception as cause:
-            step = self.model.steps[self.current_step]
-            raise StepFailed(
-                step, self.current_step, *self.path(i), self.reference_error(step, row, cause)
-            ) from cause
+            if self.current_step < 0 or isinstance(cause, MemoryError):
+                raise
+            self.failed_state, failed = i, self.model.steps[self.current_step]
+            error = self.reference_error(failed, row, cause)
+            raise StepFailed(failed, self.current_step, *self.path(i), error) from cause
+        if self.keeps_edges or not is_active:
+            self.record_expansion(i, steps, targets, is_active)
+
+    def discover(self, row: Row, origin: int, step: int) -> int:
+        """Add and check a successor, and return its id or PRUNED.
+
+        The parent passed every check, so only those that the step affects are repeated.
+        """
+        for project, results, function in self.constraint_checks[step]:
+            if results.get(project(row), True) and self.call(function, row):
+                if not self.pruned:  # one suffices to mark the search as bounded
+                    self.pruned.add(row)
+                return PRUNED
+        i = len(self.states)
+        if i == self.max_states:
+            self.hit_state_limit = True
+            raise StopSearch
+        if self.milestone is not None and i >= self.milestone:
+            self.milestone = self.on_milestone(self)
+            if self.milestone is None:
+                self.hands_over = True
+                raise StopSearch
+        self.ids[row] = i
+        self.states.append(row)
+        self.origin.append(origin)
+        self.arrival.append(step)
+        self.quiescent.append(is_quiescent := self.declares_quiescence and self.is_quiescent(row))
+        if is_quiescent:
+            self.check_state(i)
+            return i
+        for project, results, function in self.invariant_checks[step]:
+            if results.get(project(row), True) is not None and self.call(function, row) is not None:
+                self.check_state(i)
+                break
+        return i
+
+    def check_state(self, i: int) -> None:
+        decided = len(self.counterexamples)
+        super().check_state(i)
+        if len(self.counterexamples) > decided:
+            self.index_invariants()
 
     def reference_error(self, step: Step, row: Row, cause: Exception) -> Exception:
         """Return the exception that `fire` raises for this step, or `cause` if it raises none."""
@@ -100,31 +170,13 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             return raised
         return cause
 
-    def check_state(self, i: int) -> None:
-        """Check state i, unless it cannot violate anything that its parent satisfied."""
-        if self.quiescent[i] or self.may_violate_invariant(i):
-            super().check_state(i)
-
-    def may_violate_invariant(self, i: int) -> bool:
-        """Return whether state i is initial or fails a predicate that reads a changed slot."""
-        row, origin = self.states[i], self.origin[i]
-        return origin < 0 or any(
-            name not in self.counterexamples and self.call(function, row) is not None
-            for value, before, invariants in zip(
-                row, self.states[origin], self.invariants_by_slot, strict=True
-            )
-            if value != before
-            for name, function in invariants
-        )
-
     def evaluate(self, predicate: Predicate, row: Row, /) -> Violation | None:
         violation: Violation | None = self.call(self.memoized[id(predicate)], row)
         return violation
 
     def is_at_limit(self) -> bool:
         """Return whether a limit ended the search; an engine switch counts only with `first`."""
-        hands_over = self.hit_state_limit and self.max_states != self.state_limit
-        return super().is_at_limit() and (self.first or not hands_over)
+        return super().is_at_limit() and (self.first or not self.hands_over)
 
     def busy(self, i: int) -> frozenset[int]:
         """Return the variables of state i that have pending work."""

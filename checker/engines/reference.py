@@ -85,20 +85,24 @@ class ReferenceSearch:
         self.origin = array("q")
         self.arrival = array("I")  # each state's incoming step
         self.levels = [0]  # the first state of each depth
-        self.fired = [0] * len(model.steps)
         self.graph = Adjacency(array("Q", [0]))
         self.declares_quiescence = model.declares_quiescence
         self.keeps_edges = self.declares_quiescence or any(
             p.kind in LIVENESS_KINDS for p in model.properties
         )
-        self.is_node_step = [step.kind.is_node_step for step in model.steps]
-        self.is_fair = [step.kind.is_fair for step in model.steps]
-        self.needs_effect = [step.needs_effect for step in model.steps]
+        self.classify_steps()
         self.pruned: set[State] = set()  # by the state constraint
         self.liveness = LivenessResult()
         self.unfair_cycles = self.waiting_cycles = 0
         self.hit_state_limit = False
         self.counterexamples: dict[str, Counterexample] = {}
+
+    def classify_steps(self) -> None:
+        """Create the lists that are indexed by step."""
+        self.fired = [0] * len(self.model.steps)
+        self.is_node_step = [step.kind.is_node_step for step in self.model.steps]
+        self.is_fair = [step.kind.is_fair for step in self.model.steps]
+        self.needs_effect = [step.needs_effect for step in self.model.steps]
 
     def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
         """Run the search and return its result, also if it stops early."""
@@ -178,6 +182,12 @@ class ReferenceSearch:
             if target != i or not self.needs_effect[step]:
                 steps.append(step)
                 targets.append(target)
+        self.record_expansion(i, steps, targets, is_active)
+
+    def record_expansion(
+        self, i: int, steps: list[int], targets: list[int], is_active: bool
+    ) -> None:
+        """Store the edges of state i, and check it as quiescent unless a node is active."""
         if self.keeps_edges:
             self.graph.steps.extend(steps)
             self.graph.targets.extend(targets)

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import gc
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from time import monotonic
 
 import numpy as np
 
+from roamcheck.checker.engines.collector import gc_disabled
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.verdict import (
@@ -36,7 +36,7 @@ from .reduction.shortest_paths import shorten
 from .search import CompiledSearch
 from .store import StoreError
 from .termination import Cycles, check_termination, no_cycles
-from .warmup import load
+from .warmup import compile_with_progress
 
 
 def explore(
@@ -62,7 +62,7 @@ def explore(
     `debug` validates every step against its footprint and hints. Raises EngineSetupError.
     """
     if not is_cache_complete():
-        load()
+        compile_with_progress(observe)
     safety_model = model if model.declares_quiescence else invariants_only(model)
     # Under a state constraint, a pruned interleaving could be the only one that stays inside it.
     # Guards read slots outside the footprints, from which the reduction derives independence.
@@ -148,18 +148,6 @@ def invariants_only(model: Model) -> Model:
         if prop.kind in (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
     )
     return replace(model, properties=invariants, idle=model.hints.seems_idle)
-
-
-@contextmanager
-def gc_disabled() -> Iterator[None]:
-    """Disable the cyclic garbage collector: scanning the tables costs more than filling them."""
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_enabled:
-            gc.enable()
 
 
 def build_result(

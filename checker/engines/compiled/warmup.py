@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import cache
 from io import BytesIO
+from time import monotonic
 
 import numpy as np
+from numba.core.event import Event, Listener, install_listener
 
 from roamcheck.checker.interrupts import defer_interrupts
+from roamcheck.checker.verdict import Progress
 from roamcheck.model.interface import (
     Footprint,
     Layout,
@@ -27,6 +31,24 @@ from .reduction.proviso import run_to_completion
 from .search import CompiledSearch
 from .shard import shard_addresses
 from .termination import check_termination
+
+
+class CompilerProgress(Listener):
+    """Reports each function that Numba compiles."""
+
+    def __init__(self, observe: Callable[[Progress], None]) -> None:
+        self.observe, self.began, self.compiled = observe, monotonic(), 0
+
+    def on_start(self, event: Event) -> None:
+        self.observe(Progress(0, 0, 0, 0, monotonic() - self.began, compiled=self.compiled))
+
+    def on_end(self, event: Event) -> None:
+        self.compiled += 1
+
+
+def compile_with_progress(observe: Callable[[Progress], None] | None) -> None:
+    with install_listener("numba:compile", CompilerProgress(observe or (lambda _: None))):
+        load()
 
 
 @cache

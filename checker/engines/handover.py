@@ -1,0 +1,95 @@
+"""Decide when the memoized search hands over to the compiled engine, which starts afresh.
+
+The decision compares estimated seconds, derived from counts and not from a clock. Only their ratios
+matter, so the constants need not fit the machine.
+"""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from typing import NamedTuple
+
+from .compiled import cache
+from .compiled.estimate import estimate_total_states
+from .memoized import MemoizedSearch
+
+LOAD_SECONDS, COMPILE_SECONDS = 0.6, 20.0
+# What the kernels save per state, per transition, and per edge of a liveness check.
+STATE_SECONDS, TRANSITION_SECONDS, EDGE_SECONDS = 3e-6, 1.3e-6, 4e-6
+# What they add per BFS level and per evaluated step, and the cost of repeating an evaluation.
+LEVEL_SECONDS, MISS_SECONDS, REPEAT_SECONDS = 150e-6, 10e-6, 20e-6
+MAX_EXTRAPOLATION = 12  # times the states so far
+MILESTONE_RATIO = 1.25
+STATE_BYTES, SLOT_BYTES, MAX_BYTES = 150, 8, 256 << 20
+
+
+class Work(NamedTuple):
+    """What a memoized search has done so far."""
+
+    states: int = 0
+    transitions: int = 0
+    edges: int = 0
+    levels: int = 0
+    evaluations: int = 0
+
+    @classmethod
+    def of(cls, search: MemoizedSearch) -> Work:
+        sizes = len(search.states), sum(search.fired), len(search.graph.steps), len(search.levels)
+        return cls(*sizes, sum(search.evaluated))
+
+    def saving(self) -> float:
+        """Return the seconds that loaded kernels would save on this work; it may be negative."""
+        return (
+            self.states * STATE_SECONDS
+            + self.transitions * TRANSITION_SECONDS
+            + self.edges * EDGE_SECONDS
+            - self.levels * LEVEL_SECONDS
+            - self.evaluations * MISS_SECONDS
+        )
+
+
+class Handover:
+    """The milestone callback of one search. With `always_compiles`, compiling counts as free."""
+
+    def __init__(self, always_compiles: bool = False) -> None:
+        self.always_compiles = always_compiles
+        self.previous = Work()
+        self.avoided_compiling = False
+
+    def __call__(self, search: MemoizedSearch) -> int | None:
+        """Return the number of states at which to decide again, or None to hand over now."""
+        return None if self.is_worthwhile(search) else int(MILESTONE_RATIO * len(search.states)) + 1
+
+    def is_worthwhile(self, search: MemoizedSearch) -> bool:
+        work, previous = Work.of(search), self.previous
+        self.previous = work
+        rate = (work.saving() - previous.saving()) / (work.states - previous.states)
+        if (
+            rate > 0
+            and work.states * (STATE_BYTES + SLOT_BYTES * len(search.value_ids)) > MAX_BYTES
+        ):
+            return True
+        gain = rate * remaining_states(search) + work.edges * EDGE_SECONDS
+        gain -= LOAD_SECONDS + work.evaluations * REPEAT_SECONDS + work.levels * LEVEL_SECONDS
+        if gain <= 0:
+            return False
+        if self.always_compiles or cache.seems_complete():
+            return True
+        self.avoided_compiling = gain + cache.lost_seconds() < COMPILE_SECONDS
+        return not self.avoided_compiling
+
+    def finish(self, search: MemoizedSearch) -> None:
+        """Record what an empty cache has cost, so that repeated searches eventually compile."""
+        if self.avoided_compiling and not search.hands_over:
+            cache.add_lost_seconds(Work.of(search).saving() - LOAD_SECONDS)
+
+
+def remaining_states(search: MemoizedSearch) -> float:
+    """Estimate how many more states the search will find within its limits."""
+    states = len(search.states)
+    sizes = [end - start for start, end in pairwise(search.levels)]
+    total = estimate_total_states(sizes)
+    if total is None:  # the growth is not slowing down; is it exponential?
+        total = states * (MAX_EXTRAPOLATION if sizes[-1] * 10 > states else 2)
+    total = min(max(total, states + states // 4), MAX_EXTRAPOLATION * states)
+    return min(total, search.max_states or total) - states

@@ -17,7 +17,6 @@ from .candidates import Candidates
 from .expand import BatchExpander
 from .kernels import predicates
 from .kernels.arrays import U8, U16, U32
-from .predicates import failing_rows
 from .store import Chunk
 
 
@@ -100,7 +99,7 @@ class SafetyChecker:
     """Checks new states by table lookup, evaluating and retrying until no lookup misses."""
 
     def __init__(self, search: BatchExpander, candidates: Candidates, new: NewStates) -> None:
-        checks, self.ranges = search.tables.checks_by_kind, search.split(len(new.states))
+        checks, self.ranges = search.tables.checks.by_kind, search.split(len(new.states))
         self.search, self.candidates, self.new, indices = (
             search,
             candidates,
@@ -114,7 +113,7 @@ class SafetyChecker:
         # Per range and property: the first violating state and check.
         self.violations = [np.full((len(search.active), 2), -1, np.int64) for _ in self.ranges]
         self.check_arguments = (
-            search.tables.budget_check,
+            search.tables.checks.budget_check,
             quiescent_checks,
             len(checks[PropertyKind.QUIESCENT]),
             search.active,
@@ -148,7 +147,7 @@ class SafetyChecker:
                 ):
                     if key not in resolved:
                         resolved.add(key)
-                        search.tables.memoize_check(row, check)
+                        search.tables.checks.memoize(row, check)
 
         calls = [
             (
@@ -195,18 +194,14 @@ class SafetyChecker:
             self.new.kept, self.new.stops_at_violation = last + 1, True
 
     def _check_lazy_predicates(self) -> dict[int, tuple[int, int]]:
-        """Evaluate the unmemoized predicates; map properties to their first (state, predicate)
-        failure.
-        """
+        """Return each property's first (state, check) that fails a predicate on `net`."""
         search, violations = self.search, dict[int, tuple[int, int]]()
         rows = self.new.states.rows[: self.new.kept]
-        for check, prop, predicate in search.tables.lazy_checks:
+        for check, prop, predicate in search.tables.checks.lazy:
             if search.active[prop]:
-                failing_indices = failing_rows(search.tables.values, rows, predicate, first=True)
-                if len(failing_indices):
-                    violations[prop] = min(
-                        violations.get(prop, (len(rows), 0)), (int(failing_indices[0]), check)
-                    )
+                state = search.tables.batch.first_failing(predicate, rows)
+                if state is not None:
+                    violations[prop] = min(violations.get(prop, (len(rows), 0)), (state, check))
         return violations
 
     def _record_violations(self, lazy_violations: dict[int, tuple[int, int]]) -> int | None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -14,7 +13,6 @@ from .guards import GuardTables
 from .kernels import expand as kernels
 from .kernels.arrays import I64, U8, U16, U32, Integers, StateVectors
 from .memory import MemoryManager
-from .predicates import BatchFunction, is_violated
 from .state_graph import StateGraph
 from .store import Chunk
 from .tables import GUARD_PASSES, GUARD_PRUNES
@@ -67,16 +65,10 @@ class BatchExpander(StateGraph):
             ),
             np.int64,
         )
-        self.check_caches = [LookupCache(len(self.tables.check_slots.items)) for _ in tasks]
+        self.check_caches = [LookupCache(len(self.tables.checks.slots.items)) for _ in tasks]
         self.guards = GuardTables(self.tables)
         # By guarded step: the rows of the last batch in which it was pruned.
         self.pruned: dict[int, Integers] = {}
-        # By index. The memo table of a constraint on several slots could grow with the states.
-        self.single_slot_constraints = {
-            index: BatchFunction(self.tables.values, p.reads, partial(is_violated, p))
-            for index, p in enumerate(model.constraints)
-            if len(p.reads) == 1
-        }
 
     def expand(self, batch: Chunk, full: U8, only_step: U16 = NO_STEPS) -> I64:
         """Write a batch's successors to `self.candidates`; return the transition count per step.

@@ -14,7 +14,7 @@ import numpy as np
 from roamcheck.model.interface import Guard, Slot, Value
 
 from .kernels.arrays import U8, StateVectors
-from .predicates import BatchFunction, is_violated
+from .predicates import BatchFunction
 from .tables import GUARD_PASSES, GUARD_PRUNES, GUARD_RAISES, Tables
 
 
@@ -45,7 +45,7 @@ class GuardTables:
     def _tests(self, step: int, guard: Guard) -> tuple[BatchFunction, BatchFunction]:
         return (
             self._memoize(step, (guard.slot,), lambda values: guard.applies(values[0])),
-            self._memoize(step, guard.predicate.reads, partial(is_violated, guard.predicate)),
+            self._memoize(step, guard.predicate.reads, guard.predicate.fails),
         )
 
     def _memoize(

@@ -3,29 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import Any
+from threading import Lock
 
 import numpy as np
 
+from roamcheck.checker.engines.predicate_memo import PredicateMemo, PredicateMemos, ValueClasses
 from roamcheck.model.interface import Predicate, Slot, Value
 
 from .kernels.arrays import U8, Integers, Mask, StateVectors
 
 MAX_CODE_BITS = 31  # so that one more multiplication cannot overflow
 CONVERSION_ROWS = 1 << 10  # converted to Python lists at a time
+MAX_TABLE_BITS = 22  # of the index into one predicate's dense table
+BLOCK_ROWS = 1 << 16  # looked up at a time, which bounds the temporary arrays
 UNEVALUATED = 255
-
-
-class ReadTracker:
-    """A view of a state that records which slots are read."""
-
-    def __init__(self, values: list[Value], row: list[int]) -> None:
-        self.values, self.row = values, row
-        self.read_slots: set[Slot] = set()
-
-    def __getitem__(self, slot: Slot) -> Value:
-        self.read_slots.add(slot)
-        return self.values[self.row[slot]]
 
 
 class BatchFunction:
@@ -69,37 +60,92 @@ class BatchFunction:
         return self._by_projection[ids]
 
 
-def is_violated(predicate: Predicate, values: tuple[Value, ...]) -> bool:
-    return predicate.check(values) is not None
+class BatchPredicates:
+    """Evaluates predicates on arrays of states, memoized across batches.
 
-
-def failing_rows(
-    values: list[Value], rows: StateVectors, predicate: Predicate, first: bool = False
-) -> Integers:
-    """Return the indices of the states that violate `predicate`. Each row indexes `values`.
-
-    States that agree on the variables read so far share one evaluation; they are regrouped whenever
-    the predicate reads another. With `first`, only the first failing group is returned.
+    Results are looked up by value class in a dense table. Where that misses or would be too large,
+    one state of each group goes to the `PredicateMemo`. `lock` is held while user code may run.
     """
-    slots = set[Slot]() if predicate.reads_lazily else set(predicate.reads)
-    while True:
-        representatives, group = group_rows(rows, sorted(slots))
-        group_fails, order = np.zeros(len(representatives), bool), np.argsort(representatives)
-        for k, row in zip(order.tolist(), rows_as_lists(rows, representatives[order]), strict=True):
-            state = ReadTracker(values, row)
-            arguments: Any = state
-            if not predicate.reads_lazily:
-                arguments = tuple([state[slot] for slot in predicate.reads])
-            fails = predicate.check(arguments) is not None
-            if not state.read_slots <= slots:
-                slots |= state.read_slots
-                break
-            if fails:
-                group_fails[k] = True
-                if first:
-                    return np.flatnonzero(group_fails[group])
-        else:
-            return np.flatnonzero(group_fails[group])
+
+    def __init__(self, values: list[Value], lock: Lock | None = None) -> None:
+        self.memos, self._lock = PredicateMemos(values), lock or Lock()
+        self._numbers: dict[int, Integers] = {}  # by the address of the ValueClasses that it copies
+        self._tables: dict[PredicateMemo, tuple[list[int], U8]] = {}  # with each column's bits
+
+    def failing(self, predicate: Predicate, rows: StateVectors, among: Mask | None = None) -> Mask:
+        """Return which states violate the predicate. It is not evaluated outside `among`."""
+        failing = np.ones(len(rows), bool) if among is None else among.copy()
+        for lo in range(0, len(rows), BLOCK_ROWS):
+            block = slice(lo, lo + BLOCK_ROWS)
+            failing[block] = self._evaluate(predicate, rows[block], failing[block], False)
+        return failing
+
+    def first_failing(self, predicate: Predicate, rows: StateVectors) -> int | None:
+        """Return the index of the first violating state. Later ones are not evaluated."""
+        failing = self._evaluate(predicate, rows, np.ones(len(rows), bool), True)
+        return int(failing.argmax()) if failing.any() else None
+
+    def _evaluate(self, predicate: Predicate, rows: StateVectors, among: Mask, first: bool) -> Mask:
+        with self._lock:
+            while (results := self._look_up(self.memos[predicate], rows, among, first)) is None:
+                pass
+        failing: Mask = results == 1
+        return failing
+
+    def _look_up(
+        self, memo: PredicateMemo, rows: StateVectors, among: Mask, first: bool
+    ) -> U8 | None:
+        """Return each state's result, or None if the predicate has read a slot that is new."""
+        width = len(memo.columns)
+        table, codes = self._encode(memo, rows)
+        results: U8 = table.take(codes) * among
+        missing = np.flatnonzero(results == UNEVALUATED)
+        if first and (results == 1).any():
+            missing = missing[missing < (results == 1).argmax()]
+        if len(missing):
+            chosen = missing[np.sort(np.unique(codes[missing], return_index=True)[1])]
+            for code, row in zip(codes[chosen].tolist(), rows_as_lists(rows, chosen), strict=True):
+                fails = memo.fails(row)
+                if len(memo.columns) > width:
+                    return None
+                table[code] = fails
+                if fails and first:
+                    break
+            results[missing] = table.take(codes[missing])
+        return results
+
+    def _encode(self, memo: PredicateMemo, rows: StateVectors) -> tuple[U8, Integers]:
+        """Return a table of results, and each state's index into it."""
+        columns = [self._classify(classes, rows[:, slot]) for slot, classes in memo.columns]
+        bits = [(len(classes.numbers) - 1).bit_length() for _, classes in memo.columns]
+        if sum(bits) > MAX_TABLE_BITS:
+            groups, group = group_rows(np.stack(columns).T, [*range(len(columns))])
+            return np.full(len(groups), UNEVALUATED, np.uint8), group
+        if memo not in self._tables or self._tables[memo][0] != bits:
+            self._tables[memo] = bits, np.full(1 << sum(bits), UNEVALUATED, np.uint8)
+        codes = columns[0] if columns else np.zeros(len(rows), np.intp)
+        for column, shift in zip(columns[1:], bits[1:], strict=True):
+            codes <<= shift
+            codes |= column
+        return self._tables[memo][1], codes
+
+    def _classify(self, classes: ValueClasses, value_ids: Integers) -> Integers:
+        """Return the class number of each value."""
+        known = self._numbers.get(id(classes), np.empty(0, np.int32))
+        if len(known) < len(classes.interned):
+            spare = np.full(len(classes.interned), -1, np.int32)
+            known = self._numbers[id(classes)] = np.concatenate([known, spare])
+        numbers = known.take(value_ids)
+        if numbers.min(initial=0) < 0:
+            new = np.flatnonzero(np.bincount(value_ids[numbers < 0]))
+            known[new] = [classes[value_id] for value_id in new.tolist()]
+            numbers = known.take(value_ids)
+        return numbers
+
+
+def failing_rows(values: list[Value], rows: StateVectors, predicate: Predicate) -> Integers:
+    """Return the indices of the states that violate `predicate`. Each row indexes `values`."""
+    return np.flatnonzero(BatchPredicates(values).failing(predicate, rows))
 
 
 def group_rows(rows: StateVectors, slots: list[Slot]) -> tuple[Integers, Integers]:

@@ -168,9 +168,9 @@ class StateGraph:
         """Return a violated property's counterexample, replayed with the reference semantics."""
         i, check = self.violations[prop]
         initial, steps = self.path(i)
-        _, function, slots = self.tables.predicates[check]
+        predicate = self.tables.checks.predicates[check]
         state = state_after(self.model, initial, steps)
-        violation = function(tuple(state[slot] for slot in slots))
+        violation = predicate.check(tuple(state[slot] for slot in predicate.reads))
         assert violation is not None, "the memoized violation did not replay"
         return Counterexample(initial, steps, None, violation)
 

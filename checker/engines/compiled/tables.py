@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from operator import xor
 from threading import Lock
-from typing import NamedTuple
 
 import numpy as np
 
@@ -18,8 +17,6 @@ from roamcheck.model.interface import (
     Disabled,
     Footprint,
     Model,
-    Predicate,
-    PropertyKind,
     Slot,
     SlotItem,
     State,
@@ -30,15 +27,15 @@ from roamcheck.model.interface import (
     evaluate_step,
 )
 from roamcheck.spec.identity import ExactTuple, identity, is_same
-from roamcheck.spec.violation import Violation
 
+from .check_tables import CheckTables
 from .column import Column
+from .constraint_table import ConstraintTable
 from .content_keys import Fingerprints
 from .kernels.expand import (
     APPENDS,
     DISABLED,
     FAILED,
-    HOLDS_BITS,
     IS_FAIR,
     IS_NODE_STEP,
     NEEDS_EFFECT,
@@ -46,26 +43,12 @@ from .kernels.expand import (
     TableArrays,
 )
 from .lookup import LookupTrie, LookupView
+from .predicates import BatchPredicates
 
 Row = Sequence[int]  # the id of each slot's value
-SlotSet = frozenset[Slot]
 Messages = tuple[SlotItem, ...]
-# A property's index, a predicate, and the slots that it reads.
-Check = tuple[int, Callable[[tuple[Value, ...]], Violation | None], tuple[Slot, ...]]
-BUDGET_SPENT = Violation("the budget is spent")  # lets the budget be memoized like a predicate
 COMMIT_VIEW = 1  # used by the committing thread while others expand
 GUARD_PASSES, GUARD_PRUNES, GUARD_RAISES = 0, 1, 2  # outcomes of `Step.guards`, as bit flags
-
-
-class CheckGroup(NamedTuple):
-    """A check, or a bundle of checks on the same slots, that is memoized as one lookup."""
-
-    slots: tuple[Slot, ...]
-    # Each predicate with its check id.
-    functions: list[tuple[int, Callable[[tuple[Value, ...]], Violation | None]]]
-    node: int
-    # For two slots, the root of a trie that takes them in reverse order; otherwise -1.
-    reversed_node: int
 
 
 class Tables:
@@ -84,11 +67,7 @@ class Tables:
         self._message_ids: dict[tuple[Slot, str], int] = {}
         self.key, self.busy = Column(np.uint64, self.width), Column(np.uint8)
         self.head, self.tail = Column(np.int32), Column(np.int32)
-        self.pop_delta, self.may_violate, self.index_in_slot = (
-            Column(np.uint64, self.width),
-            Column(np.uint8),
-            Column(np.int32),
-        )
+        self.pop_delta = Column(np.uint64, self.width)
         self.disabled_steps, self.gate_slots = (
             Column(np.uint64, -(-len(model.steps) // 64) or 1),
             Column(np.uint32),
@@ -121,67 +100,15 @@ class Tables:
         self._case_ids: dict[tuple[int, Footprint, str], int] = {}
         self.reactions, self.change = Column(np.int32, 8), Column(np.uint32, 2)
         self.delta = Column(np.uint64, self.width)
-        self.affects_constraint = Column(np.uint8)  # by reaction
-        self.appended, self.triggered_checks = Column(np.uint32, 2), Column(np.int32, 5)
+        self.appended = Column(np.uint32, 2)
         self._append_nodes: dict[tuple[Slot, str], int] = {}
         self._appended_at: dict[int, tuple[Slot, Messages]] = {}  # by node
         # by step: the trie node that maps a budget to what remains after the step
         self._cost_nodes: dict[int, int] = {}
-        self.checks, self.check_slots, self.members = (
-            Column(np.int32, 6),
-            Column(np.uint32),
-            Column(np.int32),
-        )
-        self.predicates: list[Check] = []  # by check
-        # by check, followed by the bundles
-        self._groups: list[CheckGroup] = []
         self.input_slots: set[Slot] = set()
-        # By set of changed slots: the slots that lookups can start with, the multi-slot checks and
-        # the single-slot checks.
-        self._checks_by_slots: dict[
-            SlotSet,
-            tuple[
-                list[Slot],
-                list[tuple[int, tuple[Slot, ...]]],
-                list[tuple[int, ...]],
-            ],
-        ] = {}
-        self._trigger_ranges: dict[
-            tuple[SlotSet, tuple[int | None, ...]], tuple[int, int, int]
-        ] = {}
-        self.checks_by_kind: dict[PropertyKind, list[int]] = {kind: [] for kind in PropertyKind}
-        # Predicates that may read any slot are not memoized: (check, property, predicate).
-        self.lazy_checks: list[tuple[int, int, Predicate]] = []
-        for i, prop in enumerate(model.properties):
-            for predicate in prop.predicates:
-                check = self._add_check(i, predicate.reads, predicate.check)
-                if predicate.reads_lazily:
-                    self.lazy_checks.append((check, i, predicate))
-                else:
-                    self.checks_by_kind[prop.kind].append(check)
-        self._invariants_by_slot: dict[Slot, list[int]] = {}
-        self._single: list[list[int]] = [[] for _ in slots]  # invariants that read one slot
-        self._constant: list[int] = []  # invariants that read no slot
-        self.budget_check = self._add_check(
-            -1, model.budget, lambda values: BUDGET_SPENT if model.spent(values) else None
-        )
-        self._constrained_slots = {
-            slot for constraint in model.constraints for slot in constraint.reads
-        }
-        by_reads: dict[tuple[Slot, ...], list[int]] = {}
-        for check in self.checks_by_kind[PropertyKind.EVERY_STATE]:
-            reads = self.predicates[check][2]
-            if not reads:
-                self._constant.append(check)
-            elif len(reads) == 1:
-                self._single[reads[0]].append(check)
-                self._invariants_by_slot.setdefault(reads[0], []).append(check)
-            else:
-                by_reads.setdefault(reads, []).append(check)
-        for reads, checks in by_reads.items():
-            check = checks[0] if len(checks) == 1 else self._add_bundle(checks, reads)
-            for slot in reads:
-                self._invariants_by_slot.setdefault(slot, []).append(check)
+        self.checks = CheckTables(model, self.values, self.lookup, self._lock)
+        self.batch = BatchPredicates(self.values, self._lock)
+        self.constraints = ConstraintTable(model.constraints, self.batch)
         self._receivers: dict[Slot, list[int]] = {}  # by slot: the steps that receive from it
         self._guarded: dict[Slot, list[int]] = {}  # by slot: the steps whose guards read it
         for index, step in enumerate(model.steps):
@@ -224,7 +151,6 @@ class Tables:
         if isinstance(value, tuple) and value and slot in self.input_slots:
             tail = self.intern(slot, value[1:])
             head = self._intern_message(slot, value[0])
-        self.index_in_slot.append(len(self.value_ids[slot]))
         value_id = self.value_ids[slot][identity(value)] = len(self.values)
         self.values.append(value)
         self.slots.append(slot)
@@ -234,7 +160,7 @@ class Tables:
         self.tail.append(tail)
         self.disabled_steps.append((0,) * self.disabled_steps.width)
         self.pop_delta.append(key if tail < 0 else tuple(map(xor, key, self.key[tail])))
-        self.may_violate.append(any(self._may_fail(check, value) for check in self._single[slot]))
+        self.checks.add_value(slot, value_id)
         blocked = self._receivers.get(slot, []) if head < 0 else []
         # Evaluate the guards on this slot now, since each of them will be needed.
         self._mark_disabled(
@@ -256,14 +182,6 @@ class Tables:
         for step in steps:
             words[step >> 6] |= 1 << (step & 63)
         self.disabled_steps[value_id] = tuple(words)
-
-    def _may_fail(self, check: int, value: Value) -> bool:
-        """Return whether the single-variable invariant `check` is false or raises for `value`."""
-        try:
-            return self.predicates[check][1]((value,)) is not None
-        # The value may never occur in a state. If it does, the check runs again and raises.
-        except Exception:
-            return True
 
     def _intern_message(self, slot: Slot, message: SlotItem) -> int:
         message_id = self._message_ids.get((slot, identity(message)))
@@ -506,91 +424,19 @@ class Tables:
         self.delta.append(delta)
         taken = () if footprint.takes is None else (footprint.takes,)
         touched = {*taken, *new_ids, *(slot for slot, _ in looked_up)}
-        checks = self._add_triggered_checks(touched, new_ids)
-        self.affects_constraint.append(not self._constrained_slots.isdisjoint(touched))
+        checks = self.checks.trigger(touched, new_ids)
+        self.constraints.add_reaction(touched, new_ids)
         return self.reactions.append(
             (-1 if footprint.takes is None else footprint.takes, *changes, *appended, *checks)
         )
-
-    def _add_triggered_checks(
-        self, touched: set[Slot], new_ids: dict[Slot, int]
-    ) -> tuple[int, int, int]:
-        """Store the invariants to recheck after a step changes the state variables `touched`.
-
-        Returns (start, middle, end) in `triggered_checks`; those from `middle` on read only one
-        variable. `new_ids` holds the new value ids that are known in advance.
-        """
-        slots = frozenset(touched)
-        if slots not in self._checks_by_slots:
-            affected = sorted(
-                set().union(*(self._invariants_by_slot.get(slot, ()) for slot in slots))
-            )
-            several = [
-                (check, self._groups[check].slots)
-                for check in affected
-                if len(self._groups[check].slots) != 1
-            ]
-            leading_slots = sorted(
-                {slot for _, reads in several for slot in reads[: 2 if len(reads) == 2 else 1]}
-            )
-            single = [
-                (check, *self.checks[check][:3], self._groups[check].slots[0])
-                for check in affected
-                if len(self._groups[check].slots) == 1
-            ]
-            self._checks_by_slots[slots] = leading_slots, several, single
-        leading_slots, several, single = self._checks_by_slots[slots]
-        key = slots, tuple([new_ids.get(slot) for slot in leading_slots])
-        if key not in self._trigger_ranges:
-            first, middle = self.triggered_checks.extend(
-                [self._specialize_check(check, reads, slots, new_ids) for check, reads in several]
-            )
-            self._trigger_ranges[key] = first, middle, self.triggered_checks.extend(single)[1]
-        return self._trigger_ranges[key]
-
-    def _specialize_check(
-        self, check: int, reads: tuple[Slot, ...], touched: SlotSet, new_ids: dict[Slot, int]
-    ) -> tuple[int, int, int, int, int]:
-        """Precompute the start of an invariant's trie lookup from the values that a step writes.
-
-        Returns (check, trie node, start and end of the variables left to look up, the other
-        variable of a half-known pair or -1). If no value is known and only one of two variables is
-        touched, the other is looked up first, because adjacent states often share it.
-        """
-        node, lo, hi, *_ = self.checks[check]
-        if reads[0] in new_ids:
-            return (
-                check,
-                self.lookup.walk(node, [new_ids[reads[0]]]),
-                lo + 1,
-                hi,
-                reads[1] if len(reads) == 2 else -1,
-            )
-        if len(reads) == 2 and reads[1] in new_ids:
-            return (
-                check,
-                self.lookup.walk(self._groups[check].reversed_node, [new_ids[reads[1]]]),
-                hi,
-                hi + 1,
-                reads[0],
-            )
-        if len(reads) == 2 and reads[1] not in touched:
-            return check, self._groups[check].reversed_node, lo + 1, hi + 1, -1
-        return check, node, lo, hi, -1
 
     def initial_reaction(self) -> int:
         """Return the id of a dummy step effect that makes initial states check every invariant."""
         if self._initial_reaction is not None:
             return self._initial_reaction
         self.delta.append(self._unchanged)
-        first, middle, last = self._add_triggered_checks(set(range(len(self.value_ids))), {})
-        # Copy the range: a step that changes every slot shares it.
-        constant = [(check, *self.checks[check][:3], -1) for check in self._constant]
-        start, end = self.triggered_checks.extend(
-            constant + self.triggered_checks.items[first:last]
-        )
-        checks = start, end - (last - middle), end
-        self.affects_constraint.append(0)
+        checks = self.checks.trigger_all()
+        self.constraints.add_reaction((), ())
         self._initial_reaction = self.reactions.append((-1, 0, 0, 0, 0, *checks))
         return self._initial_reaction
 
@@ -621,71 +467,6 @@ class Tables:
         except Exception as cause:
             return self._failed(index, cause)
 
-    # ---- checks ----------------------------------------------------------------------------------
-
-    def _add_check(
-        self,
-        prop: int,
-        slots: tuple[Slot, ...],
-        function: Callable[[tuple[Value, ...]], Violation | None],
-    ) -> int:
-        """Register a predicate on `slots` that returns None if it holds; return its check id."""
-        node = self.lookup.new_node() if slots else int(function(()) is not None)
-        self.predicates.append((prop, function, slots))
-        return self._add_group(node, slots, prop, [(len(self.predicates) - 1, function)])
-
-    def _add_bundle(self, checks: list[int], slots: tuple[Slot, ...]) -> int:
-        """Register one check that fails if any of `checks`, which all read `slots`, fails."""
-        return self._add_group(
-            self.lookup.new_node(),
-            slots,
-            -1,
-            [(check, self.predicates[check][1]) for check in checks],
-            self.members.extend(checks),
-        )
-
-    def _add_group(
-        self,
-        node: int,
-        slots: tuple[Slot, ...],
-        prop: int,
-        functions: list[tuple[int, Callable[[tuple[Value, ...]], Violation | None]]],
-        members: tuple[int, int] = (0, 0),
-    ) -> int:
-        """Register predicates on the same variables as one memoized lookup, and return its id."""
-        lo, hi = self.check_slots.extend(slots)
-        if len(slots) == 2:
-            self.check_slots.append(slots[0])  # for the lookup in reverse order
-        self._groups.append(
-            CheckGroup(slots, functions, node, self.lookup.new_node() if len(slots) == 2 else -1)
-        )
-        return self.checks.append((node, lo, hi, prop, *members))
-
-    def memoize_check(self, row: Row, check: int) -> None:
-        """Memoize whether state `row` violates the predicate group `check`. Exceptions
-        propagate.
-        """
-        with self._lock:
-            slots, functions, node, reversed_node = self._groups[check]
-            *path, last = [row[slot] for slot in slots]
-            node = self.lookup.walk(node, path)
-            if self.lookup.get(node, last) is not None:
-                return
-            values, is_violated = tuple([self.values[row[slot]] for slot in slots]), False
-            for _, function in functions:
-                is_violated = is_violated or function(values) is not None
-            self._store_check_result(node, last, is_violated)
-            if reversed_node >= 0:
-                self._store_check_result(
-                    self.lookup.walk(reversed_node, (last,)), path[0], is_violated
-                )
-
-    def _store_check_result(self, node: int, value: int, is_violated: bool) -> None:
-        """Store a predicate's result in the trie and, if it holds, in the node's fast bit mask."""
-        self.lookup.put(node, value, int(is_violated))
-        if not is_violated and (bit := self.index_in_slot.items[value]) < HOLDS_BITS:
-            self.lookup.holds[node] |= 1 << bit
-
     # ---- for the kernels -------------------------------------------------------------------------
 
     def arrays(self, view: int = 0) -> TableArrays:
@@ -700,7 +481,7 @@ class Tables:
             len(self.values),
             len(self.cases),
             len(self.reactions.items),
-            len(self.triggered_checks.items),
+            len(self.checks.triggered.items),
         )
         if view.arrays is not None and view.size == size:
             return view.arrays
@@ -713,8 +494,8 @@ class Tables:
                 self.head.array,
                 self.tail.array,
                 self.pop_delta.array,
-                self.may_violate.array,
-                self.index_in_slot.array,
+                self.checks.may_violate.array,
+                self.checks.index_in_slot.array,
                 self.disabled_steps.array,
                 self.gate_slots.array[: len(self.gate_slots.items)],
                 self.lookup.holds.array,
@@ -736,10 +517,10 @@ class Tables:
                 self.delta.array,
                 self.change.array,
                 self.appended.array,
-                self.triggered_checks.array,
-                self.checks.array,
-                self.check_slots.array,
-                self.members.array,
+                self.checks.triggered.array,
+                self.checks.table.array,
+                self.checks.slots.array,
+                self.checks.members.array,
             ),
         )
         return view.arrays

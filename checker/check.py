@@ -19,12 +19,14 @@ from .failures import NO_EXCEPTION, is_handler_failure, summarize
 from .options import EngineOptions
 from .result import PropertyResult, Result
 from .stats import Stats
+from .symmetry.applicability import option_obstacle
 from .system import System
 from .traces.replay import build_trace
 from .verdict import (
     LIVENESS_KINDS,
     NO_FAIR_EXECUTION,
     NO_INITIAL_STATE,
+    SYMMETRY,
     Counterexample,
     Exploration,
     Holds,
@@ -61,6 +63,7 @@ def check_system(
     can_restart = engine != "spark" and options.checkpoint is None
     if choose_merging:
         system = system.for_exhaustive_search(can_restart)
+    system = system.with_symmetry(option_obstacle(engine, options))
     result = check_once(system, engine, options, progress)
     if can_restart and result.failure is not None and not options.first:
         note = f"{NO_EXCEPTION} is violated; Ctrl-C or --first reports it without searching further"
@@ -115,7 +118,7 @@ def check_model(
     try:
         verdicts, shortest = dict(exploration.verdicts), {*shortest_traces(model, exploration)}
         if (failure := failure_of(model, exploration)) is not None:
-            if not exploration.reductions:
+            if exploration.reductions in ((), (SYMMETRY,)):
                 shortest.add(NO_EXCEPTION)
             else:  # the reduction may have skipped a shorter path to an exception
                 unreduced = EngineOptions(MAX_STATES_TO_SHORTEN, reduce=False)

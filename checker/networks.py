@@ -41,6 +41,7 @@ from roamcheck.spec.violation import Violation
 from .failures import NO_EXCEPTION, format_error
 from .logs.alternatives import alternative_keywords
 from .projects import Project
+from .symmetry.applicability import ONLY_CHECK, SymmetryUnavailable
 from .system import System, T, json_digest
 from .traces import network_format
 from .traces.presenter import NodePresenter
@@ -69,10 +70,12 @@ class NetworkSystem(System):
     import_context: Project | None = None  # for the lazy imports of an object on a Spark executor
     merges_dicts: bool = False  # see `objects/merging.py`
     excluded_failures: tuple[str, ...] = ()  # steps that raise at these places are pruned
+    symmetry_obstacle: str | None = ONLY_CHECK  # why the command does not use `symmetric`
     # What the searches so far have learned; every `replace` starts afresh.
     branch_limits: dict[str, int] = field(default_factory=dict, init=False, compare=False)
     compilers: list[NetworkCompiler] = field(default_factory=list, init=False, compare=False)
     lowerings: list[Lowering] = field(default_factory=list, init=False, compare=False)
+    symmetry_obstacles: list[str] = field(default_factory=list, init=False, compare=False)
 
     default_max_states: ClassVar[int] = 5_000_000  # a network's state space may be infinite
 
@@ -173,6 +176,8 @@ class NetworkSystem(System):
                     return result
                 except BranchLimitExceeded as exceeded:
                     self.raise_limit(*exceeded.args)
+                except SymmetryUnavailable as unavailable:
+                    self.symmetry_obstacles.append(str(unavailable))
                 except DiallingDetected:
                     self.branching({RELINKS: 1})
                 except (RoamcheckError, MemoryError):
@@ -214,12 +219,40 @@ class NetworkSystem(System):
             nodes = known[0] if known else ClassNodes(self.network, self.merges_dicts)
             lowering = Lowering(nodes, limits, self.excluded_failures)
             self.lowerings[:] = [lowering]
-            compiler = NetworkCompiler(lowering.network, limits, has_dialling, lowering.views)
+            compiler = self.make_compiler(lowering.network, limits, has_dialling, lowering.views)
         else:
-            compiler = NetworkCompiler(self.network, limits, has_dialling)
+            compiler = self.make_compiler(self.network, limits, has_dialling)
             compiler.reactions = reactions
         self.compilers[:] = [compiler]
         return compiler
+
+    def make_compiler(self, *arguments: Any) -> NetworkCompiler:
+        if not self.uses_symmetry:
+            return NetworkCompiler(*arguments)
+        from .symmetry.reduction import symmetric_compiler
+
+        return symmetric_compiler(self.lowering, self.selected, *arguments)
+
+    @property
+    def uses_symmetry(self) -> bool:
+        return bool(self.network.symmetric) and self.why_no_symmetry() is None
+
+    def why_no_symmetry(self) -> str | None:
+        return next(iter(self.symmetry_obstacles), self.symmetry_obstacle)
+
+    def with_symmetry(self, obstacle: str | None) -> Self:
+        if not self.network.symmetric:
+            return self
+        system = replace(self, symmetry_obstacle=obstacle)
+        system.branching(self.branch_limits)
+        return system
+
+    def symmetric_model(self, model: Model) -> Model | None:
+        if not self.uses_symmetry:
+            return None
+        from .symmetry.reduction import symmetric_model
+
+        return symmetric_model(model, self.compilers[0])
 
     def for_exhaustive_search(self, is_local: bool = True) -> Self:
         if not self.network.blueprints():
@@ -250,6 +283,8 @@ class NetworkSystem(System):
         return f"{name} at {location}" if location else super().label(name)
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
+        if self.network.symmetric and (obstacle := self.why_no_symmetry()):
+            yield f"symmetry reduction was not applied: {obstacle}"
         for prop in () if model is None else model.properties:
             if prop.vacuity_note and not prop.predicates:
                 yield f"{prop.name} was never evaluated: {prop.vacuity_note}"

@@ -8,7 +8,7 @@ from typing import Any
 
 from .failures import NO_EXCEPTION
 from .options import SamplingOptions
-from .verdict import Exploration, Growth
+from .verdict import SYMMETRY, Exploration, Growth
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,7 +90,12 @@ class Stats:
             lines.append(f"bounded by {NO_EXCEPTION}: an execution ends where a handler raises")
         elif self.bounded:
             lines.append(f"bounded by {self.bounds}: states beyond it were not explored")
-        if self.reductions:
+        if self.reductions == (SYMMETRY,):
+            lines.append(
+                "symmetry reduction skipped renamings of explored states; the symmetry was verified"
+                " (--no-reduction explores every state)"
+            )
+        elif self.reductions:
             lines.append(
                 f"{', '.join(self.reductions)} reduction skipped states that cannot change a"
                 " verdict; shorter traces may exist (--no-reduction explores every state)"

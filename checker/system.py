@@ -154,6 +154,14 @@ class System(ABC):
         """
         return self
 
+    def with_symmetry(self, obstacle: str | None) -> Self:
+        """Return the system that uses its declared symmetry, or reports why it does not."""
+        return self
+
+    def symmetric_model(self, model: Model) -> Model | None:
+        """Return the current model prepared for symmetry reduction, if the system uses it."""
+        return None
+
     def excluding_failure(self, error: BaseException) -> Self | None:
         """Return a system that prunes the steps that raise where `error` did, if it can."""
         return None

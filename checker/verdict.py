@@ -129,6 +129,7 @@ class Counts:
     waiting_cycles: int = 0
 
 
+SYMMETRY = "symmetry"  # in `Exploration.reductions`; it preserves the lengths of shortest traces
 RECURRENCE_KINDS = (PropertyKind.RECURRENT, PropertyKind.STABILIZATION)
 LIVENESS_KINDS = (
     PropertyKind.RUN,

@@ -1,7 +1,8 @@
 """Two-phase commit, after Lamport's TwoPhase.tla.
 
 Three, five and six workers have 288, 8,832 and 50,816 states. As in the original, a message can be
-received any number of times (`duplicates=ALL`).
+received any number of times (`duplicates=ALL`). With `--set symmetric=true`, eight workers have
+1,461 states.
 """
 
 from dataclasses import dataclass, replace
@@ -11,7 +12,7 @@ from roamcheck import ALL, LATER, Network
 
 @dataclass(frozen=True)
 class Coordinator:
-    workers: tuple[str, ...]
+    workers: tuple[str, ...] | frozenset[str]
     state: str = "init"
     prepared: frozenset[str] = frozenset()
 
@@ -49,8 +50,10 @@ def agree(a: Worker, b: Worker):
     return {a.state, b.state} != {"commit", "abort"}
 
 
-def two_phase_commit(workers=3):
+def two_phase_commit(workers=3, symmetric=False):
     names = tuple(f"worker{n}" for n in range(1, workers + 1))
-    nodes = {"coordinator": Coordinator(names), **dict.fromkeys(names, Worker())}
+    members = frozenset(names) if symmetric else names  # a tuple would put the workers in an order
+    nodes = {"coordinator": Coordinator(members), **dict.fromkeys(names, Worker())}
     links = [("coordinator", name) for name in names]
-    return Network(nodes, links, order="any", duplicates=ALL, always=[agree])
+    network = Network(nodes, links, order="any", duplicates=ALL, always=[agree])
+    return replace(network, symmetric=[names]) if symmetric else network

@@ -214,9 +214,10 @@ class Network:
     disconnects: float = 0  # failures of a live link
     capacity: float = ALL  # state constraint: the longest queue
     latency: float | tuple[float, float] | None = None  # seconds, max or (min, max): timed mode
+    symmetric: Iterable[Collection[str]] = ()  # groups of interchangeable nodes
 
     def __post_init__(self) -> None:
-        for name in ("nodes", "links", "at_once", "harmless", *NETWORK_LISTS):
+        for name in ("nodes", "links", "at_once", "harmless", "symmetric", *NETWORK_LISTS):
             object.__setattr__(self, name, materialize(getattr(self, name), name, depth=2))
 
     def initial_nodes(self) -> list[Mapping[str, Any]]:

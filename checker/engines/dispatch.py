@@ -82,6 +82,10 @@ def explore(
         observe=progress,
         **resources,
     )
+    if (symmetric := system.symmetric_model(model)) is not None:
+        from roamcheck.checker.symmetry.reduction import as_reduced
+
+        return as_reduced(engine(symmetric, reduce=False), symmetric)  # no partial-order reduction
     return (
         vacuity.explore_with_vacuity(engine, model) if model.declares_quiescence else engine(model)
     )

@@ -47,6 +47,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         reference.ReferenceSearch.__init__(self, model, max_states, max_depth, first)
         MemoTables.__init__(self, model)
         self.canonical: Callable[[Row], Row] | None = None  # maps a row to its representative
+        if model.hints.symmetry is not None:
+            self.canonical = model.hints.symmetry.representatives(self.values)
         # Called at `milestone` states. It returns the next milestone, or None to hand over.
         self.on_milestone: Callable[[MemoizedSearch], int | None] = lambda search: None
         self.milestone: int | None = None

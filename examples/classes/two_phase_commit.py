@@ -51,8 +51,10 @@ def agree(a: Worker, b: Worker):
     return {a.state, b.state} != {"commit", "abort"}
 
 
-def two_phase_commit(workers=3):
+def two_phase_commit(workers=3, symmetric=False):
     names = tuple(f"worker{n}" for n in range(1, workers + 1))
-    nodes = {"coordinator": Coordinator(names), **{name: Worker() for name in names}}
+    members = frozenset(names) if symmetric else names  # a tuple would put the workers in an order
+    nodes = {"coordinator": Coordinator(members), **{name: Worker() for name in names}}
     links = [("coordinator", name) for name in names]
-    return Network(nodes, links, order="any", duplicates=ALL, always=[agree])
+    groups = [names] if symmetric else []
+    return Network(nodes, links, order="any", duplicates=ALL, always=[agree], symmetric=groups)

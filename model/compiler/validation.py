@@ -119,8 +119,27 @@ def validate_keywords(net: Network) -> None:
         raise ModelError(
             "nodes must be a mapping like {'a': A(), 'b': B()}, or a list of such mappings"
         )
-    for problem in fault_option_errors(net, [*map(str, next(iter(initial_nodes), ()))]):
+    names = [*map(str, next(iter(initial_nodes), ()))]
+    for problem in fault_option_errors(net, names):
         raise ModelError(problem)
+    validate_groups(net.symmetric, names)
+
+
+def validate_groups(groups: Any, nodes: Collection[str]) -> None:
+    """Raise ModelError unless `symmetric` lists disjoint groups of nodes."""
+
+    def is_group(value: object) -> bool:
+        return isinstance(value, Collection) and not isinstance(value, str)
+
+    if not is_group(groups) or not all(map(is_group, groups)):
+        raise ModelError(
+            f"symmetric must be a list of groups of nodes, such as [('a', 'b')], got {groups!r}"
+        )
+    members = [name for group in groups for name in group]
+    for name in members:
+        require_node(name, nodes, "symmetric")
+        if members.count(name) > 1:
+            raise ModelError(f"symmetric lists {name} twice; a node can be in only one group")
 
 
 def validate_change(change: Change, move: str, nodes: Collection[str], has_ground: bool) -> None:

@@ -30,6 +30,7 @@ from .kernels import visited
 from .kernels.arrays import Integers
 from .state_graph import StateGraph
 from .store import Chunk, SpilledChunk, concatenate_chunks
+from .symmetry import OrbitFingerprints
 from .tables import COMMIT_VIEW
 
 MAX_PENDING_BATCHES = 2
@@ -61,6 +62,8 @@ class CompiledSearch(BatchExpander):
         self.max_states, self.first = max_states or MAX_STATES, first
         self.max_depth, self.workers = max_depth, workers
         self.checkpoint, self.debug = checkpoint, debug
+        symmetry = model.hints.symmetry
+        self.orbits = None if symmetry is None else OrbitFingerprints(self, symmetry)
         self.spare_buffers: list[Candidates] = []
         # Expanded batches. The first may be in the middle of its commit.
         self.pending: deque[ExpandedBatch] = deque()
@@ -123,12 +126,15 @@ class CompiledSearch(BatchExpander):
         seen = set()
         for i, initial in enumerate(self.model.initial_states):
             row = self.tables.row(initial)
-            if tuple(row) not in seen and self.model.satisfies_constraints(initial):
-                seen.add(tuple(row))
+            key = tuple(row) if self.orbits is None else self.orbits.symmetry.state_key(initial)
+            if key not in seen and self.model.satisfies_constraints(initial):
+                seen.add(key)
                 self.initial.append(i)
                 rows.append(row)
         table = np.array(rows, self.row_type()).reshape(len(rows), len(self.model.layout.slots))
         fingerprints = np.bitwise_xor.reduce(self.tables.key.array[table], axis=1)
+        if self.orbits is not None:
+            fingerprints = self.orbits.of_rows(table)
         busy = self.tables.busy.array[table].sum(axis=1, dtype=np.uint16)
         n = len(table)
         candidates = self.candidates = Candidates(n, n, self.width)
@@ -243,6 +249,8 @@ class CompiledSearch(BatchExpander):
             fired = self.candidates.count_by_step(len(batch), len(self.model.steps))
         if self.model.constraints:
             prune_candidates(self, batch)
+        if self.orbits is not None:
+            self.orbits.canonicalize(batch)
         failed, self.failed = self.failed, None  # reported only if this batch is committed
         return ExpandedBatch(
             batch,

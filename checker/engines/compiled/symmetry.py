@@ -1,0 +1,81 @@
+"""Symmetry reduction in the compiled engine: all states of an orbit get one fingerprint."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from .column import Column
+from .expand import BatchExpander
+from .kernels.arrays import U64, StateVectors
+from .kernels.symmetry import canonical_fingerprints
+from .reconstruct import materialise_candidates
+from .store import Chunk
+
+if TYPE_CHECKING:
+    from roamcheck.checker.symmetry.canonical import Symmetry
+
+
+class OrbitFingerprints:
+    """The tables of a `Symmetry` as arrays, with random Zobrist keys for its value ids."""
+
+    def __init__(self, search: BatchExpander, symmetry: Symmetry) -> None:
+        self.search, self.symmetry, self.random = search, symmetry, Random(1)
+        columns = len(symmetry.words) + 1 if symmetry.is_enumerated else len(symmetry.names)
+        self.translation = Column(np.uint32)  # from the engine's value ids
+        self.keys, self.weights = Column(np.uint64, 2), Column(np.uint64, columns)
+        self.images = Column(
+            np.uint32, columns if symmetry.is_enumerated else len(symmetry.generators)
+        )
+        self.swap_before = np.array(
+            [] if symmetry.is_enumerated else symmetry.swap_before, np.int32
+        )
+
+    def update(self) -> None:
+        """Add the values that the engine has interned since the last call."""
+        tables, symmetry, bits = self.search.tables, self.symmetry, self.random.getrandbits
+        with tables.lock, symmetry.lock:
+            for index in range(len(self.translation.items), len(tables.values)):
+                self.translation.append(symmetry.intern(tables.slots[index], tables.values[index]))
+            first, end = len(self.keys.items), len(symmetry.values)
+        self.keys.extend([(bits(64), bits(64)) for _ in range(first, end)])
+        if symmetry.is_enumerated:
+            # Weights are independent of the keys, since a minimum is not uniformly distributed.
+            weights, images = [bits(64) for _ in range(first, end)], symmetry.permuted[first:end]
+            self.weights.extend([[weights[image - first] for image in row] for row in images])
+            self.images.extend(images)
+        else:
+            self.weights.extend(symmetry.signatures[first:end])
+            self.images.extend(symmetry.swapped[first:end])
+
+    def of_rows(self, rows: StateVectors) -> U64:
+        """Return the fingerprint of each state's canonical form."""
+        self.update()
+        out = np.empty((len(rows), self.search.width), np.uint64)
+        arrays = [c.array for c in (self.translation, self.weights, self.images, self.keys)]
+        calls = [
+            (
+                rows[lo:hi],
+                *arrays,
+                self.swap_before,
+                np.empty(self.weights.width, np.uint64),
+                np.empty(rows.shape[1], np.uint32),
+                out[lo:hi],
+            )
+            for lo, hi in self.search.split(len(rows))
+        ]
+        self.search.starmap(canonical_fingerprints, calls)
+        return out
+
+    def canonicalize(self, batch: Chunk) -> None:
+        """Replace the fingerprints of a batch's successors, except self-loops and pruned steps."""
+        search, fingerprints = self.search, self.search.candidates.fingerprints
+        origin, indices = search.candidates.by_row(len(batch))
+        moves = (fingerprints.take(indices, 0) != batch.fingerprints.take(origin, 0)).any(axis=1)
+        origin, indices = origin[moves].astype(np.uint32), indices[moves].astype(np.uint32)
+        for lo in range(0, len(indices), search.memory.batch):
+            part = slice(lo, lo + search.memory.batch)
+            successors = materialise_candidates(search, batch, origin[part], indices[part])
+            fingerprints[indices[part]] = self.of_rows(successors.rows)

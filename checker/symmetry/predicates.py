@@ -1,0 +1,141 @@
+"""Predicates that verify, for each new input, that all its renamings give the same result."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from roamcheck.model.compiler.network_layout import slot_label
+from roamcheck.model.compiler.steps import BranchLimitExceeded
+from roamcheck.model.interface import Predicate, Projection, Slot, State
+
+from .canonical import Symmetry
+from .handlers import SymmetricCompiler, show
+from .orbits import Equivariance, asymmetry, shortened
+from .renaming import Swap
+
+WHOLE_VALUES = "whole values for the symmetry of "  # with a name, a key of the branch limits
+CLASS_HINT = "annotate its parameters with a class, so that it treats all nodes of a group alike"
+Scope = frozenset[Slot]  # the slots that a predicate reads
+Input = tuple[Scope, list[int]]  # with the ids of the observed values
+
+
+class PredicateCheck(Equivariance):
+    """Verifies one property, or the state constraint.
+
+    The conjunction of the predicates on one scope must agree with that on the scope's image.
+    `filler` supplies the values of slots that cannot affect the result.
+    """
+
+    def __init__(
+        self,
+        compiler: SymmetricCompiler,
+        symmetry: Symmetry,
+        name: str,
+        predicates: Sequence[Predicate],
+        filler: State,
+    ) -> None:
+        super().__init__([*compiler.automorphisms])
+        self.compiler, self.symmetry, self.name, self.filler = compiler, symmetry, name, filler
+        self.by_scope: dict[Scope, list[Predicate]] = {}
+        self.projections: dict[Slot, set[Projection | None]] = {}
+        for predicate in predicates:
+            self.by_scope.setdefault(frozenset(predicate.reads), []).append(predicate)
+            for slot, projection in predicate.observed.items():
+                self.projections.setdefault(slot, set()).add(projection)
+        self.observe_images()
+        self.scope_images = {
+            swap: {scope: self.scope_image(swap, scope) for scope in self.by_scope}
+            for swap in self.swaps
+        }
+        # A *class* numbers the values of a slot that the predicates cannot tell apart.
+        self.class_numbers: dict[Hashable, int] = {}
+        self.classes: dict[int, int] = {}  # by value id
+        self.class_images: dict[int, list[int]] = {}  # [class][generator]
+        self.predicates = tuple(map(self.verifying, predicates))
+
+    def observe_images(self) -> None:
+        """Close the set of observed slots under the group."""
+        slots = [*self.projections]
+        for slot in slots:  # the list grows during the loop
+            if WHOLE_VALUES + self.name in self.compiler.branch_limits:
+                self.projections[slot] = {None}
+            for generator in self.symmetry.generators:
+                if (image := generator.slots[slot]) not in self.projections:
+                    self.projections[image] = set()
+                    slots.append(image)
+
+    def scope_image(self, swap: Swap, scope: Scope) -> Scope:
+        image = frozenset(self.compiler.automorphisms[swap].slots[slot] for slot in scope)
+        if image not in self.by_scope:
+            given, missing = (", ".join(map(self.label, sorted(s))) for s in (scope, image))
+            raise asymmetry(swap, f"{self.name} applies to {given}, not to {missing}", CLASS_HINT)
+        return image
+
+    def verifying(self, predicate: Predicate) -> Predicate:
+        scope, intern = frozenset(predicate.reads), self.symmetry.intern
+        positions = {slot: n for n, slot in enumerate(predicate.reads) if slot in self.projections}
+
+        def call(function: Any, values: tuple[Any, ...]) -> Any:
+            self.verify((scope, [intern(slot, values[n]) for slot, n in positions.items()]))
+            return function(values)
+
+        def project(slot: Slot, value: Any) -> int:
+            return self.class_of(intern(slot, value))
+
+        return replace(
+            predicate,
+            check=partial(call, predicate.check),
+            test=partial(call, predicate.fails),
+            projections={slot: partial(project, slot) for slot in positions},
+        )
+
+    def class_of(self, value_id: int) -> int:
+        if value_id not in self.classes:
+            with self.symmetry.lock:
+                self.classify_orbit(value_id)
+        return self.classes[value_id]
+
+    def classify_orbit(self, value_id: int) -> None:
+        """Classify a value's renamings. Requests a rebuild if a swap splits a class."""
+        swapped, classes, stack = self.symmetry.swapped, dict[int, int](), [value_id]
+        while stack:
+            if (member := stack.pop()) not in classes:
+                slot, value = self.symmetry.values[member]
+                key = slot, *(member if p is None else p(value) for p in self.projections[slot])
+                classes[member] = self.class_numbers.setdefault(key, len(self.class_numbers))
+                stack += swapped[member]
+        for member, number in classes.items():
+            images = [classes[image] for image in swapped[member]]
+            if self.class_images.setdefault(number, images) != images:
+                raise BranchLimitExceeded(1, WHOLE_VALUES + self.name)
+        self.classes |= classes
+
+    def key(self, argument: Input) -> Hashable:
+        return argument[0], *sorted(map(self.class_of, argument[1]))
+
+    def rename(self, swap: Swap, argument: Input) -> Input:
+        (scope, ids), generator = argument, self.swaps.index(swap)
+        return self.scope_images[swap][scope], [self.symmetry.swapped[i][generator] for i in ids]
+
+    def evaluate(self, argument: Input) -> bool:
+        (scope, ids), state = argument, [*self.filler]
+        for slot, value in map(self.symmetry.values.__getitem__, ids):
+            state[slot] = value
+        return any(p.fails((*map(state.__getitem__, p.reads),)) for p in self.by_scope[scope])
+
+    def compare(self, swap: Swap, argument: Input, result: Any, image: Input, actual: Any) -> None:
+        if result != actual:
+            first, second = self.describe(argument[1]), self.describe(image[1])
+            example = f"{self.name} has one result for {first}, and another for {second}"
+            raise asymmetry(swap, example, "it must not depend on the names or their order")
+
+    def describe(self, ids: list[int]) -> str:
+        values = sorted(map(self.symmetry.values.__getitem__, ids))
+        parts = (f"{self.label(s)} = {show(getattr(v, 'node', v))}" for s, v in values if v != ())
+        return shortened(", ".join(parts))
+
+    def label(self, slot: Slot) -> str:
+        return slot_label(self.compiler.names[slot])

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Callable, Iterator, Sequence
-from functools import cache, cached_property
+from collections.abc import Callable, Sequence
+from functools import cached_property
 from itertools import pairwise
 from typing import Any
 
@@ -16,12 +16,13 @@ from roamcheck.checker.engines.compiled.predicates import failing_rows, group_ro
 from roamcheck.model.interface import Model, Predicate, Value, step_input
 from roamcheck.spec.identity import ExactTuple
 
-from .edge_arrays import EdgeArrays
+from .array_region import ArrayRegion
+from .edge_arrays import EdgeArrays, run_bounds
 from .fairness import Fairness
-from .lasso import Edge, FairRegion
+from .lasso import FairRegion
 from .properties import UNREACHED, ExploredGraph, Path, ShortestPaths
 
-UNLABELLED = -2  # the fairness class depends on the state, and is not computed yet
+UNLABELLED = -3  # the fairness class depends on the state, and is not computed yet
 CLASS_BITS = 32  # a state or an SCC shares one integer with a fairness class
 
 
@@ -82,8 +83,7 @@ class ArrayGraph(ExploredGraph):
             is_open[level] = False
 
         def parent(state: int) -> tuple[int, int]:
-            edge = arrival[state]
-            return int(np.searchsorted(graph.out, edge, "right")) - 1, int(graph.step[edge])
+            return graph.source(arrival[state]), int(graph.step[arrival[state]])
 
         return length.data, parent
 
@@ -141,7 +141,11 @@ class ArrayGraph(ExploredGraph):
             source, edges, kept = self.apply_fairness(scc_ids, source, edges)
             if kept.all():
                 break
-        return self.region(scc_ids, source, edges)
+        if not len(edges):
+            return FairRegion((), lambda _: (), lambda _: frozenset())
+        region = ArrayRegion(graph, self.fairness, self.classes, edges)
+        states = source[run_bounds(source)[:-1]]
+        return region.with_sccs(states, scc_ids[states])
 
     def apply_fairness(
         self, scc_ids: Integers, source: Integers, edges: Integers
@@ -171,45 +175,10 @@ class ArrayGraph(ExploredGraph):
         is_always: Mask = np.diff(bounds) == np.bincount(scc_ids[states])[enabled >> CLASS_BITS]
         return enabled[is_always]
 
-    def region(self, scc_ids: Integers, source: Integers, inner_edges: Integers) -> FairRegion:
-        """Return the SCCs with these edges, converting states to Python on demand."""
-        fairness, graph, inside = self.fairness, self.edges, np.zeros(len(self.edges.step), bool)
-        inside[inner_edges] = True
-        states = source[run_bounds(source)[:-1]]
-        states = states[np.argsort(scc_ids[states], kind="stable")]
-        members, bounds = tuple(states.tolist()), run_bounds(scc_ids[states]).tolist()
-
-        def columns(state: int) -> Iterator[tuple[int, int, int, bool]]:
-            span = slice(graph.out[state], graph.out[state + 1])
-            arrays = (graph.step, graph.target, self.classes, inside)
-            return zip(*[array[span].tolist() for array in arrays], strict=True)
-
-        @cache
-        def edges(state: int) -> list[Edge]:
-            return [
-                fairness.edge(step, to, class_id)
-                for step, to, class_id, kept in columns(state)
-                if kept
-            ]
-
-        def pending(state: int) -> frozenset[int]:
-            return frozenset(
-                class_id for step, _, class_id, _ in columns(state) if fairness.is_fair[step]
-            )
-
-        return FairRegion([members[first:end] for first, end in pairwise(bounds)], edges, pending)
-
 
 def pairs(owners: Integers, classes: Integers) -> Integers:
     """Pack each state or SCC id with a fairness class into one integer."""
     return owners.astype(np.int64) << CLASS_BITS | classes
-
-
-def run_bounds(values: Integers) -> Integers:
-    """Return the start of each run of equal values, followed by the array's length."""
-    is_bound = np.ones(len(values) + 1, bool)
-    is_bound[1:-1] = values[1:] != values[:-1]
-    return np.flatnonzero(is_bound)
 
 
 def distinct(values: Integers) -> Integers:

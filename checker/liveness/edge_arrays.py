@@ -28,6 +28,9 @@ class EdgeArrays:
         degree = np.bincount(source, minlength=count).astype(np.uint16)
         return cls(degree, target.astype(np.int32, copy=False), step)
 
+    def source(self, edge: int) -> int:
+        return int(np.searchsorted(self.out, edge, "right")) - 1
+
     def leaving(self, states: Integers) -> tuple[Integers, Integers]:
         """Return the source and the index of each edge of `states`."""
         degree = self.degree[states]
@@ -58,3 +61,10 @@ class EdgeArrays:
             is_cyclic[np.searchsorted(states, source[source == self.target])] = True
             result[states[is_cyclic]] = labels[is_cyclic]
         return result
+
+
+def run_bounds(values: Integers) -> Integers:
+    """Return the start of each run of equal values, followed by the array's length."""
+    is_bound = np.ones(len(values) + 1, bool)
+    is_bound[1:-1] = values[1:] != values[:-1]
+    return np.flatnonzero(is_bound)

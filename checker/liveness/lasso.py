@@ -10,11 +10,12 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
 from math import inf
-from typing import NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 MAX_WORK = 1_000_000  # search nodes, and states of the SCCs that are prepared for the search
+MAX_SCALAR_STATES = 2_000  # a larger path search is repeated on arrays, if the region has them
+VISIT = -2  # a pseudo class, pending until the cycle visits a wanted state
 Node = TypeVar("Node")
 
 
@@ -25,6 +26,20 @@ class Edge(NamedTuple):
     lost: int | None = None  # the class that a cycle with this edge must also take
 
 
+class Goal(NamedTuple):
+    """Meet any one fairness obligation or, with none left, reach the state `end`."""
+
+    pending: frozenset[int]  # classes to take or to disable
+    lost: set[int]  # classes to take
+    end: int
+
+    def is_met(self, region: FairRegion, edge: Edge) -> bool:
+        if not self.pending and not self.lost:
+            return edge.target == self.end
+        is_taken = edge.taken in self.pending or edge.taken in self.lost
+        return is_taken or not self.pending <= region.pending(edge.target)
+
+
 @dataclass(frozen=True, slots=True)
 class FairRegion:
     """Fair SCCs. Each has a fair cycle through all of its states and edges."""
@@ -32,6 +47,8 @@ class FairRegion:
     sccs: Sequence[Collection[int]]
     edges: Callable[[int], Sequence[Edge]]  # those that stay in the state's SCC
     pending: Callable[[int], frozenset[int]]  # the classes that are enabled in a state
+    vectorized_path: Callable[[int, Goal, Any], tuple[Edge, ...]] | None = None  # takes `wanted`
+    wanted: Any = None  # the states in which VISIT is not pending
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,42 +105,31 @@ def shortest_lasso(
     return replace(best, lower_bound=int(shortest))
 
 
-def undelivered(cycle: Sequence[Edge]) -> set[int | None]:
+def undelivered(cycle: Sequence[Edge]) -> set[int]:
     """Return the fairness classes of the messages that the cycle loses and never delivers."""
-    return {edge.lost for edge in cycle} - {None, *(edge.taken for edge in cycle)}
+    return {edge.lost for edge in cycle if edge.lost is not None} - {edge.taken for edge in cycle}
 
 
 def greedy_cycle(region: FairRegion, start: int) -> tuple[Edge, ...]:
     """Return a fair cycle through `start`, always meeting the nearest fairness obligation next."""
-
-    def helps(pending: frozenset[int], lost: Collection[int | None], edge: Edge) -> bool:
-        """Return whether the edge meets a fairness obligation or, with none left, ends the
-        cycle.
-        """
-        if not pending and not lost:
-            return edge.target == start
-        return (
-            edge.taken in pending
-            or edge.taken in lost
-            or not pending <= region.pending(edge.target)
-        )
-
     cycle, state, pending = list[Edge](), start, region.pending(start)
     while not cycle or state != start or pending or undelivered(cycle):
-        for edge in path_to(region, state, partial(helps, pending, undelivered(cycle))):
+        for edge in path_to(region, state, Goal(pending, undelivered(cycle), start)):
             cycle.append(edge)
             state, pending = edge.target, (pending & region.pending(edge.target)) - {edge.taken}
     return tuple(cycle)
 
 
-def path_to(region: FairRegion, start: int, is_goal: Callable[[Edge], bool]) -> tuple[Edge, ...]:
+def path_to(region: FairRegion, start: int, goal: Goal) -> tuple[Edge, ...]:
     """Return a shortest path from `start` that ends with a goal edge, which must be reachable."""
     parents: dict[int, tuple[int, Edge]] = {}
     queue = deque([start])
     while True:
+        if len(parents) > MAX_SCALAR_STATES and region.vectorized_path is not None:
+            return region.vectorized_path(start, goal, region.wanted)
         state = queue.popleft()
         for edge in region.edges(state):
-            if is_goal(edge):
+            if goal.is_met(region, edge):
                 return (*unwind(parents, state), edge)
             if edge.target != start and edge.target not in parents:
                 parents[edge.target] = state, edge

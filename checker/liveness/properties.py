@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from bisect import bisect_left
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
@@ -14,7 +15,7 @@ from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, 
 from roamcheck.spec.violation import Violation
 
 from .fairness import Fairness
-from .lasso import FairRegion, shortest_lasso
+from .lasso import VISIT, FairRegion, shortest_lasso
 
 States: TypeAlias = Any  # a set or a boolean array; both support &, | and ^
 Path: TypeAlias = tuple[int, tuple[int, ...]]  # an initial state's index, and steps
@@ -28,7 +29,6 @@ LIVENESS = (
     PropertyKind.EVENTUALLY_ALWAYS,
     PropertyKind.LEADS_TO,
 )
-VISIT = -2  # a pseudo class, pending until the cycle visits a wanted state
 
 
 class ExploredGraph(ABC):
@@ -159,14 +159,15 @@ class Refutation:
         region, ends = graph.fair_region(stuck, stuck), graph.members(stuck & graph.terminal)
         if not region.sccs and not ends:
             return
-        waiting = graph.failing(goal, graph.states)
-        triggered = waiting ^ graph.failing(premise, waiting)
         bound = UNREACHED if self.best is None else self.best.length
+        near = graph.between(0, bisect_left(range(graph.count), bound, key=graph.depth))
+        waiting = graph.failing(goal, near)
+        triggered = waiting ^ graph.failing(premise, waiting)
         stems = Stems(graph, triggered, waiting, bound)
         if ends and stems.length(end := min(ends, key=stems.length)) < bound:
             self.add(finite_counterexample(graph.model, stems.path(end), ()))
         after = [scc for scc in region.sccs if min(map(stems.length, scc)) < bound]
-        self.add_lasso(replace(region, sccs=after), waiting, stems)
+        self.add_lasso(replace(region, sccs=after), stuck, stems)
         # The premise may also hold for the first time inside the cycle.
         inside = [scc for scc in after if any(map(partial(graph.contains, triggered), scc))]
         self.add_lasso(replace(region, sccs=inside), triggered)
@@ -182,7 +183,9 @@ class Refutation:
 
         distance = graph.depth if stems is None else stems.length
         bound = inf if self.best is None else self.best.length
-        if lasso := shortest_lasso(replace(region, pending=pending), distance, bound):
+        if lasso := shortest_lasso(
+            replace(region, pending=pending, wanted=wanted), distance, bound
+        ):
             initial, stem = (stems or graph).path(lasso.start)
             cycle = tuple(edge.step for edge in lasso.cycle)
             violation = nontermination(graph.model.steps[step] for step in cycle)

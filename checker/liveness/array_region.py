@@ -1,0 +1,87 @@
+"""Present the fair SCCs of an array graph to the lasso search."""
+
+from __future__ import annotations
+
+from functools import cache
+from itertools import pairwise
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.kernels.arrays import Integers, Mask
+
+from .edge_arrays import EdgeArrays, run_bounds
+from .fairness import Fairness
+from .lasso import VISIT, Edge, FairRegion, Goal
+
+
+class ArrayRegion:
+    """The `inner_edges` of fair SCCs, converted to Python on demand. `classes` is per edge."""
+
+    def __init__(
+        self, graph: EdgeArrays, fairness: Fairness, classes: Integers, inner_edges: Integers
+    ) -> None:
+        self.graph, self.fairness, self.classes = graph, fairness, classes
+        self.is_fair = np.array(fairness.is_fair, bool)
+        self.inside = np.zeros(len(graph.step), bool)
+        self.inside[inner_edges] = True
+        # Memory views give faster access to single items than arrays do.
+        self._out, self._step, self._target = graph.out.data, graph.step.data, graph.target.data
+        self._class, self._inside = classes.data, self.inside.data
+
+    def with_sccs(self, states: Integers, scc_ids: Integers) -> FairRegion:
+        """Return the region of `states`, given the SCC id of each."""
+        order = np.argsort(scc_ids, kind="stable")
+        members, bounds = tuple(states[order].tolist()), run_bounds(scc_ids[order]).tolist()
+        sccs = [members[first:end] for first, end in pairwise(bounds)]
+        return FairRegion(sccs, cache(self.edges), self.pending, self.path_to)
+
+    def edge(self, index: int) -> Edge:
+        return self.fairness.edge(self._step[index], self._target[index], self._class[index])
+
+    def edges(self, state: int) -> list[Edge]:
+        indices = range(self._out[state], self._out[state + 1])
+        return [self.edge(i) for i in indices if self._inside[i]]
+
+    def pending(self, state: int) -> frozenset[int]:
+        indices, is_fair = range(self._out[state], self._out[state + 1]), self.fairness.is_fair
+        return frozenset([self._class[i] for i in indices if is_fair[self._step[i]]])
+
+    def path_to(self, start: int, goal: Goal, wanted: Mask) -> tuple[Edge, ...]:
+        """Return the same path as `lasso.path_to`, searching a whole level at a time."""
+        graph, unseen = self.graph, len(self.inside)
+        level, rank = np.array([start]), np.full(graph.count, unseen)
+        arrival, rank[start] = np.empty(graph.count, np.int64), 0
+        while True:
+            assert len(level), "a fair SCC meets every obligation"
+            _, edges = graph.leaving(level)
+            edges = edges[self.inside[edges]]
+            if (meets := self.meets(edges, goal, wanted)).any():
+                break
+            edges = edges[rank[graph.target[edges]] == unseen]
+            targets, positions = graph.target[edges], np.arange(len(edges))
+            np.minimum.at(rank, targets, positions)
+            is_first = rank[targets] == positions
+            level = targets[is_first]
+            arrival[level] = edges[is_first]
+        path = [int(edges[meets.argmax()])]
+        while (state := graph.source(path[-1])) != start:
+            path.append(int(arrival[state]))
+        return tuple(map(self.edge, reversed(path)))
+
+    def meets(self, edges: Integers, goal: Goal, wanted: Mask) -> Mask:
+        """Return a mask of the `edges` that meet the goal."""
+        graph, targets = self.graph, self.graph.target[edges]
+        if not goal.pending and not goal.lost:
+            return np.asarray(targets == goal.end)
+        result = np.isin(self.classes[edges], [*goal.pending, *goal.lost])
+        result &= self.is_fair[graph.step[edges]]
+        if VISIT in goal.pending:
+            result |= wanted[targets]
+        if classes := goal.pending - {VISIT}:
+            states, positions = np.unique(targets, return_inverse=True)
+            source, following = graph.leaving(states)
+            fair = self.is_fair[graph.step[following]]
+            source, enabled = source[fair], self.classes[following[fair]]
+            for class_id in classes:
+                result |= ~np.isin(states, source[enabled == class_id])[positions]
+        return result

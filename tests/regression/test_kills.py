@@ -18,7 +18,7 @@ from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdict import Exploration
 from support import local_cluster
 from support.ideal_world import ideal_config
-from support.sweeps import small_jobs, stable_rows, sweep_into
+from support.sweeps import small_plan, stable_rows, sweep_into
 
 KILLS = 67  # per kind of search, about 200 in total
 
@@ -38,7 +38,7 @@ def distributed(folder: Path) -> Any:
 
 
 def sweep(folder: Path) -> Any:
-    return stable_rows(sweep_into(folder, small_jobs(("figure-1b",)), resume=True))
+    return stable_rows(sweep_into(folder, small_plan(("figure-1b",)), resume=True))
 
 
 def run_and_kill(search: Callable[[Path], Any], folder: Path, after: float) -> bool:

@@ -14,6 +14,7 @@ import click
 
 from roamcheck import __version__
 from roamcheck.app.output import GuardedStream, OutputError
+from roamcheck.checker.engines.collector import collect_rarely
 from roamcheck.checker.exit_code import ExitCode
 from roamcheck.checker.interrupts import install_signal_handlers
 from roamcheck.checker.text import escape_controls
@@ -82,6 +83,8 @@ def print_message(text: str) -> None:
 def main() -> None:
     """Run the command line. Any error becomes one line on standard error and an exit code."""
     install_signal_handlers()
+    if sys.argv[1:2] == ["check"]:  # before its imports
+        collect_rarely()
     stdout = GuardedStream(sys.stdout)
     sys.stdout, sys.stderr = (
         cast(TextIO, stdout),

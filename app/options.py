@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from importlib.util import find_spec
-from typing import Any, TypedDict
+from typing import TYPE_CHECKING, Any, TypedDict
 
 import click
 from click.core import ParameterSource
@@ -14,10 +14,9 @@ from roamcheck.app import report
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.factories import as_params
 from roamcheck.checker.loader import LOAD_OPTIONS, Target, load
-from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.system import System
 from roamcheck.checker.verdict import ExitCode
-from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
+from roamcheck.model.worlds import ASSUMPTIONS, WORLDS
 from roamcheck.simulator.timing import Span
 from roamcheck.spec.errors import (
     EngineSetupError,
@@ -25,6 +24,10 @@ from roamcheck.spec.errors import (
     UsageError,
 )
 from roamcheck.spec.readings import NAMED_SETS
+
+if TYPE_CHECKING:
+    from roamcheck.checker.pubsub.config import ScenarioConfig
+    from roamcheck.model.scenario import Scenario
 
 BOTH_WORLDS = "both"
 
@@ -423,5 +426,7 @@ def load_target(target: Target, options: Mapping[str, Any], params: Sequence[str
 
 def to_config(scenario: Scenario, options: ConfigOptions) -> ScenarioConfig:
     """Return the configuration for the features that apply only to scenarios."""
+    from roamcheck.checker.pubsub.config import make_config
+
     keywords = {k: v for k, v in load_options(options).items() if k not in ("params", "mutant")}
     return make_config(scenario, properties=options["properties"], **keywords)

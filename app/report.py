@@ -25,7 +25,6 @@ from roamcheck.checker.text import escape_controls, format_table, wrap_words
 from roamcheck.checker.verdict import (
     Progress,
 )
-from roamcheck.spec.properties import PROPERTIES
 
 if TYPE_CHECKING:
     from roamcheck.checker.pubsub.coverage.causes import Cause
@@ -181,6 +180,7 @@ def print_enumeration_summary(
 ) -> None:
     """Print the violations per property, and the smallest scenario for each distinct cause."""
     from roamcheck.checker.pubsub.coverage.line_tags import describe
+    from roamcheck.spec.properties import PROPERTIES
 
     extent = "all" if complete else "the first"
     prose(

@@ -11,7 +11,7 @@ from pathlib import Path
 from roamcheck.spec.errors import (
     UsageError,
 )
-from roamcheck.spec.filters import printable
+from roamcheck.spec.quoting import printable
 
 
 class FileError(UsageError):

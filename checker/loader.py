@@ -1,4 +1,7 @@
-"""Turn a target into a `System`. This is the only module that tells the kinds of input apart."""
+"""Turn a target into a `System`. This is the only module that tells the kinds of input apart.
+
+The code for scenarios is imported on demand, which shortens the start-up for Python models.
+"""
 
 from __future__ import annotations
 
@@ -9,13 +12,13 @@ from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeAlias, TypedDict, Unpack
+from typing import TYPE_CHECKING, Any, TypeAlias, TypedDict, Unpack
 
 from roamcheck.model import formats
 from roamcheck.model.compiler.faults.time import TICK_DIVIDES
 from roamcheck.model.compiler.network_compiler import EXPLICIT, PERSISTENT
 from roamcheck.model.network import ALL, Network
-from roamcheck.model.scenario import WORLDS, Scenario
+from roamcheck.model.worlds import WORLDS
 from roamcheck.spec.errors import ModelError, ReplayMismatch, RoamcheckError, UsageError
 from roamcheck.spec.readings import NAMED_SETS
 
@@ -27,11 +30,6 @@ from .manifests import read_manifest
 from .networks import UNNAMED, NetworkSystem
 from .options import require_integer, require_known
 from .projects import Project, top_level
-from .pubsub import system as scenarios
-from .pubsub import trace_format
-from .pubsub.config import ScenarioConfig, make_config
-from .pubsub.scenario_files import load_scenario
-from .pubsub.system import ScenarioSystem
 from .system import System
 from .traces import network_format
 from .traces.folder import read_header
@@ -39,11 +37,16 @@ from .traces.recording import Recording
 from .traces.replay import replay_recording, starts_in
 from .traces.trace import Trace
 
-Target: TypeAlias = Network | Callable[..., Network] | Scenario | System | str | os.PathLike[str]
+if TYPE_CHECKING:
+    from roamcheck.model.scenario import Scenario
+
+    from .pubsub.config import ScenarioConfig
+
+Target: TypeAlias = "Network | Callable[..., Network] | Scenario | System | str | os.PathLike[str]"
 
 FILE_TARGET = re.compile(r"(.*\.py)(?::([^/\\]*))?", re.DOTALL)
 MODULE_TARGET = re.compile(r"(?=.*[.:])([^\W\d]\w*(?:\.[^\W\d]\w*)*)(?::(\w+))?")
-LOG_MANIFESTS = (scenarios.LOG_MANIFEST, networks.LOG_MANIFEST)
+LOG_MANIFESTS = (formats.SCENARIO_MANIFEST, networks.LOG_MANIFEST)
 
 
 class ScenarioOptions(TypedDict, total=False):
@@ -138,11 +141,17 @@ def require_scenario(target: str, feature: str) -> None:
 
 def scenario_system(config: ScenarioConfig, **fields: Any) -> System:
     """Return the system of a scenario that is already configured."""
+    from .pubsub.system import ScenarioSystem
+
     return ScenarioSystem(config, **fields)
 
 
 def read_scenario(target: object) -> Scenario:
     """Return the scenario of a target that is not Python."""
+    from roamcheck.model.scenario import Scenario
+
+    from .pubsub.scenario_files import load_scenario
+
     if not isinstance(target, str | Scenario):
         raise UsageError(f"expected a Network, a file or a scenario name, got {target!r}")
     return load_scenario(target) if isinstance(target, str) else target
@@ -151,6 +160,9 @@ def read_scenario(target: object) -> Scenario:
 def configure_scenario(
     target: object, params: Mapping[str, object] | None, options: dict[str, Any]
 ) -> System:
+    from .pubsub.config import make_config
+    from .pubsub.system import ScenarioSystem
+
     scenario, file = read_scenario(target), target if isinstance(target, str) else None
     if params:
         raise UsageError(
@@ -244,6 +256,8 @@ def load_recording(path: str, target: Target | None = None) -> tuple[System, Rec
 
     Reading a trace never runs code, so the trace of a network needs its `target`.
     """
+    from .pubsub import trace_format
+
     text = read_text(path)
     target = os.fspath(target) if isinstance(target, os.PathLike) else target
     family = str(read_header(text).get("format")).partition("/")[0]
@@ -298,6 +312,8 @@ def with_needed_exclusions(
 
 
 def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target | None) -> System:
+    from .pubsub.system import ScenarioSystem
+
     if is_python(target) or isinstance(target, NetworkSystem):
         raise UsageError(f"{path}: is a trace of a scenario, which it contains; leave out --model")
     if isinstance(target, System):
@@ -351,7 +367,7 @@ def load_for_logs(folder: Path, target: Target | None = None, **options: Any) ->
     path = folder / networks.LOG_MANIFEST
     manifest = read_manifest(path, formats.NETWORK, unmarked_ok=True)
     if manifest is None:
-        stored = folder / scenarios.LOG_MANIFEST
+        stored = folder / formats.SCENARIO_MANIFEST
         if target is None and not stored.is_file():
             raise FileError(f"{folder}: has no {stored.name}; name the model with --of SCENARIO")
         return load(target or stored, **options).on_sockets()

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck.model.formats import UPGRADE_HINT, newer_version_problem
-from roamcheck.spec.filters import printable, show
+from roamcheck.spec.quoting import printable, show
 
 from .files import FileError, exists, read_text, write_text
 

@@ -32,8 +32,6 @@ from roamcheck.model.compiler.steps import BranchLimitExceeded
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContext, StepKind
 from roamcheck.model.network import ALL, Network
-from roamcheck.model.runtime.live import SocketLayout
-from roamcheck.model.runtime.log import NodeConfig, log_codec
 from roamcheck.spec.errors import HandlerError, ModelError, RoamcheckError, UsageError
 from roamcheck.spec.snapshot import Snapshot
 from roamcheck.spec.violation import Violation
@@ -50,6 +48,8 @@ from .verdict import Exploration, Holds, path_of
 from .watchdog import watch_user_code
 
 if TYPE_CHECKING:
+    from roamcheck.model.runtime.log import NodeConfig
+
     from .objects.lowering import Lowering
 
 LOG_MANIFEST = "network.json"
@@ -379,6 +379,9 @@ class NetworkSystem(System):
         return self.without_capacity().assuming(world="real")
 
     def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
+        from roamcheck.model.runtime.live import SocketLayout
+        from roamcheck.model.runtime.log import NodeConfig, log_codec
+
         if mutant is not None:
             raise UsageError("--mutant applies only to TOML scenarios; edit your model instead")
         if [*self.network.at_once]:

@@ -16,12 +16,13 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Measure, Model
-from roamcheck.model.runtime.log import NodeConfig
 
 from .traces.trace import Presenter, Trace
 from .verdict import Exploration, Verdict
 
 if TYPE_CHECKING:
+    from roamcheck.model.runtime.log import NodeConfig
+
     from .objects.lowering import Lowering
 
 T = TypeVar("T")

@@ -37,6 +37,7 @@ MARKERS: Final = (
     FRONTIER,
 )
 
+SCENARIO_MANIFEST: Final = "scenario.toml"  # the file that names the model in a folder of logs
 UPGRADE_HINT: Final = "upgrade roamcheck to open it"
 
 

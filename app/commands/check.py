@@ -22,7 +22,6 @@ from roamcheck.app.options import (
     reject_options,
     set_option,
     spark_options,
-    to_config,
     trace_options,
     warn_unused,
     world_option,
@@ -31,15 +30,12 @@ from roamcheck.checker import loader
 from roamcheck.checker.check import check_system
 from roamcheck.checker.engines.dispatch import checkpoint_file
 from roamcheck.checker.options import ENGINES, EngineOptions
-from roamcheck.checker.pubsub.costs import require_countable_messages
-from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.result import Result
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.model.interface import StepKind
-from roamcheck.model.scenario import WORLDS
-from roamcheck.spec.protocols import OVERLAY
+from roamcheck.model.worlds import WORLDS
 
-from .costs import cost_option, cost_record, print_cost
+from .costs import cost_option, cost_record, countable_config, print_cost
 from .enumerate import CLIENT_SIZES, check_all, enumeration_options, reject_enumeration_bounds
 from .results import Reporter
 
@@ -196,6 +192,8 @@ def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
         for flag in given_options(("enumerating", "cost")):
             loader.require_scenario(target, flag)
     if options["enumerating"]:
+        from roamcheck.spec.protocols import OVERLAY
+
         if targets:
             raise click.UsageError("--enumerate generates its own scenarios and takes no MODEL")
         reject_options(
@@ -257,9 +255,7 @@ def check_target(
     params: Sequence[str],
 ) -> ExitCode:
     """Check one target in one world or in both; with both, the real one decides the exit code."""
-    cost_config = to_config(load_scenario(target), options) if options["cost"] else None
-    if cost_config is not None:
-        require_countable_messages(cost_config)
+    cost_config = countable_config(target, options) if options["cost"] else None
     results: list[Result] = []
     for world in WORLDS if options["world"] == BOTH_WORLDS else (options["world"],):
         system = load_target(target, {**options, "world": world}, params)

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from roamcheck.app import report
-from roamcheck.checker.pubsub.config import ScenarioConfig
-from roamcheck.checker.pubsub.costs import DEFAULT_MAX_STATES, Cost, worst_case_cost
+from roamcheck.app.options import CheckOptions, to_config
+from roamcheck.checker.loader import read_scenario
+
+if TYPE_CHECKING:
+    from roamcheck.checker.pubsub.config import ScenarioConfig
+    from roamcheck.checker.pubsub.costs import Cost
 
 cost_option = click.option(
     "--cost",
@@ -17,8 +21,19 @@ cost_option = click.option(
 )
 
 
+def countable_config(target: str, options: CheckOptions) -> ScenarioConfig:
+    """Return the target's configuration, or refuse it if its messages cannot be counted."""
+    from roamcheck.checker.pubsub.costs import require_countable_messages
+
+    config = to_config(read_scenario(target), options)
+    require_countable_messages(config)
+    return config
+
+
 def cost_record(config: ScenarioConfig, max_states: int | None) -> dict[str, Any]:
     """Return the `cost` entry of the JSON result. A null value means unbounded."""
+    from roamcheck.checker.pubsub.costs import DEFAULT_MAX_STATES, worst_case_cost
+
     with report.progress(f"{config.scenario.name}, cost") as observe:
         result = worst_case_cost(config, max_states or DEFAULT_MAX_STATES, observe)
     return {"cost": {"unknown": result} if isinstance(result, str) else cost_to_json(result)}

@@ -41,19 +41,17 @@ from roamcheck.checker.pubsub.enumeration.space import (
 )
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.checker.verdict import ExitCode
-from roamcheck.model.scenario import Scenario, to_toml
-from roamcheck.model.scenario.serializer import as_json_output
 from roamcheck.spec.errors import (
     EngineSetupError,
     RoamcheckError,
 )
-from roamcheck.spec.protocols import OVERLAY
 
 from .results import save_traces
 
 if TYPE_CHECKING:
     from roamcheck.checker.pubsub.coverage.causes import Cause
     from roamcheck.checker.pubsub.enumeration.batch import BatchSummary
+    from roamcheck.model.scenario import Scenario
 
 MAX_CANDIDATES = 50_000  # more require --yes
 CLIENT_SIZES = ("subscribers", "publishers", "filters", "events")
@@ -167,6 +165,8 @@ def reject_enumeration_bounds(*used: str) -> None:
 
 def to_bounds(options: EnumerationOptions) -> Bounds:
     """Validate the command-line options and convert them to `Bounds`. Raises BoundsError."""
+    from roamcheck.spec.protocols import OVERLAY
+
     heartbeats = options["overlay"] == "heartbeat"
     defaults = [KINDS[kind] for kind in (LINK_KINDS if heartbeats else DEFAULT_KINDS)]
     kinds = defaults if options["kinds"] is None else options["kinds"].replace(" ", "").split(",")
@@ -314,6 +314,8 @@ def explain_empty_result(options: EnumerationOptions) -> str:
 def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) -> None:
     """Print one line per scenario, or save each in the folder `out`, then exit."""
     from roamcheck.checker.files import require_writable_folder, write_text
+    from roamcheck.model.scenario import to_toml
+    from roamcheck.model.scenario.serializer import as_json_output
 
     lines, start_time, count = report.JsonLines(json_to), monotonic(), 0
 

@@ -10,7 +10,7 @@ import click
 from roamcheck.app import report
 from roamcheck.checker.files import FileError
 from roamcheck.spec.errors import UsageError
-from roamcheck.spec.filters import printable
+from roamcheck.spec.quoting import printable
 
 STARTER_MODEL = '''\
 """A client retries a request over a lossy link until the server acknowledges it.

@@ -26,8 +26,8 @@ from roamcheck.spec.errors import (
     ReplayMismatch,
     UsageError,
 )
-from roamcheck.spec.filters import printable
 from roamcheck.spec.messages import describe
+from roamcheck.spec.quoting import printable
 
 from .interactive_replay import Session
 

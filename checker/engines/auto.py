@@ -17,6 +17,7 @@ from roamcheck.model.interface import Model
 from . import memoized
 from .growth import fastest_growing, with_growth_note
 from .handover import Handover
+from .partial_order.trial import ReductionTrial, is_reducible
 from .resumption import resume_or_start, suspend
 
 if TYPE_CHECKING:
@@ -62,13 +63,19 @@ def explore(
             observe = with_growth_note(
                 observe, lambda: fastest_growing(search) if search else growth
             )
+        trial = ReductionTrial(handover, observe)
+        is_untried = search.on_milestone is handover and len(search.states) <= COMPILE_THRESHOLD
+        if reduce and is_untried and is_reducible(model):
+            search.on_milestone = trial
         result = search.explore(observe)
+        if trial.reduced is not None:
+            return with_diagnosis(trial.result(search, result), "")
         if may_diverge and not result.complete and result.failed is None:
             growth = fastest_growing(search)
         suspend(search, result)
         if result.failed is None:
             handover.finish(search)
-        if result.interrupted or not search.hands_over or search.liveness.counterexamples:
+        if result.interrupted or not search.hands_over:
             return with_diagnosis(result, growth) if may_diverge else result
         # A reduction must not depend on whether the kernels happen to be cached.
         reduce = reduce and search.on_milestone is not handover

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import atexit
 import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
+
+MAX_UNCOLLECTED = 300_000  # objects left by earlier searches
+COMMAND_THRESHOLD = 5_000_000  # new objects between collections
 
 
 @contextmanager
 def gc_disabled() -> Iterator[None]:
     """Disable the cyclic garbage collector: scanning the tables costs more than filling them."""
+    if gc.isenabled() and gc.get_count()[0] > MAX_UNCOLLECTED:
+        gc.collect()
     was_enabled = gc.isenabled()
     gc.disable()
     try:
@@ -17,3 +23,9 @@ def gc_disabled() -> Iterator[None]:
     finally:
         if was_enabled:
             gc.enable()
+
+
+def collect_rarely() -> None:
+    """Tune the collector for a process that exits after its searches, without freeing the last."""
+    gc.set_threshold(COMMAND_THRESHOLD)
+    atexit.register(gc.freeze)

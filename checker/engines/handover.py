@@ -18,6 +18,7 @@ LOAD_SECONDS, COMPILE_SECONDS = 0.6, 20.0
 STATE_SECONDS, TRANSITION_SECONDS, EDGE_SECONDS = 3e-6, 1.3e-6, 4e-6
 # What they add per BFS level and per evaluated step, and the cost of repeating an evaluation.
 LEVEL_SECONDS, MISS_SECONDS, REPEAT_SECONDS = 150e-6, 10e-6, 20e-6
+VALUE_SECONDS, REPEAT_VALUE_SECONDS = 30e-6, 60e-6  # the same for an interned value
 MAX_EXTRAPOLATION = 12  # times the states so far
 MILESTONE_RATIO = 1.25
 STATE_BYTES, SLOT_BYTES, MAX_BYTES = 150, 8, 256 << 20
@@ -31,11 +32,12 @@ class Work(NamedTuple):
     edges: int = 0
     levels: int = 0
     evaluations: int = 0
+    values: int = 0
 
     @classmethod
     def of(cls, search: MemoizedSearch) -> Work:
         sizes = len(search.states), sum(search.fired), len(search.graph.steps), len(search.levels)
-        return cls(*sizes, sum(search.evaluated))
+        return cls(*sizes, sum(search.evaluated), len(search.values))
 
     def saving(self) -> float:
         """Return the seconds that loaded kernels would save on this work; it may be negative."""
@@ -45,7 +47,13 @@ class Work(NamedTuple):
             + self.edges * EDGE_SECONDS
             - self.levels * LEVEL_SECONDS
             - self.evaluations * MISS_SECONDS
+            - self.values * VALUE_SECONDS
         )
+
+    def repetition(self) -> float:
+        """Return the seconds that the compiled engine needs to repeat this work."""
+        tables = self.evaluations * REPEAT_SECONDS + self.values * REPEAT_VALUE_SECONDS
+        return tables + self.levels * LEVEL_SECONDS
 
 
 class Handover:
@@ -70,7 +78,7 @@ class Handover:
         ):
             return True
         gain = rate * remaining_states(search) + work.edges * EDGE_SECONDS
-        gain -= LOAD_SECONDS + work.evaluations * REPEAT_SECONDS + work.levels * LEVEL_SECONDS
+        gain -= LOAD_SECONDS + work.repetition()
         if gain <= 0:
             return False
         if self.always_compiles or cache.seems_complete():

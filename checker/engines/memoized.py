@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import replace
-from typing import Any
 
 from roamcheck.checker.liveness.graph import PRUNED
+from roamcheck.checker.liveness.properties import LivenessResult
 from roamcheck.checker.verdict import Exploration, Growth, Progress, StepFailed
 from roamcheck.model.interface import (
     Model,
@@ -21,16 +21,26 @@ from roamcheck.spec.violation import Violation
 
 from . import reference
 from .collector import gc_disabled
-from .memo_tables import MemoizedFunction, MemoTables, Row, memoize
+from .memo_tables import MemoTables, Row, projection
+from .predicate_memo import MAX_RESULTS, PredicateMemo, PredicateMemos
 from .reference import PER_STATE_KINDS, StopSearch
 
-# A memoized predicate, preceded by its key function and results for the inner loop.
-Check = tuple[Callable[[Row], Hashable], dict[Hashable, Any], MemoizedFunction]
+# A predicate in the inner loop: the ids that it reads, the combinations that passed, and its test.
+Check = tuple[Callable[[Row], Hashable], set[Hashable], Callable[[Row], bool]]
 
 
-def memoize_predicates(model: Model) -> dict[int, MemoizedFunction]:
-    predicates = [*model.constraints, *(p for prop in model.properties for p in prop.predicates)]
-    return {id(p): memoize(p.reads, p.check) for p in predicates}
+def make_check(memo: PredicateMemo) -> Check:
+    project, passed = projection(tuple(memo.predicate.observed)), set[Hashable]()
+
+    def fails(row: Row) -> bool:
+        if memo.fails(row):
+            return True
+        if len(passed) >= MAX_RESULTS:
+            passed.clear()
+        passed.add(project(row))
+        return False
+
+    return project, passed, fails
 
 
 def written_slots(step: Step) -> frozenset[int | None]:
@@ -53,8 +63,9 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self.on_milestone: Callable[[MemoizedSearch], int | None] = lambda search: None
         self.milestone: int | None = None
         self.hands_over = False
+        self.seeks_early_lasso = first and not self.declares_quiescence
         self.failed_state: int | None = None  # whose expansion raised
-        self.memoized = memoize_predicates(model)
+        self.predicates = PredicateMemos(self.values)
         self.constraint_checks: list[list[Check]] = []  # by step
         self.invariant_checks: list[list[Check]] = []  # by step
 
@@ -80,13 +91,12 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
 
     def checks_by_step(self, predicates: Iterable[Predicate]) -> list[list[Check]]:
         """Return for each step the predicates that read a slot which it may change."""
-        functions = [self.memoized[id(predicate)] for predicate in predicates]
-        checks = [(function.project, function.results, function) for function in functions]
+        observed = [(p.observed, make_check(self.predicates[p])) for p in predicates]
         if self.canonical is not None:  # which may change any slot
-            return [checks] * len(self.model.steps)
+            return [[check for _, check in observed]] * len(self.model.steps)
         written = [*map(written_slots, self.model.steps)]
         affected = {
-            slots: [check for check in checks if not slots.isdisjoint(check[2].reads)]
+            slots: [check for reads, check in observed if not slots.isdisjoint(reads)]
             for slots in set(written)
         }
         return [affected[slots] for slots in written]
@@ -130,8 +140,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
 
         The parent passed every check, so only those that the step affects are repeated.
         """
-        for project, results, function in self.constraint_checks[step]:
-            if results.get(project(row), True) and self.call(function, row):
+        for project, passed, fails in self.constraint_checks[step]:
+            if project(row) not in passed and fails(row):
                 if not self.pruned:  # one suffices to mark the search as bounded
                     self.pruned.add(row)
                 return PRUNED
@@ -140,10 +150,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             self.hit_state_limit = True
             raise StopSearch
         if self.milestone is not None and i >= self.milestone:
-            self.milestone = self.on_milestone(self)
-            if self.milestone is None:
-                self.hands_over = True
-                raise StopSearch
+            self.pass_milestone()
         self.ids[row] = i
         self.states.append(row)
         self.origin.append(origin)
@@ -152,11 +159,24 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         if is_quiescent:
             self.check_state(i)
             return i
-        for project, results, function in self.invariant_checks[step]:
-            if results.get(project(row), True) is not None and self.call(function, row) is not None:
+        for project, passed, fails in self.invariant_checks[step]:
+            if project(row) not in passed and fails(row):
                 self.check_state(i)
                 break
         return i
+
+    def pass_milestone(self) -> None:
+        """Set the next milestone or stop. With `first`, a lasso at the first one ends the search."""
+        if self.seeks_early_lasso:
+            self.seeks_early_lasso = False
+            self.check_liveness(range(len(self.graph.out) - 1))
+            if self.liveness.counterexamples:
+                raise StopSearch
+            self.liveness = LivenessResult()
+        self.milestone = self.on_milestone(self)
+        if self.milestone is None:
+            self.hands_over = True
+            raise StopSearch
 
     def check_state(self, i: int) -> None:
         decided = len(self.counterexamples)
@@ -173,12 +193,11 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         return cause
 
     def evaluate(self, predicate: Predicate, row: Row, /) -> Violation | None:
-        violation: Violation | None = self.call(self.memoized[id(predicate)], row)
-        return violation
+        return self.predicates[predicate].violation(row)
 
     def is_at_limit(self) -> bool:
-        """Return whether a limit ended the search; an engine switch counts only with `first`."""
-        return super().is_at_limit() and (self.first or not self.hands_over)
+        """Return whether a limit ended the search, which a hand-over is not."""
+        return super().is_at_limit() and not self.hands_over
 
     def busy(self, i: int) -> frozenset[int]:
         """Return the variables of state i that have pending work."""

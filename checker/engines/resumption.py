@@ -15,7 +15,7 @@ from roamcheck.checker.verdict import Exploration
 from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.model.interface import Model
 
-from .memoized import MemoizedSearch, memoize_predicates
+from .memoized import MemoizedSearch
 
 
 def suspend(search: MemoizedSearch, result: Exploration) -> None:
@@ -52,13 +52,11 @@ def resume_or_start(
 
 
 def task(model: Model) -> tuple[object, ...]:
-    return model.initial_states, model.properties, model.constraints
+    return model.initial_states, [*map(id, model.properties)], [*map(id, model.constraints)]
 
 
 def renumber_steps(search: MemoizedSearch, model: Model, moved: list[int]) -> None:
     """Switch the search to `model`, in which its step k has the index `moved[k]`."""
-    for name, places in search.model.exceeded_bounds.items():
-        model.exceeded_bounds.setdefault(name, set()).update(places)
     counts = zip(moved, search.fired, search.evaluated, strict=True)
     search.index_steps(model)
     search.classify_steps()
@@ -68,4 +66,4 @@ def renumber_steps(search: MemoizedSearch, model: Model, moved: list[int]) -> No
         steps[:] = array(steps.typecode, map(moved.__getitem__, steps))
     for name, path in search.counterexamples.items():
         search.counterexamples[name] = replace(path, steps=tuple(moved[k] for k in path.steps))
-    search.memoized, search.began = memoize_predicates(model), monotonic()
+    search.began = monotonic()

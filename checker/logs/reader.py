@@ -17,7 +17,7 @@ from roamcheck.checker.filenames import LOG_SUFFIX, log_file_name
 from roamcheck.checker.files import FileError, detect_encoding, read_text
 from roamcheck.checker.jsonlines import parse_object, without_comments
 from roamcheck.model.runtime.log import ACTION_KEYS, CONNECTION_HANDLERS
-from roamcheck.spec.filters import show
+from roamcheck.spec.quoting import show
 
 from .marker import reject_newer_log
 

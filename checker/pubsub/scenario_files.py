@@ -7,8 +7,8 @@ from importlib import resources
 
 from roamcheck.checker.files import FileError, exists, read_text
 from roamcheck.model.scenario import Scenario, parse_scenario
-from roamcheck.spec.filters import printable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+from roamcheck.spec.quoting import printable
 
 from .config import KNOWN_READINGS
 

@@ -13,6 +13,7 @@ from roamcheck.checker.system import System, T, json_digest
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdict import Exploration, NotApplicable, Verdict
 from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.formats import SCENARIO_MANIFEST
 from roamcheck.model.interface import Measure, Model, StepKind
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.initial import initial_state
@@ -31,7 +32,6 @@ from .coverage.guards import GuardCoverage, uncovered_guards
 from .presenter.labels import assumptions_text, readings_label, readings_text
 from .presenter.trace import PubSubPresenter
 
-LOG_MANIFEST = "scenario.toml"
 ALTERNATIVES = (
     ("in_flight", "doubtful"),
     ("in_flight", "lost"),
@@ -235,7 +235,7 @@ class ScenarioSystem(System):
         scenario = replace(
             self.config.effective_scenario(), protocol=self.config.protocol, expect=()
         )
-        return LOG_MANIFEST, to_toml(scenario)
+        return SCENARIO_MANIFEST, to_toml(scenario)
 
     def alternatives(self) -> Iterator[tuple[str, Self]]:
         variants = {

@@ -42,9 +42,10 @@ from roamcheck.model.scenario.tables import FieldError, Table, format_path
 from roamcheck.spec.errors import (
     UsageError,
 )
-from roamcheck.spec.filters import NAME, printable, show
+from roamcheck.spec.filters import NAME
 from roamcheck.spec.properties import PROPERTIES, RUN
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+from roamcheck.spec.quoting import printable, show
 from roamcheck.spec.readings import ALL_READINGS, PRINTED, Readings
 from roamcheck.spec.violation import Violation
 

@@ -19,7 +19,7 @@ from roamcheck.checker.files import FileError
 from roamcheck.checker.spark.actions import run_with_progress
 from roamcheck.checker.spark.failures import summarize_error
 from roamcheck.spec.errors import RoamcheckError
-from roamcheck.spec.filters import printable
+from roamcheck.spec.quoting import printable
 
 from . import frames, store
 from .schema import IDENTITY, JOBS, VIOLATIONS, Row

@@ -11,7 +11,7 @@ from urllib.parse import unquote
 import pyarrow as pa
 
 from roamcheck.checker.files import FileError
-from roamcheck.spec.filters import printable
+from roamcheck.spec.quoting import printable
 
 from .cluster_stores import RemoteStore as RemoteStore
 from .local_store import LocalStore as LocalStore

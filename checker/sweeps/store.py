@@ -29,7 +29,7 @@ from roamcheck.checker.resume import require_resumable
 from roamcheck.checker.sources import version
 from roamcheck.checker.spark.actions import task_slots
 from roamcheck.model import formats
-from roamcheck.spec.filters import show
+from roamcheck.spec.quoting import show
 
 from .schema import Row
 

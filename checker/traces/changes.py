@@ -10,12 +10,12 @@ from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.text import stable_repr, stable_str
 from roamcheck.model.interface import Value
 from roamcheck.spec.identity import identity, index_of, is_same, node_identity
-from roamcheck.spec.messages import KINDS, describe
 from roamcheck.spec.node import NodeState
 from roamcheck.spec.snapshot import Snapshot
 
 from .display import display_change
 from .paths import diff_paths
+from .published import message_kind, message_text
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +33,7 @@ class Change:
 
 def display_value(value: Any) -> str:
     """Format a value for display. Messages of the published protocols use their own notation."""
-    return describe(value) if type(value) in KINDS else stable_str(value)
+    return message_text(value) if message_kind(value) else stable_str(value)
 
 
 def diff_queue(old: Any, new: Any, show: Callable[[Any], str] = display_value) -> Iterator[str]:

@@ -13,7 +13,6 @@ from roamcheck.checker.jsonlines import encode_line
 from roamcheck.checker.text import escape_controls
 from roamcheck.model.interface import State
 from roamcheck.spec.identity import attributes
-from roamcheck.spec.messages import KINDS
 from roamcheck.spec.node import ClockedState
 from roamcheck.spec.snapshot import Packet, Snapshot
 
@@ -21,6 +20,7 @@ from . import fates
 from .fates import CUT_OFF, DELIVERED, DROPPED, FATE_TEXTS, HELD, RETURNED
 from .fault_text import connection_suffix
 from .paths import prefixes
+from .published import message_kind
 from .trace import Presenter, Trace, TraceStep
 
 ACTOR_ARGUMENTS = (
@@ -229,9 +229,9 @@ def itf_value(value: Any, presenter: Presenter) -> Any:
         return {"#map": [itf_value(entry, presenter) for entry in value.items()]}
     if isinstance(value, frozenset | set):
         return {"#set": [itf_value(item, presenter) for item in sorted(value, key=repr)]}
-    if type(value) in KINDS:
+    if message_kind(value):
         return {
-            "kind": KINDS[type(value)],
+            "kind": message_kind(value),
             **{
                 field.name: itf_value(getattr(value, field.name), presenter)
                 for field in fields(value)

@@ -15,14 +15,13 @@ from typing import Any, Protocol
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import Channel
-from roamcheck.model.encoding import to_data
 from roamcheck.model.interface import Model, State, Step
 from roamcheck.spec.identity import identity, index_of, is_same
-from roamcheck.spec.messages import KINDS
 from roamcheck.spec.node import NodeState, method_of
 
 from .links import DELIVERIES as DELIVERIES
 from .links import LinkSlots, QueueKey
+from .published import message_data, message_kind
 
 DELIVERED, LOST, RETURNED, DROPPED, IN_FLIGHT = "taken", "lost", "returned", "gone", "under way"
 BLOCKED, HELD, CUT_OFF = "blocked", "held", "cut off"
@@ -99,8 +98,8 @@ def send_records(messages: Sequence[TrackedMessage], step: int) -> list[dict[str
         {
             "from": message.sender,
             "to": message.receiver,
-            "message": to_data(message.payload)
-            if type(message.payload) in KINDS
+            "message": message_data(message.payload)
+            if message_kind(message.payload)
             else str(message.payload),
             "fate": message.fate.replace(" ", "-"),
             "ended": message.ended_at,

@@ -10,9 +10,9 @@ from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Model, State, Step
 from roamcheck.spec.node import NodeState
-from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-NODE_TYPES = (NodeState, Broker, Subscriber, Publisher)
+from .published import is_published_node
+
 DELIVERIES = ("deliver", "deliver again later", "deliver ended")
 # Sender, receiver and, over tcp, the receiver's number for the connection, which it keeps when the
 # connection ends.
@@ -45,7 +45,8 @@ class LinkSlots:
     def of(model: Model) -> LinkSlots:
         labels = tuple(spec.name for spec in model.layout.slots)
         values = zip(labels, model.initial_states[0], strict=True)
-        return _cached_slots(labels, tuple(n for n, v in values if isinstance(v, NODE_TYPES)))
+        nodes = (n for n, v in values if isinstance(v, NodeState) or is_published_node(v))
+        return _cached_slots(labels, tuple(nodes))
 
     def blocked(self, state: State) -> list[Channel]:
         """Return the directions that a partition blocks."""

@@ -21,10 +21,8 @@ from roamcheck.checker.html import html_table
 from roamcheck.checker.text import escape_controls
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.faults.time import model_tick
-from roamcheck.model.encoding import to_data
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.spec.errors import HandlerError
-from roamcheck.spec.messages import KINDS
 from roamcheck.spec.snapshot import Snapshot, unpack
 from roamcheck.spec.violation import Violation
 
@@ -33,6 +31,7 @@ from .display import display_violation
 from .elapsed import is_tick, tick_seconds
 from .fates import TrackedMessage
 from .links import LinkSlots
+from .published import message_data, message_kind
 
 # Why a lasso violates these kinds of property. The stored violation says only that it is infinite.
 CYCLE_FAILURES = {
@@ -306,7 +305,7 @@ class Presenter(ABC):
 
     def message_record(self, message: Any) -> Any:
         """Return a consumed message as `replay --json` prints it."""
-        return to_data(message) if type(message) in KINDS else display_value(message)
+        return message_data(message) if message_kind(message) else display_value(message)
 
     def itf_field(self, record: object, name: str) -> dict[str, Any] | None:
         """Return a dataclass field in ITF if it needs a special encoding, otherwise None."""

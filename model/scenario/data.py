@@ -7,11 +7,14 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from roamcheck.model import formats
+from roamcheck.model.worlds import ASSUMPTIONS as ASSUMPTIONS
+from roamcheck.model.worlds import WORLDS as WORLDS
 from roamcheck.spec.errors import (
     UsageError,
 )
-from roamcheck.spec.filters import Attributes, Filter, printable
+from roamcheck.spec.filters import Attributes, Filter
 from roamcheck.spec.messages import KINDS, Earlier, Frame
+from roamcheck.spec.quoting import printable
 
 JSON = None | bool | int | float | str | list["JSON"] | dict[str, "JSON"]
 
@@ -33,19 +36,8 @@ MOVES: Final[Mapping[str, tuple[str, ...]]] = {
     "merge": ("broker", "to"),
     "crash": ("broker", "state"),
 }
-ASSUMPTIONS: Final[Mapping[str, tuple[str, ...]]] = {  # allowed values of each [assume] key
-    "in-flight": ("returned", "lost", "doubtful"),
-    "bounce": ("atomic", "later"),
-    "client-links": ("queued", "instant"),
-    "radio": ("reliable", "detected", "silent"),
-    "notice": ("together", "apart"),
-}
 # A value of `notice` for migrated traces: `apart` between brokers, `together` on client links.
 BROKERS_APART: Final = "brokers-apart"
-WORLDS: Final[Mapping[str, Mapping[str, str]]] = {  # named sets of assumptions, the default first
-    "real": {"notice": "apart", "bounce": "later"},
-    "ideal": {"notice": "together", "bounce": "atomic"},
-}
 
 
 class ScenarioError(UsageError):

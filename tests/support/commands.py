@@ -3,6 +3,7 @@
 Tests of signals, pipes, start-up and Spark use a subprocess instead.
 """
 
+import gc
 import io
 import logging
 import signal
@@ -29,6 +30,7 @@ def roamcheck(*args, cwd=None, feed=None):
             stack.enter_context(patch.object(logger, "handlers", []))
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             stack.callback(signal.signal, number, signal.getsignal(number))
+        stack.callback(gc.set_threshold, *gc.get_threshold())
         try:
             main()
             code = 0

@@ -12,16 +12,14 @@ from functools import cache
 from itertools import combinations, permutations, product
 from typing import TYPE_CHECKING
 
-from roamcheck.model.scenario import Event, Heartbeats, Move, Publisher, Scenario, Subscriber
 from roamcheck.spec.errors import (
     UsageError,
 )
-from roamcheck.spec.filters import parse_filter
-
-from .feasibility import all_moves_fire
 
 if TYPE_CHECKING:
     import networkx as nx
+
+    from roamcheck.model.scenario import Move, Scenario
 
 NONE = -1
 # Every move has a subject. All but crashes also have a target: the destination, or the other end of
@@ -274,6 +272,9 @@ def _sorting_permutations(moves: list[Action], ranked: list[Action]) -> Iterator
 
 def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "") -> Scenario:
     """Convert a candidate to a scenario, keeping the transitive reduction of its order."""
+    from roamcheck.model.scenario import Event, Heartbeats, Move, Publisher, Scenario, Subscriber
+    from roamcheck.spec.filters import parse_filter
+
     brokers = [f"b{b + 1}" for b in range(candidate.size.brokers)]
     units = [_scenario_moves(k, action, brokers) for k, action in enumerate(candidate.moves)]
     units += [
@@ -327,6 +328,8 @@ def _scenario_moves(number: int, action: Action, brokers: list[str]) -> tuple[Mo
     """Convert an index-encoded action to scenario moves. Moving a client takes two: detach and
     attach.
     """
+    from roamcheck.model.scenario import Move
+
     kind, x, y = action
     name = f"move-{number + 1}"
     if kind == CLIENT_MOVE:
@@ -350,6 +353,8 @@ def _scenario_moves(number: int, action: Action, brokers: list[str]) -> tuple[Mo
 
 def is_feasible(candidate: Candidate) -> bool:
     """Return whether some execution fires all moves of the candidate."""
+    from .feasibility import all_moves_fire
+
     return all_moves_fire(to_scenario(candidate))
 
 

@@ -19,7 +19,8 @@ from typing import Any, Literal, cast
 import z3
 
 from roamcheck.checker.pubsub.solver import Undecided, new_solver
-from roamcheck.spec.filters import Attributes, Constraint, Filter, Value, matches, show
+from roamcheck.spec.filters import Attributes, Constraint, Filter, Value, matches
+from roamcheck.spec.quoting import show
 
 Order = Literal["values", "dense"]
 INT_MIN, INT_MAX = Fraction(-(2**63)), Fraction(2**63 - 1)

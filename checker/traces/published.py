@@ -1,0 +1,34 @@
+"""Recognize the values of the published protocols, whose modules a user's model never loads."""
+
+from __future__ import annotations
+
+from typing import Any
+
+
+def message_kind(value: object) -> str | None:
+    """Return the papers' name for a message, such as "SUB", or None for any other value."""
+    if type(value).__module__ != "roamcheck.spec.messages":
+        return None
+    from roamcheck.spec.messages import KINDS
+
+    return KINDS.get(type(value))
+
+
+def message_text(message: Any) -> str:
+    from roamcheck.spec.messages import describe
+
+    return describe(message)
+
+
+def message_data(message: Any) -> Any:
+    from roamcheck.model.encoding import to_data
+
+    return to_data(message)
+
+
+def is_published_node(value: object) -> bool:
+    if all(base.__module__ != "roamcheck.spec.state" for base in type(value).__mro__):
+        return False
+    from roamcheck.spec.state import Broker, Publisher, Subscriber
+
+    return isinstance(value, Broker | Subscriber | Publisher)

@@ -15,7 +15,8 @@ from roamcheck.model.interface import Guard, Slot, Value
 
 from .kernels.arrays import U8, StateVectors
 from .predicates import BatchFunction
-from .tables import GUARD_PASSES, GUARD_PRUNES, GUARD_RAISES, Tables
+from .step_tables import GUARD_PASSES, GUARD_PRUNES, GUARD_RAISES
+from .tables import Tables
 
 
 class GuardTables:

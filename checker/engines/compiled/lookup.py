@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Sequence
+from itertools import chain
 
 import numpy as np
 
@@ -80,6 +81,13 @@ class LookupTrie:
                 new.append(child)
             node = child
         return node
+
+    def discard(self, result: int) -> None:
+        """Remove all entries with this result. No kernel may be running."""
+        for key in [key for key, stored in self.entries.items() if stored == result]:
+            del self.entries[key]
+        self.views = [LookupView() for _ in self.views]
+        self._new = array("q", chain.from_iterable(self.entries.items()))
 
     def sync(self, view: LookupView) -> None:
         """Copy new entries to `view`, a kernel's copy of the trie; unqueue those that all have."""

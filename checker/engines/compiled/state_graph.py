@@ -21,7 +21,7 @@ from .kernels.arrays import U64, Integers, Mask
 from .quiescence import QuiescenceChecker
 from .reduction.stubborn import Reduction
 from .store import Chunk, Log, SpilledChunk
-from .tables import Tables
+from .tables import Tables, tables_for
 from .visited import VisitedSet
 from .workers import Workers
 
@@ -47,7 +47,9 @@ class StateGraph:
         self.threads = Workers(workers)
         self.starmap, self.split = self.threads.starmap, self.threads.split
         views = 2 if workers > 1 else 1
-        self.tables: Tables = Tables(model, wide, views) if previous is None else previous.tables
+        self.tables: Tables = (
+            tables_for(model, wide, views) if previous is None else previous.tables
+        )
         self.width = self.tables.width
         self.reduction: Reduction | None = None
         if reduce:

@@ -32,6 +32,7 @@ CACHED_KEYS_PER_STEP = 11
 # Columns of `reactions`. A range takes two columns (start, end); CHECKS is two adjacent ranges.
 TAKES, CHANGES, APPENDS, CHECKS = 0, 1, 3, 5
 HOLDS_BITS = 64
+WHOLE_VALUE = 0xFFFFFFFF  # see `read_slots`
 # Step flags. A step with NEEDS_EFFECT counts as enabled only if it changes the state.
 IS_NODE_STEP, IS_FAIR, NEEDS_EFFECT = 1, 2, 4
 CACHE_LINE_WORDS = 16  # 64-bit words that a processor fetches together
@@ -73,6 +74,7 @@ class TableArrays(NamedTuple):
     takes: I32  # [case] the channel that it receives from, or -1
     start: I32  # [case] the root of its trie
     read_range: I32  # [case, 2] a range of `read_slots`
+    # [n, 2] a slot, and the id of its empty value if only emptiness matters, else WHOLE_VALUE
     read_slots: U32
     # [reaction, 8] the input channel, then ranges of `change`, `append` and `triggered_checks`
     # (first the multi-slot checks, then the single-slot ones)
@@ -376,7 +378,10 @@ def expand(
                     reaction = message_result[step]
                 k, end = read_range[case_id, 0], read_range[case_id, 1]
                 while k < end and reaction >= 0:
-                    key = (reaction << NODE_SHIFT) | np.int64(rows[r, read_slots[k]])
+                    observed = np.int64(rows[r, read_slots[k, 0]])
+                    if read_slots[k, 1] != WHOLE_VALUE:
+                        observed = np.int64(observed != read_slots[k, 1])
+                    key = (reaction << NODE_SHIFT) | observed
                     entry = np.uint32((step << 3) + (k & 7))
                     if key != path_key[entry]:
                         path_key[entry], path_result[entry] = key, probe(lookup, shift, key)

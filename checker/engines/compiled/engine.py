@@ -11,6 +11,7 @@ from time import monotonic
 import numpy as np
 
 from roamcheck.checker.engines.collector import gc_disabled
+from roamcheck.checker.engines.partial_order.trial import is_reducible
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.verdict import (
@@ -64,10 +65,7 @@ def explore(
     if not is_cache_complete():
         compile_with_progress(observe)
     safety_model = model if model.declares_quiescence else invariants_only(model)
-    # Under a state constraint, a pruned interleaving could be the only one that stays inside it.
-    # Guards read slots outside the footprints, from which the reduction derives independence.
-    may_prune = bool(model.constraints) or any(step.guards for step in model.steps)
-    reduce = reduce and not may_prune and (model.declares_quiescence or not has_liveness(model))
+    reduce = reduce and is_reducible(model)
     make_search = partial(
         CompiledSearch,
         safety_model,

@@ -33,4 +33,5 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
     outside = np.flatnonzero(outcomes == OUTSIDE)
     if len(outside) and search.quiescence is not None:
         search.quiescence.bounded = True
+        candidates.outside.append((origin[outside], indices[outside]))
     candidates.fingerprints[indices[outside]] = batch.fingerprints[origin[outside]]

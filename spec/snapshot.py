@@ -6,7 +6,7 @@ Compiled steps see only these interfaces. `checker/objects/` implements them.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Hashable, Mapping
 from typing import Any, TypeAlias, TypeGuard
 
 from .identity import encoders
@@ -81,6 +81,10 @@ class ObjectLayer:
     def view(self, node: Any) -> Any:
         """Return the object that `net.nodes` shows for a node."""
         return node
+
+    def projected_key(self, node: Snapshot, fields: tuple[str, ...] | None) -> Hashable:
+        """Return a key that snapshots share only if they agree in these fields (None: in all)."""
+        return node.digest
 
     def adapt_property(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
         """Return a version of `call`, which evaluates `function`, that accepts snapshots."""

@@ -53,6 +53,11 @@ class Views(ObjectLayer):
             keep_order(node.kind)
         return self.copy(node.variants[0])
 
+    def projected_key(self, node: Any, fields: Fields) -> Hashable:
+        key, has_order = self.projection(node.variants[0], fields)
+        # Where variants may differ, the property must see this very snapshot, to watch it.
+        return node.digest if has_order and node.is_merged else key
+
     def adapt_property(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
         return ObjectProperty(self, function, call)
 

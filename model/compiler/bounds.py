@@ -28,7 +28,7 @@ class Bounds:
                 places.add(place)
             return violation
 
-        self.predicates += [replace(p, check=partial(check, p)) for p in predicates]
+        self.predicates += [replace(p, check=partial(check, p), test=None) for p in predicates]
 
     def describe(self) -> str:
         """Name the constraints that pruned a state; all of them if another process did that."""

@@ -26,6 +26,7 @@ from .bounds import OUTSIDE_CONSTRAINT
 from .channels import payload
 from .layout import has_tag
 from .network_compiler import NetworkCompiler
+from .projections import DistinctNodes, PropertyReads
 from .text import stable_str
 
 PropertyFunction = Callable[..., bool | str | None]
@@ -165,6 +166,7 @@ def instantiate(
     """
     params = class_parameters(compiler, *funcs)
     candidates = {name: nodes_of_class(compiler, kind) for name, kind in params}
+    analyses = [PropertyReads(compiler, func, required_parameters(func)) for func in funcs]
     for names in product(*candidates.values()):
         chosen = dict(zip(candidates, names, strict=True))
         classes = [(chosen[name], kind) for name, kind in params]
@@ -174,8 +176,8 @@ def instantiate(
         ]
         if len(set(names)) < len(names) or not any(fits):
             continue
-        for index, func in enumerate(funcs):
-            result = make_predicate(compiler, func, chosen, property_kind)
+        for index, reads in enumerate(analyses):
+            result = make_predicate(compiler, reads, chosen, property_kind)
             if not all(fits):
                 is_premise = property_kind is PropertyKind.LEADS_TO and index == 0
                 slots = [(compiler.slot[node], kind) for node, kind in classes]
@@ -190,14 +192,21 @@ def guard_by_class(
     extra = tuple(dict.fromkeys(slot for slot, _ in classes if slot not in inner.reads))
     reads = (*inner.reads, *extra)
 
-    def check(values: tuple[Any, ...]) -> Violation | None:
+    def guarded(evaluate: Callable[[Any], Any], default: Any, values: tuple[Any, ...]) -> Any:
         if not all(
             issubclass(node_class(values[reads.index(slot)].node), kind) for slot, kind in classes
         ):
-            return otherwise
-        return inner.check(values[: len(inner.reads)] if extra else values)
+            return default
+        return evaluate(values[: len(inner.reads)] if extra else values)
 
-    return replace(inner, reads=reads, check=check)
+    return replace(
+        inner,
+        reads=reads,
+        check=partial(guarded, inner.check, otherwise),
+        test=partial(guarded, inner.fails, otherwise is not None),
+        # The key of a projected node includes its class.
+        projections={slot: None for slot, _ in classes} | inner.observed,
+    )
 
 
 def partially_applied_properties(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
@@ -220,7 +229,7 @@ def partially_applied_properties(compiler: NetworkCompiler) -> Iterator[tuple[st
 
 def make_predicate(
     compiler: NetworkCompiler,
-    func: PropertyFunction,
+    reads: PropertyReads,
     chosen: dict[str, str],
     property_kind: PropertyKind | None,
 ) -> Predicate:
@@ -228,23 +237,33 @@ def make_predicate(
 
     A `property_kind` of None marks a state constraint.
     """
-    bindings = {name: chosen.get(name, name) for name in required_parameters(func)}
+    func, is_goal = reads.func, property_kind is PropertyKind.REACHABILITY
+    bindings = {name: chosen.get(name, name) for name in reads.parameters}
     call = compiler.objects.adapt_property(func, partial(call_property, func, property_kind))
     slots = {name: compiler.slot[node] for name, node in bindings.items() if name != "net"}
 
-    def judge(arguments: dict[str, Any]) -> Violation | None:
+    takes_net = "net" in bindings
+
+    def bind(values: tuple[Any, ...]) -> dict[str, Any]:
+        if not takes_net:
+            return {name: state.node for name, state in zip(slots, values, strict=True)}
+        state: Any = (
+            DistinctNodes(values, len(compiler.nodes)) if reads.needs_distinct_nodes else values
+        )
+        nodes = {name: state[slot].node for name, slot in slots.items()}
+        return {**nodes, "net": LazyNet.from_state(compiler, state)}
+
+    def check(values: tuple[Any, ...]) -> Violation | None:
+        arguments = bind(values)
         return to_violation(call(arguments), func, arguments, bindings, property_kind)
 
-    def check_nodes(values: tuple[Any, ...]) -> Violation | None:
-        return judge({name: state.node for name, state in zip(slots, values, strict=True)})
-
-    def check_network(values: tuple[Any, ...]) -> Violation | None:
-        nodes = {name: values[slot].node for name, slot in slots.items()}
-        return judge({**nodes, "net": LazyNet.from_state(compiler, values)})
-
-    if "net" in bindings:
-        return Predicate(tuple(range(len(compiler.names))), check_network, reads_lazily=True)
-    return Predicate(tuple(slots.values()), check_nodes)
+    return Predicate(
+        tuple(range(len(compiler.names)) if takes_net else slots.values()),
+        check,
+        reads_lazily=takes_net,
+        projections=reads.projections(slots),
+        test=lambda values: (call(bind(values)) is True) == is_goal,
+    )
 
 
 def call_property(

@@ -14,7 +14,7 @@ from .kernels.arrays import U8, Integers, Mask, StateVectors
 
 MAX_CODE_BITS = 31  # so that one more multiplication cannot overflow
 CONVERSION_ROWS = 1 << 10  # converted to Python lists at a time
-MAX_TABLE_BITS = 22  # of the index into one predicate's dense table
+MAX_TABLE_BITS, MAX_TOTAL_BITS = 22, 26  # log2 of the bytes of one dense table, and about of all
 BLOCK_ROWS = 1 << 16  # looked up at a time, which bounds the temporary arrays
 UNEVALUATED = 255
 
@@ -118,7 +118,7 @@ class BatchPredicates:
         """Return a table of results, and each state's index into it."""
         columns = [self._classify(classes, rows[:, slot]) for slot, classes in memo.columns]
         bits = [(len(classes.numbers) - 1).bit_length() for _, classes in memo.columns]
-        if sum(bits) > MAX_TABLE_BITS:
+        if sum(bits) > min(MAX_TABLE_BITS, MAX_TOTAL_BITS - len(self._tables).bit_length()):
             groups, group = group_rows(np.stack(columns).T, [*range(len(columns))])
             return np.full(len(groups), UNEVALUATED, np.uint8), group
         if memo not in self._tables or self._tables[memo][0] != bits:
@@ -141,11 +141,6 @@ class BatchPredicates:
             known[new] = [classes[value_id] for value_id in new.tolist()]
             numbers = known.take(value_ids)
         return numbers
-
-
-def failing_rows(values: list[Value], rows: StateVectors, predicate: Predicate) -> Integers:
-    """Return the indices of the states that violate `predicate`. Each row indexes `values`."""
-    return np.flatnonzero(BatchPredicates(values).failing(predicate, rows))
 
 
 def group_rows(rows: StateVectors, slots: list[Slot]) -> tuple[Integers, Integers]:

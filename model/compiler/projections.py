@@ -1,0 +1,108 @@
+"""Project slot values onto what a property function reads; see `Predicate.observed`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Hashable
+from copy import copy
+from dataclasses import dataclass, field, is_dataclass, replace
+from typing import Any
+
+from roamcheck.model.interface import Projection, Slot
+from roamcheck.spec.field_reads import NodeReads, field_getter, fields_behind, node_reads
+from roamcheck.spec.identity import encode_tuple, identity
+from roamcheck.spec.node import NodeState
+from roamcheck.spec.snapshot import ObjectLayer, is_snapshot, node_class
+
+from .layout import has_tag
+from .network_compiler import NetworkCompiler
+
+
+@dataclass(frozen=True)
+class NodeProjection:
+    """Maps a node's slot value to a key. Equal projections give equal keys."""
+
+    objects: ObjectLayer
+    reads: NodeReads
+    by_class: dict[type, Projection] = field(default_factory=dict, compare=False)
+
+    def __call__(self, state: NodeState) -> Hashable:
+        kind, of_net = node_class(state.node), self.reads.net_attributes
+        if kind not in self.by_class:
+            self.by_class[kind] = self.key_function(state.node)
+        key = self.by_class[kind](state.node)
+        return kind, key, "links" in of_net and state.links, "down" in of_net and state.up
+
+    def key_function(self, sample: Any) -> Projection:
+        """Return the projection for all nodes of the sample's class."""
+        fields = fields_behind(self.reads.attributes, node_class(sample))
+        if is_snapshot(sample):
+            return lambda node: self.objects.projected_key(node, fields)
+        if fields is None or (self.reads.compares_nodes and not is_record(sample)):
+            return identity
+        get_fields = field_getter(fields, type(sample))
+        return lambda node: encode_tuple(get_fields(node))
+
+
+class PropertyReads:
+    """What one property function reads, for any choice of nodes."""
+
+    def __init__(
+        self, compiler: NetworkCompiler, func: Callable[..., Any], parameters: Collection[str]
+    ) -> None:
+        self.compiler, self.func, self.parameters = compiler, func, parameters
+        # `net` contains the other arguments, so then all of them are analyzed together.
+        groups = {"net": parameters} if "net" in parameters else {p: [p] for p in parameters}
+        self.by_parameter = {
+            name: NodeProjection(compiler.objects, reads)
+            for name, group in groups.items()
+            if (reads := node_reads(func, group)) is not None
+        }
+        net = self.by_parameter.get("net")
+        self.needs_distinct_nodes = net is not None and net.reads.compares_nodes
+
+    def projections(self, slots: dict[str, Slot]) -> dict[Slot, Projection | None] | None:
+        """Return `Predicate.projections`, given the slot of each parameter except `net`."""
+        if "net" in self.by_parameter:
+            return self.net_projections(self.by_parameter["net"], slots.values())
+        if not self.by_parameter:
+            return None
+        projections: dict[Slot, Projection | None] = {}
+        for name, slot in slots.items():  # a node that is passed twice counts as a whole
+            projections[slot] = None if slot in projections else self.by_parameter.get(name)
+        return projections
+
+    def net_projections(
+        self, projection: NodeProjection, named: Collection[Slot]
+    ) -> dict[Slot, Projection | None] | None:
+        compiler, used = self.compiler, projection.reads.net_attributes
+        if used - {"nodes", "links", "down", "under_way"}:
+            return None
+        nodes = range(len(compiler.nodes)) if used - {"under_way"} else named
+        projections: dict[Slot, Projection | None] = dict.fromkeys(nodes, projection)
+        if "under_way" in used:
+            ended = [name for name in compiler.fault_slots if has_tag(name, "ended")]
+            projections |= {compiler.slot[name]: None for name in (*ended, *compiler.channels)}
+        return projections
+
+
+def is_record(node: Any) -> bool:
+    """Return whether `copy` gives another object with the same fields."""
+    return (is_dataclass(node) or isinstance(node, tuple)) and copy(node) is not node
+
+
+class DistinctNodes:
+    """A view of a state in which no two names share a node object, so `a is b` compares names.
+
+    Whether equal frozen nodes are one object is not part of the state, and no key could tell.
+    """
+
+    def __init__(self, values: Any, node_count: int) -> None:
+        self.values, self.copies, seen = values, dict[Slot, NodeState](), set[int]()
+        for slot in range(node_count):
+            node = values[slot].node
+            if id(node) in seen and is_record(node):
+                self.copies[slot] = replace(values[slot], node=copy(node))
+            seen.add(id(node))
+
+    def __getitem__(self, slot: Slot) -> Any:
+        return self.copies.get(slot) or self.values[slot]

@@ -1,0 +1,375 @@
+"""Follow nodes through a function and its helpers, by abstract interpretation of the bytecode.
+
+Each stack entry has a shape (`node_shapes.py`) per instruction, and each variable has one shape for
+the whole call. An operation that has no rule here must not touch a node, or `Escapes` is raised. So
+the result of a function that passes depends only on the nodes' classes and on the recorded reads.
+"""
+
+from __future__ import annotations
+
+import re
+from abc import ABCMeta
+from collections.abc import Iterator
+from contextlib import suppress
+from dis import Bytecode, Instruction, hasfree, hasjabs, hasjrel, haslocal, stack_effect
+from functools import reduce
+from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR
+from types import CodeType, FunctionType, ModuleType
+from typing import Any
+
+from .node_shapes import (
+    METHOD_RESULTS,
+    Escapes,
+    Items,
+    Known,
+    Marker,
+    Method,
+    Nested,
+    Parts,
+    Shape,
+    Tracked,
+    element,
+    is_tracked,
+    items_of,
+    join,
+    library_result,
+    require_untracked,
+    tuple_of,
+    widen,
+)
+
+REFLECTION = {"locals", "vars", "eval", "exec", "super", "f_locals", "__self__", "__closure__"}
+MAX_DEPTH, MAX_CALLS = 16, 500  # the analysis gives up beyond these, as on any recursion
+# Instructions, by name: those that at most drop values, those that push one result or none, those
+# that test a value, and those that never continue with the next instruction.
+DISCARDS = re.compile(
+    r"POP_(TOP|ITER)|END_FOR|NOP|NOT_TAKEN|RESUME|EXTENDED_ARG|COPY_FREE_VARS|POP_JUMP.*NONE"
+    r"|JUMP_(FORWARD|BACKWARD.*)"
+)
+ONE_RESULT = re.compile(
+    r"(BINARY|UNARY|BUILD|FORMAT)_.*|(COMPARE|CONTAINS|IS)_OP|CONVERT_VALUE|LIST_TO_TUPLE"
+    r"|LOAD_(ASSERTION_ERROR|COMMON_CONSTANT|SMALL_INT)|CALL_(INTRINSIC_1|FUNCTION_EX)"
+)
+NO_RESULT = re.compile(r"(SET|MAP)_ADD|(SET|DICT)_UPDATE|STORE_SUBSCR|RAISE_VARARGS|RERAISE")
+TESTS = re.compile(r"POP_JUMP.*(TRUE|FALSE)|JUMP_IF_.*_OR_POP")
+ENDS_BLOCK = re.compile(r"RETURN_(VALUE|CONST)|RAISE_VARARGS|RERAISE|JUMP_(FORWARD|BACKWARD.*)")
+VARIABLE_ACCESS = re.compile(r"(LOAD|STORE|DELETE|MAKE)_(FAST_AND_CLEAR|FAST|DEREF|CLOSURE|CELL)")
+
+Stack = list[Shape]
+Variables = dict[str, Shape]
+
+
+class NodeFlow:
+    """Collects what functions read from the tracked nodes. Its methods raise Escapes."""
+
+    def __init__(self) -> None:
+        self.attributes: set[str] = set()
+        self.net_attributes: set[str] = set()
+        self.compares_nodes = False  # with `is`
+        self.may_slice = False  # an unknown index was taken to select one node
+        self.depth = self.calls = 0
+
+    def follow(self, function: Any, arguments: Stack, keywords: Variables) -> None:
+        """Analyze a call whose result leaves the analysis."""
+        require_untracked(self.call(function, arguments, keywords))
+        if self.may_slice and self.attributes.intersection(dir(list)):
+            raise Escapes
+
+    def call(self, function: Any, arguments: Stack, keywords: Variables) -> Shape:
+        """Return the shape of a Python function's result."""
+        if type(function) is not FunctionType:
+            raise Escapes
+        code = function.__code__
+        variables = bind(code, arguments, keywords)
+        for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
+            with suppress(ValueError):  # an unbound variable
+                variables[name] = Known(cell.cell_contents)
+        return self.run(code, variables, function.__builtins__ | function.__globals__)
+
+    def run(self, code: CodeType, variables: Variables, namespace: dict[str, Any]) -> Shape:
+        if not any(map(is_tracked, variables.values())):
+            return None
+        self.depth, self.calls = self.depth + 1, self.calls + 1
+        if self.depth > MAX_DEPTH or self.calls > MAX_CALLS:
+            raise Escapes
+        if REFLECTION & {*code.co_names} or code.co_flags & (CO_COROUTINE | CO_ASYNC_GENERATOR):
+            raise Escapes
+        result = Frame(self, code, variables, namespace).result()
+        self.depth -= 1
+        return result
+
+    def attribute(self, owner: Shape, name: str) -> Shape:
+        """Record that an attribute is read, and return its shape."""
+        if owner is Tracked.NODE:
+            self.attributes.add(name)
+        elif owner is Tracked.NET:
+            self.net_attributes.add(name)
+            return Tracked.NODES_BY_NAME if name == "nodes" else None
+        elif owner is Tracked.NODES_BY_NAME:
+            return Method(name)
+        elif isinstance(owner, Known) and type(owner.value) is ModuleType:
+            return look_up(vars(owner.value), name)
+        else:
+            require_untracked(owner)
+        return None
+
+    def operator(self, op: Instruction, operands: Stack) -> Shape:
+        """Return the shape of the result of an instruction in ONE_RESULT."""
+        match op.opname, operands:
+            case "BUILD_SLICE", _:
+                require_untracked(*operands)
+                return Marker.SLICE
+            case "BUILD_TUPLE", _:
+                return tuple_of(operands)
+            case "BUILD_LIST", _:
+                return items_of(element(tuple_of(operands))) if operands else Marker.NEW_LIST
+            case "BINARY_SLICE", [container, *limits]:
+                require_untracked(*limits)
+                return self.subscript(container, Marker.SLICE)
+            case name, [container, index] if name == "BINARY_SUBSCR" or op.argrepr == "[]":
+                return self.subscript(container, index)
+            case "CONTAINS_OP", [key, Tracked.NODES_BY_NAME]:
+                require_untracked(key)
+            case "IS_OP", [Tracked.NODE, Tracked.NODE]:
+                self.compares_nodes = True
+            case ("IS_OP", [_, Known(None)]) | ("UNARY_NOT", [Items()]):
+                pass
+            case _:
+                require_untracked(*operands)
+        return None
+
+    def subscript(self, container: Shape, index: Shape) -> Shape:
+        require_untracked(index)
+        match container, index:
+            case Tracked.NODES_BY_NAME, _:
+                return Tracked.NODE
+            case Items(), Marker.SLICE | Known(slice()):
+                return container
+            case Items(item), Known(int()):
+                return item
+            case Items(Tracked.NODE), _:
+                self.may_slice = True
+                return Tracked.NODE
+            case Parts(parts), Known(int(position)) if 0 <= position < len(parts):
+                return parts[position]
+        require_untracked(container)
+        return None
+
+
+class Frame:
+    """The analysis of one call of a code object."""
+
+    def __init__(
+        self, flow: NodeFlow, code: CodeType, variables: Variables, namespace: dict[str, Any]
+    ) -> None:
+        self.flow, self.code, self.variables, self.namespace = flow, code, variables, namespace
+        self.bytecode: Any = Bytecode(code)
+        self.ops: list[Instruction] = [*self.bytecode]
+        self.position = {op.offset: index for index, op in enumerate(self.ops)}
+        self.returned: Stack = []
+        self.yielded: Stack = []
+
+    def result(self) -> Shape:
+        """Propagate the stacks to a fixed point, and return the shape of the call's result."""
+        stacks: dict[int, Stack] = {0: []}
+        pending = {0}
+        while pending:
+            pending.remove(index := min(pending))
+            for target, stack in self.successors(index, stacks[index]):
+                known = stacks.get(target, stack)
+                if len(known) != len(stack):
+                    raise Escapes
+                if (joined := [*map(join, known, stack)]) != stacks.get(target):
+                    stacks[target] = joined
+                    pending.add(target)
+        if self.code.co_flags & CO_GENERATOR:
+            require_untracked(*self.returned)
+            return items_of(reduce(join, self.yielded or [None]))
+        return widen(reduce(join, self.returned or [None]))
+
+    def successors(self, index: int, before: Stack) -> Iterator[tuple[int, Stack]]:
+        """Yield each instruction that may run next, with its stack."""
+        op = self.ops[index]
+        for entry in self.bytecode.exception_entries:
+            if entry.start <= op.offset < entry.end:
+                yield (
+                    self.position[entry.target],
+                    before[: entry.depth] + [None] * (1 + entry.lasti),
+                )
+        for jumps in (False, True) if op.opcode in hasjrel + hasjabs else (False,):
+            stack = [*before]
+            self.execute(op, stack, stack_effect(op.opcode, op.arg, jump=jumps))
+            if jumps or not ENDS_BLOCK.fullmatch(op.opname):
+                yield self.position[op.argval] if jumps else index + 1, stack
+
+    def execute(self, op: Instruction, stack: Stack, growth: int) -> None:
+        """Apply an instruction, which adds `growth` entries, to the stack."""
+        name = op.opname
+        if op.opcode in haslocal + hasfree:
+            self.access_variables(op, stack)
+        elif DISCARDS.fullmatch(name):
+            pop(stack, -growth)
+        elif ONE_RESULT.fullmatch(name):
+            stack.append(self.flow.operator(op, pop(stack, 1 - growth)))
+        elif NO_RESULT.fullmatch(name):
+            require_untracked(*pop(stack, -growth))
+        elif TESTS.fullmatch(name) or name == "TO_BOOL":
+            element(stack[-1])  # a container may be tested, but not a node
+            if name == "TO_BOOL":
+                stack[-1] = None
+            pop(stack, -growth)
+        elif not (self.move_data(op, stack, growth) or self.use_function(op, stack, growth)):
+            require_untracked(*stack)
+            stack[:] = [None] * (len(stack) + growth)
+
+    def move_data(self, op: Instruction, stack: Stack, growth: int) -> bool:
+        """Apply a load or an instruction on containers; return False for any other."""
+        match op.opname:
+            case "LOAD_CONST":
+                stack.append(self.constant(op.argval))
+            case "LOAD_GLOBAL":
+                stack += [look_up(self.namespace, op.argval), *[Marker.NULL] * (growth - 1)]
+            case "LOAD_ATTR" | "LOAD_METHOD":
+                stack += [self.flow.attribute(stack.pop(), op.argval), *[Marker.NULL] * growth]
+            case "COPY":
+                stack[-op.argval] = widen(stack[-op.argval])  # a list with an alias is not new
+                stack.append(stack[-op.argval])
+            case "SWAP":
+                stack[-1], stack[-op.argval] = stack[-op.argval], stack[-1]
+            case "GET_ITER" if growth == 0:
+                stack[-1] = items_of(element(stack[-1]))
+            case "FOR_ITER":
+                stack[-1:] = [stack[-1], element(stack[-1])][: 1 + growth]
+            case "LIST_APPEND":
+                appended = items_of(stack.pop())
+                stack[-op.argval] = join(stack[-op.argval], appended)
+            case "LIST_EXTEND":
+                appended = items_of(element(stack.pop()))
+                stack[-op.argval] = join(stack[-op.argval], appended)
+            case "UNPACK_SEQUENCE":
+                source = stack.pop()
+                if isinstance(source, Parts) and len(source.parts) == op.argval:
+                    stack += reversed(source.parts)
+                else:
+                    stack += [element(source)] * op.argval
+            case "UNPACK_EX":
+                require_untracked(stack.pop())
+                stack += [None] * (1 + growth)
+            case _:
+                return False
+        return True
+
+    def use_function(self, op: Instruction, stack: Stack, growth: int) -> bool:
+        """Apply an instruction that makes, calls or leaves a function; else return False."""
+        match op.opname:
+            case "PUSH_NULL" | "RETURN_GENERATOR":
+                stack.append(Marker.NULL)
+            case "MAKE_FUNCTION" | "SET_FUNCTION_ATTRIBUTE":
+                *defaults, function = pop(stack, 1 - growth)
+                require_untracked(*defaults)
+                stack.append(function)
+            case "CALL" | "CALL_KW":
+                names = self.keyword_names(op)
+                pop(stack, op.opname == "CALL_KW")
+                callee, *arguments = (s for s in pop(stack, op.argval + 2) if s is not Marker.NULL)
+                keywords = dict(zip(names, pop(arguments, len(names)), strict=True))
+                stack.append(self.call(callee, arguments, keywords))
+            case "RETURN_VALUE":
+                self.returned.append(stack.pop())
+            case "RETURN_CONST":
+                self.returned.append(None)
+            case "YIELD_VALUE":
+                self.yielded.append(stack[-1])
+                stack[-1] = None
+            case name:
+                return name in ("PRECALL", "KW_NAMES")  # they are handled with their CALL
+        return True
+
+    def keyword_names(self, call: Instruction) -> tuple[str, ...]:
+        earlier = reversed(self.ops[: self.position[call.offset]])
+        op = next(op for op in earlier if op.opname not in ("PRECALL", "EXTENDED_ARG"))
+        has_names = op.opname == "KW_NAMES" or call.opname == "CALL_KW"
+        return self.code.co_consts[op.arg or 0] if has_names else ()
+
+    def access_variables(self, op: Instruction, stack: Stack) -> None:
+        """Load or store variables. From Python 3.13 on, one instruction may name two."""
+        names = op.argval if isinstance(op.argval, tuple) else (op.argval,)
+        accesses = VARIABLE_ACCESS.findall(op.opname)
+        if len(accesses) != len(names):
+            raise Escapes
+        for name, (verb, mode) in zip(names, accesses, strict=True):
+            is_cell = mode != "DEREF" and name in self.code.co_cellvars + self.code.co_freevars
+            if mode == "FAST_AND_CLEAR":
+                stack.append(Marker.SAVED)
+            elif verb == "LOAD":  # a cell goes into a closure; see `call_nested`
+                stack.append(None if is_cell else self.variables.setdefault(name, None))
+            elif verb == "STORE" and (shape := stack.pop()) is not Marker.SAVED:
+                if is_cell or self.variables.setdefault(name, widen(shape)) != widen(shape):
+                    raise Escapes
+
+    def constant(self, value: Any) -> Shape:
+        if not isinstance(value, CodeType):
+            return Known(value)
+        if not Nested(value).is_comprehension:  # any code may call it
+            require_untracked(self.call_nested(value, [], {}))
+        return Nested(value)
+
+    def call_nested(self, code: CodeType, arguments: Stack, keywords: Variables) -> Shape:
+        captured = {name: self.variables.setdefault(name, None) for name in code.co_freevars}
+        return self.flow.run(code, captured | bind(code, arguments, keywords), self.namespace)
+
+    def call(self, callee: Shape, arguments: Stack, keywords: Variables) -> Shape:
+        """Return the shape of a call's result."""
+        if not any(map(is_tracked, (callee, *arguments, *keywords.values()))):
+            return None
+        match callee:
+            case Nested(code):
+                return self.call_nested(code, arguments, keywords)
+            case Known(FunctionType() as function):
+                return self.flow.call(function, arguments, keywords)
+            case Method(name) if (name, len(arguments)) in METHOD_RESULTS and not keywords:
+                require_untracked(*arguments)
+                return METHOD_RESULTS[name, len(arguments)]
+            case Known(function):
+                require_untracked(*keywords.values())
+                return self.call_library(function, arguments, keywords)
+        raise Escapes
+
+    def call_library(self, function: Any, arguments: Stack, keywords: Variables) -> Shape:
+        match arguments:
+            case [Tracked.NODE] if function is type:
+                return None
+            case [Tracked.NODE, Known(kind)] if function is isinstance:
+                if type(kind) in (type, ABCMeta):  # another metaclass may inspect the instance
+                    return None
+            case [Tracked.NODE, Known(str(name)), *default] if function in (getattr, hasattr):
+                require_untracked(*default)
+                return self.flow.attribute(Tracked.NODE, name)
+            case [Known() | Nested() as mapped, Items(item)] if function is map:
+                return items_of(self.call(mapped, [item], {}))
+            case [Items(item) as items] if function in (min, max, sorted):
+                if keywords.keys() - {"reverse"} != {"key"}:
+                    raise Escapes
+                require_untracked(self.call(keywords["key"], [item], {}))
+                return items if function is sorted else item
+        return library_result(function, arguments, keywords)
+
+
+def bind(code: CodeType, arguments: Stack, keywords: Variables) -> Variables:
+    """Return the shapes of a function's named parameters."""
+    names = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+    if len(arguments) > code.co_argcount or keywords.keys() - names[code.co_posonlyargcount :]:
+        raise Escapes
+    passed = dict(zip(names, arguments, strict=False)) | keywords
+    return {name: widen(passed.get(name)) for name in names}
+
+
+def look_up(namespace: dict[str, Any], name: str) -> Shape:
+    return Known(namespace[name]) if name in namespace else None
+
+
+def pop(stack: Stack, count: int) -> Stack:
+    """Remove and return the top entries."""
+    if not 0 <= count <= len(stack):
+        raise Escapes
+    return [stack.pop() for _ in range(count)][::-1]

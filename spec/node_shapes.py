@@ -1,0 +1,153 @@
+"""The abstract values of `node_flow.py`: where in a Python value the tracked nodes are.
+
+None stands for any value that contains no tracked node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from enum import Enum, auto
+from functools import reduce
+from itertools import combinations, pairwise, permutations, product
+from types import CodeType
+from typing import Any, TypeAlias
+
+
+class Escapes(Exception):
+    """A node is used as a whole, or in a way that the analysis cannot follow."""
+
+
+class Tracked(Enum):
+    NODE = auto()
+    NET = auto()
+    NODES_BY_NAME = auto()  # `net.nodes`
+
+
+class Marker(Enum):
+    """Stack entries that contain no node, but that a later instruction must recognize."""
+
+    NULL = auto()  # pads a call
+    SAVED = auto()  # a variable's value during an inlined comprehension
+    NEW_LIST = auto()
+    SLICE = auto()
+
+
+@dataclass(frozen=True)
+class Items:
+    """A built-in sequence, view or iterator whose items have one shape."""
+
+    item: Shape
+
+
+@dataclass(frozen=True)
+class Parts:
+    """A tuple of known length."""
+
+    parts: tuple[Shape, ...]
+
+
+@dataclass(frozen=True)
+class Method:
+    """A bound method of `net.nodes`."""
+
+    name: str
+
+
+@dataclass(frozen=True)
+class Nested:
+    """A comprehension or function that the current code defines."""
+
+    code: CodeType
+
+    @property
+    def is_comprehension(self) -> bool:
+        return self.code.co_varnames[:1] == (".0",)
+
+
+@dataclass(frozen=True, eq=False)
+class Known:
+    """The value of a constant, a global or a captured variable."""
+
+    value: Any
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Known) and self.value is other.value
+
+
+Shape: TypeAlias = Tracked | Marker | Items | Parts | Method | Nested | Known | None
+METHOD_RESULTS: dict[tuple[str, int], Shape] = {  # by name and number of arguments
+    ("keys", 0): None,
+    ("values", 0): Items(Tracked.NODE),
+    ("items", 0): Items(Parts((None, Tracked.NODE))),
+    ("get", 1): Tracked.NODE,
+}
+
+
+def is_tracked(shape: Shape) -> bool:
+    """Return whether the value may lead to a node. A comprehension may, until it is called."""
+    if isinstance(shape, Nested):
+        return shape.is_comprehension
+    return isinstance(shape, Tracked | Items | Parts | Method)
+
+
+def require_untracked(*shapes: Shape) -> None:
+    if any(map(is_tracked, shapes)):
+        raise Escapes
+
+
+def widen(shape: Shape) -> Shape:
+    """Forget all about a value except where its nodes are."""
+    return shape if is_tracked(shape) else None
+
+
+def join(first: Shape, second: Shape) -> Shape:
+    """Return a shape that covers both. Raises Escapes."""
+    if first == second or (isinstance(first, Items) and second is Marker.NEW_LIST):
+        return first
+    if first is Marker.NEW_LIST and isinstance(second, Items):
+        return second
+    require_untracked(first, second)
+    return None
+
+
+def items_of(item: Shape) -> Shape:
+    return Items(item) if is_tracked(item) else None
+
+
+def tuple_of(parts: Iterable[Shape]) -> Shape:
+    widened = tuple(map(widen, parts))
+    return Parts(widened) if any(widened) else None
+
+
+def element(shape: Shape) -> Shape:
+    """Return the shape of what iteration yields. Raises Escapes."""
+    if isinstance(shape, Items):
+        return shape.item
+    if isinstance(shape, Parts):
+        return reduce(join, shape.parts)
+    if shape is not Tracked.NODES_BY_NAME:
+        require_untracked(shape)
+    return None
+
+
+def library_result(function: Any, arguments: list[Shape], keywords: Iterable[str]) -> Shape:
+    """Return the result of a library function that only rearranges nodes. Raises Escapes."""
+    if not arguments or set(keywords) - {"strict", "start", "r"}:
+        raise Escapes
+    if function in (zip, product):
+        return items_of(tuple_of(map(element, arguments)))
+    first, *rest = arguments
+    require_untracked(*rest)
+    item = element(first)
+    if function in (list, tuple, iter, reversed):
+        return items_of(item)
+    if function in (combinations, permutations, pairwise):
+        return items_of(items_of(item))
+    if function is enumerate:
+        return items_of(tuple_of((None, item)))
+    if function is next and rest in ([], [Known(None)]):
+        return item
+    if function is len or (item is None and function in (set, frozenset, sorted)):
+        return None
+    raise Escapes

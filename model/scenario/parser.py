@@ -17,9 +17,8 @@ from roamcheck.spec.filters import (
     FilterError,
     parse_attributes,
     parse_filter,
-    printable,
-    show,
 )
+from roamcheck.spec.quoting import printable, show
 
 from .data import (
     ASSUMPTIONS,

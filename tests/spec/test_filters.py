@@ -18,8 +18,8 @@ from roamcheck.spec.filters import (
     parse_attributes,
     parse_filter,
     satisfiable,
-    show,
 )
+from roamcheck.spec.quoting import show
 
 EVENT: Attributes = parse_attributes({"topic": "t6", "value": 31, "ratio": 0.5, "urgent": True})
 

@@ -235,10 +235,12 @@ class NetworkSystem(System):
 
     @property
     def uses_symmetry(self) -> bool:
-        return bool(self.network.symmetric) and self.why_no_symmetry() is None
+        return bool(self.network.symmetric) and not self.symmetry_notes()
 
-    def why_no_symmetry(self) -> str | None:
-        return next(iter(self.symmetry_obstacles), self.symmetry_obstacle)
+    def symmetry_notes(self) -> list[str]:
+        obstacle = next(iter(self.symmetry_obstacles), self.symmetry_obstacle)
+        is_unused = self.network.symmetric and obstacle
+        return [f"symmetry reduction was not applied: {obstacle}"] if is_unused else []
 
     def with_symmetry(self, obstacle: str | None) -> Self:
         if not self.network.symmetric:
@@ -283,8 +285,7 @@ class NetworkSystem(System):
         return f"{name} at {location}" if location else super().label(name)
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
-        if self.network.symmetric and (obstacle := self.why_no_symmetry()):
-            yield f"symmetry reduction was not applied: {obstacle}"
+        yield from self.symmetry_notes()
         for prop in () if model is None else model.properties:
             if prop.vacuity_note and not prop.predicates:
                 yield f"{prop.name} was never evaluated: {prop.vacuity_note}"

@@ -159,6 +159,10 @@ class System(ABC):
         """Return the system that uses its declared symmetry, or reports why it does not."""
         return self
 
+    def symmetry_notes(self) -> list[str]:
+        """Return the line that says why a declared symmetry is not used, if that is so."""
+        return []
+
     def symmetric_model(self, model: Model) -> Model | None:
         """Return the current model prepared for symmetry reduction, if the system uses it."""
         return None

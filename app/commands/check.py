@@ -94,7 +94,7 @@ class CheckCommand(click.Command):
 @click.option(
     "--no-reduction",
     is_flag=True,
-    help="Turn off partial-order reduction: explore every state.",
+    help="Turn off partial-order and symmetry reduction: explore every state.",
 )
 @click.option(
     "--without", multiple=True, type=click.Choice(["partial-order", "symmetry"]), hidden=True

@@ -283,7 +283,7 @@ def print_summary(
     name: str, system: System, runs: Runs, verdicts: Mapping[str, Verdict], logs: str | None
 ) -> None:
     """Print the outcomes by frequency, then the violations beside the verdicts of `check`."""
-    report.paragraphs(system.heading())
+    report.paragraphs([*system.heading(), *system.symmetry_notes()])
     steps, seconds = (
         sum(record.steps for record, _ in runs),
         sum(record.seconds for record, _ in runs),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import replace
-from itertools import chain, pairwise
+from itertools import pairwise
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -26,8 +26,7 @@ class SymmetricCompiler(NetworkCompiler):
     def prepare(self, objects: ObjectRenamer | None) -> None:
         """Verify the network's structure. This must precede the first call of a handler."""
         self.groups = [[name for name in self.nodes if name in g] for g in self.net.symmetric]
-        names = [*chain(*self.groups)]
-        swaps = [Swap(*pair, names, objects) for group in self.groups for pair in pairwise(group)]
+        swaps = [Swap(*pair, self.nodes, objects) for g in self.groups for pair in pairwise(g)]
         self.automorphisms = {swap: Automorphism(self, swap) for swap in swaps}
         self.handler_check, self.move_check = HandlerCheck(self), MoveCheck(self)
         self.timer_check = QueryCheck(swaps, "timers", super().timers)

@@ -14,20 +14,21 @@ from roamcheck.spec.node import NodeState
 from roamcheck.spec.sends import ResetTimer
 from roamcheck.spec.snapshot import Digested
 
+from .applicability import SymmetryUnavailable
+
+WORD = re.compile(r"[^\W_]+")
 ObjectRenamer = Callable[["Swap", Any], Any]  # for the snapshots and packets of class nodes
 
 
 class Swap:
-    """The transposition of two of the `symmetric` names. Opaque values are left as they are."""
+    """The transposition of two of the names in `nodes`. Opaque values are left as they are."""
 
     def __init__(
-        self, first: str, second: str, symmetric: Collection[str], objects: ObjectRenamer | None
+        self, first: str, second: str, nodes: Collection[str], objects: ObjectRenamer | None
     ) -> None:
         self.names, self.objects = {first: second, second: first}, objects
         self.rename_compound = memoize(self.rebuild)
-        alternatives = "|".join(map(re.escape, sorted(symmetric, key=len, reverse=True)))
-        self.word = re.compile(rf"(?<![^\W_])(?:{alternatives})(?![^\W_])")
-        self.renames_words = all(name.isalnum() for name in symmetric)  # else they could overlap
+        self.renames_words = all(name.isalnum() for name in nodes)  # else they could overlap
 
     def __str__(self) -> str:
         return " and ".join(self.names)
@@ -41,7 +42,7 @@ class Swap:
     def timer(self, name: str) -> str:
         """Rename a timer, whose name may include that of a node, as in "retry s1"."""
         if self.renames_words:
-            return self.word.sub(lambda match: self(match[0]), name)
+            return WORD.sub(lambda match: self(match[0]), name)
         return self.names.get(name, name)
 
     def timers(self, entries: Collection[tuple[Any, ...]]) -> tuple[Any, ...]:
@@ -60,6 +61,8 @@ class Swap:
         if isinstance(value, Digested):
             assert self.objects is not None
             return self.objects(self, value)
+        if isinstance(value, str) and value in self.names:  # it would still address that node
+            raise SymmetryUnavailable(f"the name {value!r} is a {kind.__name__}, not a plain str")
         base = record_base(kind)
         return value if base is None else self.rebuild_record(value, base)
 

@@ -6,7 +6,7 @@ Its results match the reference explorer's wherever the switch happens.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -14,16 +14,16 @@ from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.verdict import RECURRENCE_KINDS, Exploration, Progress
 from roamcheck.model.interface import Model
 
-from . import memoized
 from .growth import fastest_growing, with_growth_note
-from .handover import Handover
+from .handover import Handover, hand_over_by
+from .memoized import MemoizedSearch
 from .partial_order.trial import ReductionTrial, is_reducible
-from .resumption import resume_or_start, suspend
+from .resumption import resume_or_start, suspend, task
 
 if TYPE_CHECKING:
     from .compiled.checkpoint import Checkpoint
 
-COMPILE_THRESHOLD = 10_000  # Python explores this many states faster than the kernels load
+COMPILE_THRESHOLD = 10_000  # a smaller model is neither reduced nor handed over
 
 
 def explore(
@@ -46,41 +46,13 @@ def explore(
     `max_memory`, `checkpoint` and `debug` select the compiled engine from the start. Raises
     EngineSetupError.
     """
-    began, growth, discovered = monotonic(), "", 0
-    result: Exploration | None = None
-    search: memoized.MemoizedSearch | None
-    may_diverge = not model.declares_quiescence
-    # The compiled engine does not check recurrence properties.
-    needs_python = any(prop.kind in RECURRENCE_KINDS for prop in model.properties)
-    if (max_memory is None and checkpoint is None and not debug) or needs_python:
-        search = resume_or_start(model, max_states, max_depth, first)
-        handover = Handover(always_compiles=workers > 1)
-        if not needs_python:
-            search.milestone = COMPILE_THRESHOLD
-            if COMPILE_THRESHOLD and not (reduce and model.declares_quiescence):
-                search.on_milestone = handover
-        if may_diverge:
-            observe = with_growth_note(
-                observe, lambda: fastest_growing(search) if search else growth
-            )
-        trial = ReductionTrial(handover, observe)
-        is_untried = search.on_milestone is handover and len(search.states) <= COMPILE_THRESHOLD
-        if reduce and is_untried and is_reducible(model):
-            search.on_milestone = trial
-        result = search.explore(observe)
-        if trial.reduced is not None:
-            return with_diagnosis(trial.result(search, result), "")
-        if may_diverge and not result.complete and result.failed is None:
-            growth = fastest_growing(search)
-        suspend(search, result)
-        if result.failed is None:
-            handover.finish(search)
-        if result.interrupted or not search.hands_over:
-            return with_diagnosis(result, growth) if may_diverge else result
-        # A reduction must not depend on whether the kernels happen to be cached.
-        reduce = reduce and search.on_milestone is not handover
-        discovered = len(search.states)
-        search = None  # frees its states
+    began, phase = monotonic(), PythonPhase(model, (max_states, max_depth, first), reduce)
+    if (max_memory is None and checkpoint is None and not debug) or needs_python(model):
+        if not model.declares_quiescence:
+            observe = with_growth_note(observe, phase.diagnose)
+        if (final := phase.run(Handover(always_compiles=workers > 1), observe)) is not None:
+            return phase.with_diagnosis(final)
+    discovered = 0 if phase.partial is None else phase.partial.counts.states
     try:
         with defer_interrupts():  # an interrupted import would leave numba half loaded
             from .compiled import engine as compiled  # slow to import
@@ -93,26 +65,89 @@ def explore(
             observe=observe,
             workers=workers,
             wide=wide,
-            reduce=reduce,
+            reduce=phase.reduce,
             max_memory=max_memory,
             checkpoint=checkpoint,
             debug=debug,
             reduction_threshold=COMPILE_THRESHOLD if discovered < COMPILE_THRESHOLD else 0,
         )
     except KeyboardInterrupt:  # outside the compiled search loop, which handles its own
-        if result is None:
+        if phase.partial is None or phase.is_skipped:
             raise
-        result = replace(result, interrupted=True)
-    result = with_diagnosis(result, growth) if may_diverge else result
-    return replace(result, seconds=monotonic() - began)
+        result = replace(phase.partial, interrupted=True)
+    return replace(phase.with_diagnosis(result), seconds=monotonic() - began)
 
 
-def with_diagnosis(exploration: Exploration, growth: str) -> Exploration:
-    """Return the result with a "did not finish" message, if it ended early for no stated reason.
+def needs_python(model: Model) -> bool:
+    """Return whether the model has recurrence properties, which the kernels do not check."""
+    return any(prop.kind in RECURRENCE_KINDS for prop in model.properties)
 
-    `growth` describes the part of the state that keeps taking new values, or is empty.
-    """
-    if exploration.complete or exploration.failed or exploration.stopped:
-        return exploration
+
+@dataclass
+class PythonPhase:
+    """The memoized search, and what it passes on to the compiled engine."""
+
+    model: Model
+    limits: tuple[int | None, int | None, bool]  # max_states, max_depth, first
+    reduce: bool
+    search: MemoizedSearch | None = None
+    partial: Exploration | None = None  # the result at the hand-over
+    growth: str = ""  # describes the part of the state that keeps taking new values
+    is_skipped: bool = False  # it handed over before a rebuild, so `partial` has old step indices
+
+    def run(
+        self, handover: Handover, observe: Callable[[Progress], None] | None
+    ) -> Exploration | None:
+        """Return the final result, or None to hand over."""
+        model, key = self.model, (PythonPhase, self.limits, self.reduce, task(self.model))
+        learned = {} if model.hints.learned is None else model.hints.learned
+        if key in learned:
+            (self.partial, self.growth, self.reduce), self.is_skipped = learned[key], True
+            return None
+        search = self.search = resume_or_start(model, *self.limits)
+        trial = ReductionTrial(handover, observe)
+        self.schedule(search, trial, handover)
+        result = search.explore(observe)
+        if trial.reduced is not None:
+            return trial.result(search, result)
+        if result.failed is not None:
+            suspend(search, result.failed)
+            return result
+        handover.finish(search)
+        if not model.declares_quiescence and not result.complete:
+            self.growth = fastest_growing(search)
+        if result.interrupted or not search.hands_over:
+            return result
+        # A reduction must not depend on whether the kernels happen to be cached.
+        self.reduce &= search.on_milestone is not handover
+        self.search, self.partial = None, result
+        search.ids.clear()
+        search.states.clear()
+        learned[key] = result, self.growth, self.reduce
+        return None
+
+    def schedule(self, search: MemoizedSearch, trial: ReductionTrial, handover: Handover) -> None:
+        """Choose what happens at `COMPILE_THRESHOLD` states. Only the kernels reduce scenarios."""
+        if needs_python(self.model):
+            return
+        search.milestone = COMPILE_THRESHOLD
+        may_reduce = self.reduce and is_reducible(self.model)
+        if may_reduce and self.model.declares_quiescence:
+            hand_over_by(search, COMPILE_THRESHOLD)
+        elif COMPILE_THRESHOLD:
+            is_untried = may_reduce and len(search.states) <= COMPILE_THRESHOLD
+            search.on_milestone = trial if is_untried else handover
+
+    def diagnose(self) -> str:
+        return self.growth if self.search is None else fastest_growing(self.search)
+
+    def with_diagnosis(self, result: Exploration) -> Exploration:
+        return result if self.model.declares_quiescence else with_diagnosis(result, self.growth)
+
+
+def with_diagnosis(result: Exploration, growth: str) -> Exploration:
+    """Return the result with a "did not finish" message, if it ended early for no stated reason."""
+    if result.complete or result.failed or result.stopped:
+        return result
     hint = growth and f": if the model is unbounded, add within=; {growth}"
-    return replace(exploration, stopped=f"the search did not finish{hint}")
+    return replace(result, stopped=f"the search did not finish{hint}")

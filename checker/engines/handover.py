@@ -15,12 +15,16 @@ from .memoized import MemoizedSearch
 
 LOAD_SECONDS, COMPILE_SECONDS = 0.6, 20.0
 # What the kernels save per state, per transition, and per edge of a liveness check.
-STATE_SECONDS, TRANSITION_SECONDS, EDGE_SECONDS = 3e-6, 1.3e-6, 4e-6
+STATE_SECONDS, TRANSITION_SECONDS, EDGE_SECONDS = 5e-6, 1.8e-6, 4e-6
+ORBIT_SECONDS = 10e-6  # per transition under symmetry reduction
 # What they add per BFS level and per evaluated step, and the cost of repeating an evaluation.
 LEVEL_SECONDS, MISS_SECONDS, REPEAT_SECONDS = 150e-6, 10e-6, 20e-6
 VALUE_SECONDS, REPEAT_VALUE_SECONDS = 30e-6, 60e-6  # the same for an interned value
 MAX_EXTRAPOLATION = 12  # times the states so far
 MILESTONE_RATIO = 1.25
+# A frontier above this share of all states predicts a much larger model. That is tested at the
+# given fraction of a fixed hand-over point.
+LARGE_FRONTIER_RATIO, EARLY_DECISION_RATIO = 0.45, 0.3
 STATE_BYTES, SLOT_BYTES, MAX_BYTES = 150, 8, 256 << 20
 
 
@@ -33,11 +37,13 @@ class Work(NamedTuple):
     levels: int = 0
     evaluations: int = 0
     values: int = 0
+    orbits: int = 0
 
     @classmethod
     def of(cls, search: MemoizedSearch) -> Work:
         sizes = len(search.states), sum(search.fired), len(search.graph.steps), len(search.levels)
-        return cls(*sizes, sum(search.evaluated), len(search.values))
+        orbits = 0 if search.canonical is None else sum(search.fired)
+        return cls(*sizes, sum(search.evaluated), len(search.values), orbits)
 
     def saving(self) -> float:
         """Return the seconds that loaded kernels would save on this work; it may be negative."""
@@ -45,6 +51,7 @@ class Work(NamedTuple):
             self.states * STATE_SECONDS
             + self.transitions * TRANSITION_SECONDS
             + self.edges * EDGE_SECONDS
+            + self.orbits * ORBIT_SECONDS
             - self.levels * LEVEL_SECONDS
             - self.evaluations * MISS_SECONDS
             - self.values * VALUE_SECONDS
@@ -90,6 +97,18 @@ class Handover:
         """Record what an empty cache has cost, so that repeated searches eventually compile."""
         if self.avoided_compiling and not search.hands_over:
             cache.add_lost_seconds(Work.of(search).saving() - LOAD_SECONDS)
+
+
+def hand_over_by(search: MemoizedSearch, limit: int) -> None:
+    """Make the search hand over at `limit` states, or earlier if it will clearly get there."""
+
+    def decide(search: MemoizedSearch) -> int | None:
+        states = len(search.states)
+        is_wide = states - search.origin[-1] >= LARGE_FRONTIER_RATIO * states
+        return None if states >= limit or (is_wide and cache.seems_complete()) else limit
+
+    if search.max_states is None or search.max_states > limit:
+        search.milestone, search.on_milestone = int(EARLY_DECISION_RATIO * limit), decide
 
 
 def remaining_states(search: MemoizedSearch) -> float:

@@ -166,7 +166,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         return i
 
     def pass_milestone(self) -> None:
-        """Set the next milestone or stop. With `first`, a lasso at the first one ends the search."""
+        """Set the next milestone or stop. With `first`, look for a lasso at the first one."""
         if self.seeks_early_lasso:
             self.seeks_early_lasso = False
             self.check_liveness(range(len(self.graph.out) - 1))

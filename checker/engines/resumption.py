@@ -11,19 +11,19 @@ from contextlib import suppress
 from dataclasses import replace
 from time import monotonic
 
-from roamcheck.checker.verdict import Exploration
+from roamcheck.checker.verdict import StepFailed
 from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.model.interface import Model
 
 from .memoized import MemoizedSearch
 
 
-def suspend(search: MemoizedSearch, result: Exploration) -> None:
+def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
     """Keep the search for the rebuilt model, if a branch limit has ended it."""
     model, i = search.model, search.failed_state
-    if result.failed is None or not isinstance(result.failed.cause, BranchLimitExceeded):
+    if not isinstance(failed.cause, BranchLimitExceeded):
         return
-    if model.hints.learned is None or i is None or search.canonical is not None:
+    if model.hints.learned is None or i is None:
         return
     if search.keeps_edges and any(step.guards for step in model.steps):
         return  # a guard would also prune the added steps, and those edges are missing
@@ -52,7 +52,9 @@ def resume_or_start(
 
 
 def task(model: Model) -> tuple[object, ...]:
-    return model.initial_states, [*map(id, model.properties)], [*map(id, model.constraints)]
+    """Return a key for what is checked, which a rebuild that only adds steps leaves unchanged."""
+    parts = (*model.properties, *model.constraints, model.hints.symmetry)
+    return model.initial_states, *map(id, parts)
 
 
 def renumber_steps(search: MemoizedSearch, model: Model, moved: list[int]) -> None:

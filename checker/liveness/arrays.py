@@ -12,7 +12,7 @@ import numpy as np
 
 from roamcheck.checker.engines.compiled import scc
 from roamcheck.checker.engines.compiled.kernels.arrays import Integers, Mask, StateVectors
-from roamcheck.checker.engines.compiled.predicates import failing_rows, group_rows
+from roamcheck.checker.engines.compiled.predicates import BatchPredicates, group_rows
 from roamcheck.model.interface import Model, Predicate, Value, step_input
 from roamcheck.spec.identity import ExactTuple
 
@@ -40,6 +40,7 @@ class ArrayGraph(ExploredGraph):
     ) -> None:
         self.model, self.fairness, self.values, self.rows = model, Fairness(model), values, rows
         self.edges, self.depth, self.path, self.count = edges, depth, path, len(rows)
+        self.predicates = BatchPredicates(values)
         self.is_fair = np.array(self.fairness.is_fair, bool)
         self.states = np.ones(len(rows), bool)
         self.terminal = edges.without_steps(np.array([s.kind.is_fair for s in model.steps], bool))
@@ -57,7 +58,7 @@ class ArrayGraph(ExploredGraph):
     def failing(self, predicate: Predicate, among: Mask) -> Mask:
         states = np.flatnonzero(among)
         rows = self.rows if len(states) == self.count else self.rows.take(states, 0)
-        return self.mask(states[failing_rows(self.values, rows, predicate)])
+        return self.mask(states[self.predicates.failing(predicate, rows)])
 
     def members(self, states: Mask) -> Sequence[int]:
         return np.flatnonzero(states).data

@@ -211,7 +211,7 @@ class ListGraph(ExploredGraph):
             edge, classify = self.fairness.edge, self.classifiers
             return [edge(step, to, classify[step](state)) for step, to in inside[state]]
 
-        return FairRegion(fair, labelled, self.pending)
+        return FairRegion([sorted(scc) for scc in fair], labelled, self.pending)
 
     def apply_fairness(self, scc: frozenset[int], edges: list[Transition]) -> list[Transition]:
         """Return an SCC's edges without the losses of messages that it never delivers.

@@ -7,8 +7,9 @@ greedy cycle is used and the lasso is marked as not known to be the shortest.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import defaultdict, deque
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import inf
 from typing import Any, NamedTuple, TypeVar
@@ -44,11 +45,14 @@ class Goal(NamedTuple):
 class FairRegion:
     """Fair SCCs. Each has a fair cycle through all of its states and edges."""
 
-    sccs: Sequence[Collection[int]]
+    sccs: Sequence[Sequence[int]]  # each sorted by id, or by distance and then id
     edges: Callable[[int], Sequence[Edge]]  # those that stay in the state's SCC
     pending: Callable[[int], frozenset[int]]  # the classes that are enabled in a state
     vectorized_path: Callable[[int, Goal, Any], tuple[Edge, ...]] | None = None  # takes `wanted`
     wanted: Any = None  # the states in which VISIT is not pending
+
+    def sorted_by(self, distance: Callable[[int], int]) -> FairRegion:
+        return replace(self, sccs=[sorted(scc, key=distance) for scc in self.sccs])
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,9 +72,10 @@ def shortest_lasso(
 ) -> Lasso | None:
     """Return the shortest lasso, or None if it is known that none is shorter than `bound`.
 
-    `distance` is the length of the stem to a state. Ties go to the nearest start.
+    `distance` is the length of the stem to a state, and each SCC must be sorted by it.
+    Ties go to the nearest start.
     """
-    starts = [min(zip(map(distance, scc), scc, strict=True)) for scc in region.sccs]
+    starts = [(distance(scc[0]), scc[0]) for scc in region.sccs]
     if not starts or min(starts)[0] + 1 >= bound:
         return None
     depth, start = min(starts)
@@ -78,7 +83,7 @@ def shortest_lasso(
     best = Lasso(start, cycle, depth + len(cycle), depth + 1)
     bound = min(bound, best.length + 1)
     near = {
-        start: [state for state in scc if distance(state) + 1 < bound]
+        start: scc[: bisect_left(scc, bound - 1, key=distance)]
         for scc, (depth, start) in zip(region.sccs, starts, strict=True)
         if depth + 1 < bound
     }

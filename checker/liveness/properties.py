@@ -138,7 +138,10 @@ class Refutation:
         """Look for a fair cycle without environment steps, which refutes termination."""
         graph = self.graph
         active = graph.states ^ graph.terminal
-        self.add_lasso(graph.fair_region(graph.states, active, internal=True), active)
+        region = graph.fair_region(graph.states, active, internal=True)
+        if graph.model.declares_quiescence:  # under reduction, depth need not grow with the id
+            region = region.sorted_by(graph.depth)
+        self.add_lasso(region, active)
         return self
 
     def fails_forever(self, prop: Property) -> Refutation:
@@ -166,10 +169,9 @@ class Refutation:
         stems = Stems(graph, triggered, waiting, bound)
         if ends and stems.length(end := min(ends, key=stems.length)) < bound:
             self.add(finite_counterexample(graph.model, stems.path(end), ()))
-        after = [scc for scc in region.sccs if min(map(stems.length, scc)) < bound]
-        self.add_lasso(replace(region, sccs=after), stuck, stems)
+        self.add_lasso(region.sorted_by(stems.length), stuck, stems)
         # The premise may also hold for the first time inside the cycle.
-        inside = [scc for scc in after if any(map(partial(graph.contains, triggered), scc))]
+        inside = [scc for scc in region.sccs if any(map(partial(graph.contains, triggered), scc))]
         self.add_lasso(replace(region, sccs=inside), triggered)
 
     def add_lasso(self, region: FairRegion, wanted: States, stems: Stems | None = None) -> None:
@@ -182,7 +184,7 @@ class Refutation:
             return classes if graph.contains(wanted, state) else classes | {VISIT}
 
         distance = graph.depth if stems is None else stems.length
-        bound = inf if self.best is None else self.best.length
+        bound = UNREACHED if self.best is None else self.best.length
         if lasso := shortest_lasso(
             replace(region, pending=pending, wanted=wanted), distance, bound
         ):

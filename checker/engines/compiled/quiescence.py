@@ -6,7 +6,6 @@ Such a state is known to be quiescent only after expansion, when no node step ch
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import Any
 
 import numpy as np
 
@@ -20,7 +19,7 @@ from roamcheck.model.interface import Model, PropertyKind
 
 from .kernels.arrays import U8
 from .kernels.expand import IS_FAIR, IS_NODE_STEP
-from .predicates import failing_rows
+from .predicates import BatchPredicates
 from .recording import Recording
 from .store import Chunk
 
@@ -37,7 +36,7 @@ class QuiescenceChecker:
         needs_graph = any(prop.kind in LIVENESS for prop in model.properties)
         self.recording = Recording(model) if needs_graph else None
 
-    def check_batch(self, values: list[Any], batch: Chunk, enabled_flags: U8) -> bool:
+    def check_batch(self, predicates: BatchPredicates, batch: Chunk, enabled_flags: U8) -> bool:
         """Check the quiescent states of an expanded batch: those with no enabled node step.
 
         Returns whether a property that affects the exit code failed for the first time.
@@ -53,7 +52,7 @@ class QuiescenceChecker:
             )
             if len(indices) and prop.name not in self.violations:
                 rows = batch.rows[indices]
-                failures = [failing_rows(values, rows, predicate) for predicate in prop.predicates]
+                failures = [np.flatnonzero(predicates.failing(p, rows)) for p in prop.predicates]
                 first = min((int(hits[0]) for hits in failures if len(hits)), default=None)
                 if first is not None:
                     self.violations[prop.name] = batch.first + int(indices[first])

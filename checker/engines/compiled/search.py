@@ -301,7 +301,7 @@ class CompiledSearch(BatchExpander):
             )
             if self.quiescence.recording is not None and self.memory.limit is None:
                 self.quiescence.recording.record(completed[0], candidates, self.states)
-            stop |= self.quiescence.check_batch(self.tables.values, *completed) and self.first
+            stop |= self.quiescence.check_batch(self.tables.batch, *completed) and self.first
         if kept:
             expansion.children.append(states := new.states.part(0, kept))
             self.update_digest(states.fingerprints)

@@ -157,7 +157,7 @@ class Expander:
         search, checker, properties = self.search, self.quiescence, self.model.properties
         count = len(batch) if search.failed is None else search.failed[0]
         known, flags = set(checker.violations), search.candidates.enabled_flags[:count]
-        checker.check_batch(self.tables.values, batch.part(0, count), flags)
+        checker.check_batch(self.tables.batch, batch.part(0, count), flags)
         for index, prop in enumerate(properties):
             if prop.name in checker.violations and prop.name not in known:
                 label = int(labels[checker.violations[prop.name]])

@@ -22,7 +22,8 @@ from .execution import Outcome
 from .layout import NodeLayout, SlotName
 
 OUTCOME_CACHE_SIZE = 100_000  # per action
-EFFECT_CACHE_SIZE = 50_000  # per model
+FAIRNESS_CACHE_SIZE = 2_000  # per action
+EFFECT_CACHE_SIZE = 20_000  # per model
 NO_DEFERRAL = "no receiver in this step returns LATER"
 SlotValues = Mapping[SlotName, Any]  # the slots that a step reads
 Act = Callable[[SlotValues, Any], Iterable[Outcome | Disabled]]
@@ -48,6 +49,7 @@ class NodeAction(BranchingAction):
     ) -> None:
         self.layout, self.name, self.act, self.footprint = layout, name, act, footprint
         self.limit, (self.key, self.narrowed_key), self.cache = limit, keys, cache
+        self.known_fairness_keys: dict[Hashable, list[Hashable]] = {}
 
         def outcomes(inputs: tuple[Any, ...]) -> Outcomes:
             return self.run(inputs[0], inputs[1], inputs[2:])
@@ -55,14 +57,27 @@ class NodeAction(BranchingAction):
         # Takes an ExactTuple (slots read, message, *their values). The action's steps share it.
         self.outcomes = lru_cache(OUTCOME_CACHE_SIZE)(outcomes) if limit > 1 else outcomes
 
-    def run(self, reads: Iterable[Slot], message: object, values: Iterable[Value]) -> Outcomes:
+    def run(self, reads: Iterable[Slot], message: object, values: Sequence[Value]) -> Outcomes:
         names, wrap, slots = self.layout.names, self.layout.wrap_node, {}
-        for slot, value in zip(reads, values, strict=True):
-            slots[names[slot]] = wrap(names[slot], value)
+        for k, slot in enumerate(reads):
+            slots[names[slot]] = wrap(names[slot], values[k])
         return tuple(self.act(slots, message)) or (Disabled(NO_DEFERRAL),)
 
     def outcomes_in(self, context: StepContext) -> Outcomes:
         return self.outcomes(ExactTuple((tuple(context), context.head, *context.values())))
+
+    def fairness_keys(self, context: StepContext) -> list[Hashable]:
+        """Return the `fairness_key` of each outcome."""
+        reads, values = tuple(context), [*context.values()]
+        key = input_key(reads, self.footprint.emptiness_only, context.head, values)
+        if (keys := self.known_fairness_keys.get(key)) is None:
+            keys = [
+                None if isinstance(outcome, Disabled) else outcome.fairness_key
+                for outcome in self.outcomes_in(context)
+            ]
+            if len(self.known_fairness_keys) < FAIRNESS_CACHE_SIZE:
+                self.known_fairness_keys[key] = keys
+        return keys
 
     def apply(self, choice: int, context: StepContext) -> Disabled | None:
         layout, outcomes = self.layout, self.outcomes_in(context)
@@ -88,7 +103,7 @@ class NodeAction(BranchingAction):
         cache, reads = self.cache, footprint.reads
         if cache is not None:
             owner = self.key if reads == self.footprint.reads else self.narrowed_key
-            key = owner, reads, identity(message), *map(identity, observed(footprint, values))
+            key = owner, input_key(reads, footprint.emptiness_only, message, values)
             if (known := cache.get(key)) is not None:
                 return known
         effects = [
@@ -106,9 +121,9 @@ class NodeAction(BranchingAction):
         if outcome.error is not None:
             return outcome.error
         layout, writes, sends, is_declared = self.layout, [], [], True
-        for slot, old in zip(footprint.reads, values, strict=True):
+        for k, slot in enumerate(footprint.reads):
             new = layout.unwrap_node(outcome.values[layout.names[slot]])
-            if new is not old or slot == footprint.takes:
+            if new is not values[k] or slot == footprint.takes:
                 writes.append((slot, new))
                 is_declared &= slot not in footprint.emptiness_only
         for name, messages in outcome.appended.items():
@@ -120,9 +135,17 @@ class NodeAction(BranchingAction):
         return Effect(writes, sends)
 
 
-def observed(footprint: Footprint, values: Sequence[Value]) -> Sequence[Value]:
-    """Return as much of the values of `footprint.reads` as the step depends on."""
-    if not footprint.emptiness_only:
-        return values
-    pairs = zip(footprint.reads, values, strict=True)
-    return [bool(value) if slot in footprint.emptiness_only else value for slot, value in pairs]
+def input_key(
+    reads: tuple[Slot, ...],
+    emptiness_only: Sequence[Slot],
+    message: object,
+    values: Sequence[Value],
+) -> Hashable:
+    """Return a key for as much of an action's input as it depends on."""
+    if not emptiness_only:
+        return reads, identity(message), *map(identity, values)
+    parts = [
+        not values[k] if slot in emptiness_only else identity(values[k])
+        for k, slot in enumerate(reads)
+    ]
+    return reads, identity(message), *parts

@@ -74,7 +74,9 @@ class StepExecution:
         """Return the step's result. Each `fairness_key` gets its own fairness obligation."""
         for fault in self.layout.faults:
             fault.finish(self)
-        appended = {name: items for name, items in self.appended.items() if items}
+        appended = self.appended
+        if not all(appended.values()):
+            appended = {name: items for name, items in appended.items() if items}
         return Outcome(self.values, appended, fairness_key, self.events, self.error, is_urgent)
 
     # ---- nodes -----------------------------------------------------------------------------------
@@ -95,8 +97,12 @@ class StepExecution:
         for remaining, (state, sends) in enumerate(outcomes, 1 - len(outcomes)):
             branch = self.fork() if remaining else self
             branch.values[node] = state
-            branch.send(node, sends)
-            yield from branch.deliver_synchronous() if settle else (branch,)
+            if sends:
+                branch.send(node, sends)
+            if settle and branch.sync_queue:
+                yield from branch.deliver_synchronous()
+            else:
+                yield branch
 
     def record(
         self, node: str, event: str, arguments: tuple[Any, ...], connection: int | None
@@ -133,18 +139,8 @@ class StepExecution:
 
     def send(self, node: str, sends: Sequence[Any]) -> None:
         """Route a handler's messages, notes and link requests."""
-        if not sends:
-            return
-        if dials := [send for send in sends if isinstance(send, DIALS)]:
-            for dial in dials:
-                require_node(dial.other, self.layout.nodes, f"{node} sends {dial}")
-            if Close(node) in dials:
-                raise ModelError(
-                    f"{node} sends {Close(node)}: a node cannot close its link to itself"
-                )
-            if not self.layout.policy.has_dialling:
-                raise DiallingDetected
-            self.append(("wish", node, ""), make_request(dials))
+        if {*map(type, sends)} != {tuple}:
+            self.request_links(node, [send for send in sends if isinstance(send, DIALS)])
         for send in sends:
             if type(send) is tuple:
                 self.transmit(node, *send)
@@ -159,6 +155,18 @@ class StepExecution:
                 self.error, self.sync_queue = self.error or send.error, []
             elif not isinstance(send, DIALS):
                 self.transmit(node, *send)
+
+    def request_links(self, node: str, dials: Sequence[Open | Close]) -> None:
+        """Queue the `Open` and `Close` requests of one handler call, if there are any."""
+        if not dials:
+            return
+        for dial in dials:
+            require_node(dial.other, self.layout.nodes, f"{node} sends {dial}")
+        if Close(node) in dials:
+            raise ModelError(f"{node} sends {Close(node)}: a node cannot close its link to itself")
+        if not self.layout.policy.has_dialling:
+            raise DiallingDetected
+        self.append(("wish", node, ""), make_request(dials))
 
     def transmit(self, node: str, to: str, message: Any) -> None:
         """Put a message on its channel, or return it to the sender if the link is down."""

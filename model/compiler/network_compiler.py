@@ -316,7 +316,7 @@ class NetworkCompiler(NetworkLayout):
         """Return whether a slot has no pending work. This only guides the reduction."""
         if isinstance(value, NodeState):
             try:
-                return not self.timers(replace(value, up=True))
+                return not self.timers(value if value.up else replace(value, up=True))
             except HandlerError:
                 return False  # the node's timeout step reports it
         name = self.names[slot]

@@ -96,6 +96,7 @@ class StepFactory:
         serves: SlotName | None = None,
         cost: Cost | None = None,
         narrowed_key: Hashable = None,
+        emptiness_only: tuple[Slot, ...] = (),
     ) -> Iterator[Step]:
         """Split a nondeterministic action into one deterministic step per outcome.
 
@@ -103,9 +104,11 @@ class StepFactory:
         defers. `accesses` lists the slots (state variables) that it reads and appends to. `takes`
         is the channel from which `message` is dequeued, `serves` the slot whose pending work it
         processes, and `cost` charges a budget. A step raises BranchLimitExceeded if there are more
-        outcomes than steps. For `narrowed_key`, see `BranchingAction`.
+        outcomes than steps. `BranchingAction` and `Footprint` explain the last two parameters.
         """
         limit, footprint = self.branch_limits.get(action, 1), self.footprint(accesses, takes)
+        if emptiness_only:
+            footprint = replace(footprint, emptiness_only=emptiness_only)
         self.labels[action, arguments] += 1
         key = f"{action}{arguments}{self.labels[action, arguments]}"
         keys = key, narrowed_key or key
@@ -115,8 +118,7 @@ class StepFactory:
         subject = tuple(pair for pair in arguments if pair[0] != "which")
 
         def fairness_class(choice: int, slots: StepContext) -> Hashable:
-            outcome = branching.outcomes_in(slots)[choice]
-            detail = None if isinstance(outcome, Disabled) else outcome.fairness_key
+            detail = branching.fairness_keys(slots)[choice]
             return ExactTuple(("deliver" if is_fair_loss else action, subject, detail))
 
         source = None if serves is None else self.layout.slot.get(serves)
@@ -184,9 +186,9 @@ class StepFactory:
         takes_head = self.policy.is_fifo and not duplicate
         is_one_class = takes_head and not self.policy.has_unlimited_losses
 
-        def act(slots: SlotValues, item: Any) -> Iterator[Outcome | Disabled]:
+        def act(slots: SlotValues, item: Any) -> Sequence[Outcome | Disabled]:
             if isinstance(arrival := self.arrive(slots, channel, item), Disabled):
-                return iter([arrival])
+                return [arrival]
             execution = self.layout.begin_step(slots)
             if not takes_head and not keeps_message:
                 execution.append(channel, Removal(item))
@@ -218,8 +220,8 @@ class StepFactory:
 
     def receive(
         self, execution: StepExecution, channel: Channel, arrival: Arrival, fairness_key: Any = None
-    ) -> Iterator[Outcome | Disabled]:
-        """Yield the outcomes of a delivery. A partition or a crashed receiver drops the message."""
+    ) -> Sequence[Outcome | Disabled]:
+        """Return the outcomes of a delivery. A partition or crashed receiver drops the message."""
         (u, v), (message, connection, is_blocked, is_urgent) = channel, arrival
         branches: Iterable[StepExecution] = [execution]
         if execution.values[v].up and not is_blocked:
@@ -228,7 +230,7 @@ class StepFactory:
                 execution.append(("in doubt", u, v), message)
             branches = execution.call_branching(v, "receive", u, message, connection=connection)
         outcomes = [after.outcome(fairness_key, is_urgent) for after in branches]
-        yield from outcomes or (self.deferral(v, "receive"),)
+        return outcomes or (self.deferral(v, "receive"),)
 
     def lose(self, channel: Channel, cost: Cost | None) -> Iterator[Step]:
         """Yield the steps that lose a message; with `loss_told`, its sender gets it back."""
@@ -236,13 +238,20 @@ class StepFactory:
         link_is_down = Disabled(f"the link between {u} and {v} is up")
         is_empty = Disabled(nonempty_guard(channel))
 
-        def report_loss(execution: StepExecution, item: Any) -> Iterator[Outcome]:
+        def report_loss(
+            slots: SlotValues, item: Any, rest: SlotValues, removals: SlotValues
+        ) -> list[Outcome]:
             if not is_ready(item):
-                return
+                return []
             message = payload(item)
+            if not is_reported and not self.layout.faults:  # nothing reacts to the loss
+                return [Outcome({**slots, **rest}, removals, message, [])]
+            execution = self.layout.begin_step(slots)
+            execution.values |= rest
+            execution.appended |= removals
             if is_reported:
                 execution.call(u, "returned", v, message)
-            yield from (after.outcome(message) for after in execution.deliver_synchronous())
+            return [after.outcome(message) for after in execution.deliver_synchronous()]
 
         def lose_from_fifo(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
             messages = slots[channel]
@@ -251,17 +260,14 @@ class StepFactory:
                 return
             for k, message in enumerate(messages):
                 if not k or not is_same(message, messages[k - 1]):
-                    execution = self.layout.begin_step(slots)
-                    execution.values[channel] = messages[:k] + messages[k + 1 :]
-                    yield from report_loss(execution, message)
+                    rest = messages[:k] + messages[k + 1 :]
+                    yield from report_loss(slots, message, {channel: rest}, {})
 
         def lose_from_unordered(slots: SlotValues, message: Any) -> Iterator[Outcome | Disabled]:
             if slots.get(("fallen", u, v)):
                 yield link_is_down
             else:
-                execution = self.layout.begin_step(slots)
-                execution.append(channel, Removal(message))
-                yield from report_loss(execution, message)
+                yield from report_loss(slots, message, {}, {channel: [Removal(message)]})
 
         reads, appends = self.layout.handler_accesses(u) if is_reported else ([], [])
         accesses, ends = ([("fallen", u, v), *reads], appends), (("from", u), ("to", v))

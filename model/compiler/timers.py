@@ -8,11 +8,14 @@ from functools import cache
 
 from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
 from roamcheck.spec.errors import HandlerError
+from roamcheck.spec.identity import memoize
 from roamcheck.spec.node import NodeState
 
 from .execution import Outcome
 from .layout import Accesses, Channel, NodeLayout
 from .steps import Cost, SlotValues, StepFactory
+
+TIMER_CACHE_SIZE = 1_000  # states of one node
 
 
 class FlippedName(str):
@@ -65,13 +68,15 @@ class UntimedTimeouts:
         }
         self.reads, self.appends = self.layout.handler_accesses(node)
         self.cached_footprint = cache(self.footprint)
+        self.timers = memoize(self.layout.timers, TIMER_CACHE_SIZE)
 
     def steps(self, cost: Cost | None = None) -> Iterator[Step]:
         action = "timeout too early" if self.is_early else "timeout"
         kind, serves = (StepKind.LOSS, None) if self.is_early else (StepKind.PROTOCOL, self.node)
         arguments, accesses = (("node", self.node),), self.accesses(*self.channels)
+        tested = self.footprint(*self.channels).emptiness_only
         steps = self.factory.make_steps(
-            action, arguments, kind, self.act, accesses, None, serves, cost
+            action, arguments, kind, self.act, accesses, None, serves, cost, emptiness_only=tested
         )
         return self.factory.with_dynamic_footprint(steps, self.node, self.dynamic_footprint)
 
@@ -87,7 +92,7 @@ class UntimedTimeouts:
         return replace(self.factory.footprint(self.accesses(*peers)), emptiness_only=tested)
 
     def dynamic_footprint(self, state: NodeState) -> Footprint | Disabled:
-        if timers := self.layout.timers(state):
+        if timers := self.timers(state):
             return self.cached_footprint(*filter(timers.__contains__, self.channels))
         return self.no_timer(state)
 
@@ -102,7 +107,7 @@ class UntimedTimeouts:
         return True
 
     def act(self, slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
-        node, timers = self.node, self.layout.timers(slots[self.node])
+        node, timers = self.node, self.timers(slots[self.node])
         ready = [name for name in timers if self.is_busy(slots, name) == self.is_early]
         if outcomes := [each for name in ready for each in expire(self.layout, slots, node, name)]:
             yield from outcomes

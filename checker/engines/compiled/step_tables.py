@@ -75,8 +75,9 @@ class StepTables(ReactionTable):
             self._mark_blocked(slot, value_id)
         for group in groups:
             self._add_selector(group)
-        gates = {*self.input_channel.items, *self.guard.items, *self.selector.items} - {-1}
-        self.gate_slots = Column(np.uint32)
+        columns = self.input_channel.items, self.guard.items, self.selector.items
+        gates = {(i >> 6, slot) for slots in columns for i, slot in enumerate(slots) if slot >= 0}
+        self.gate_slots = Column(np.uint32, 2)
         self.gate_slots.extend(sorted(gates))
         self.guarded_steps = [index for index, step in enumerate(steps) if step.guards]
         for column, index in enumerate(self.guarded_steps, len(self.value_ids)):

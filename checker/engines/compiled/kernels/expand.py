@@ -56,7 +56,7 @@ class TableArrays(NamedTuple):
     index_in_slot: I32  # [value] its index among the values of its slot
     # [value, word] the steps known to be disabled in every state that contains this value
     disabled_steps: U64
-    gate_slots: U32  # the slots whose value alone may disable a step
+    gate_slots: U32  # [n, 2] sorted: a word, and a slot whose value may disable one of its steps
     # [node] for the last slot of a check: a bit for each of the slot's first HOLDS_BITS values, set
     # if the check is known to hold
     holds: U64
@@ -314,10 +314,12 @@ def expand(
         if only_step.shape[0] > 0:
             lowest, highest = np.int64(only_step[r]), np.int64(only_step[r]) + 1
         else:
+            gate = np.uint64(0)
             for w in range(words):
                 ruled_out = np.uint64(0)
-                for k in range(gate_slots.shape[0]):
-                    ruled_out |= disabled_steps[rows[r, gate_slots[k]], w]
+                while gate < np.uint64(gate_slots.shape[0]) and gate_slots[gate, 0] == w:
+                    ruled_out |= disabled_steps[rows[r, gate_slots[gate, 1]], w]
+                    gate += one
                 blocked[w] = ruled_out
         enabled[:] = 0
         next_step = lowest

@@ -125,7 +125,7 @@ class ArrayGraph(ExploredGraph):
 
     def fair_region(self, among: Mask, wanted: Mask, internal: bool = False) -> FairRegion:
         graph, scc_ids, goals = self.edges, self.scc_ids, np.flatnonzero(wanted & self.cyclic)
-        states = np.flatnonzero(among & self.cyclic)
+        states: Integers = np.flatnonzero(among & self.cyclic)
         source, edges = graph.leaving(states[self.mask(scc_ids[goals])[scc_ids[states]]])
         kept = scc_ids[source] == scc_ids[graph.target[edges]]
         source, edges = source[kept], edges[kept]

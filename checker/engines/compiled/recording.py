@@ -63,7 +63,8 @@ class Recording:
                 ends = np.cumsum(degree, dtype=np.int64)[rows]
                 target, step = np.insert(target, ends, -1), np.insert(step, ends, index)
                 degree[rows] += 1
-        for buffer, column in zip(self._edges, (degree, target, step), strict=True):
+        columns: list[Integers] = [degree, target, step]
+        for buffer, column in zip(self._edges, columns, strict=True):
             buffer += byte_view(column)
         self.count += count
 

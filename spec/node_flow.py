@@ -53,6 +53,7 @@ ONE_RESULT = re.compile(
 NO_RESULT = re.compile(r"(SET|MAP)_ADD|(SET|DICT)_UPDATE|STORE_SUBSCR|RAISE_VARARGS|RERAISE")
 TESTS = re.compile(r"POP_JUMP.*(TRUE|FALSE)|JUMP_IF_.*_OR_POP")
 ENDS_BLOCK = re.compile(r"RETURN_(VALUE|CONST)|RAISE_VARARGS|RERAISE|JUMP_(FORWARD|BACKWARD.*)")
+DROPS_SECOND = [("SWAP", 2), ("POP_TOP", None)]  # after an exception in an inlined comprehension
 VARIABLE_ACCESS = re.compile(r"(LOAD|STORE|DELETE|MAKE)_(FAST_AND_CLEAR|FAST|DEREF|CLOSURE|CELL)")
 
 Stack = list[Shape]
@@ -192,10 +193,11 @@ class Frame:
         op = self.ops[index]
         for entry in self.bytecode.exception_entries:
             if entry.start <= op.offset < entry.end:
-                yield (
-                    self.position[entry.target],
-                    before[: entry.depth] + [None] * (1 + entry.lasti),
-                )
+                handler = self.position[entry.target]
+                stack = before[: entry.depth] + [None] * (1 + entry.lasti)
+                if [(o.opname, o.arg) for o in self.ops[handler : handler + 2]] == DROPS_SECOND:
+                    stack[-2] = None
+                yield handler, stack
         for jumps in (False, True) if op.opcode in hasjrel + hasjabs else (False,):
             stack = [*before]
             self.execute(op, stack, stack_effect(op.opcode, op.arg, jump=jumps))
@@ -304,7 +306,8 @@ class Frame:
             elif verb == "LOAD":  # a cell goes into a closure; see `call_nested`
                 stack.append(None if is_cell else self.variables.setdefault(name, None))
             elif verb == "STORE" and (shape := stack.pop()) is not Marker.SAVED:
-                if is_cell or self.variables.setdefault(name, widen(shape)) != widen(shape):
+                known = self.variables.setdefault(name, widen(shape))
+                if is_cell or known != widen(shape):
                     raise Escapes
 
     def constant(self, value: Any) -> Shape:

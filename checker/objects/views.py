@@ -7,13 +7,13 @@ value of the attributes that it reads, and on every variant of a snapshot that d
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable
-from functools import cache, partial
+from functools import cache, lru_cache, partial
 from itertools import product
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.steps import BranchLimitExceeded
 from roamcheck.spec.field_reads import fields_read
-from roamcheck.spec.identity import attributes, node_identity
+from roamcheck.spec.identity import PLAIN, attributes, encode_tuple, node_identity
 from roamcheck.spec.snapshot import ObjectLayer, PropertyCall
 
 from .merging import MergedSnapshot, keep_order
@@ -22,6 +22,7 @@ from .table import LocalState, freeze_node
 
 FRESH_COPIES = "properties that change their arguments"  # a key of the branch limits
 MAX_RESULTS = 200_000  # memoized per property
+MAX_RESTORED = 4096  # kept for further projections of the same local state
 Fields = tuple[str, ...] | None  # None: the whole node
 
 
@@ -41,6 +42,8 @@ class Views(ObjectLayer):
         self.verified: dict[int, set[LocalState]] = {}  # by the address of a property function
         self.copies: dict[LocalState, Any] = {}
         self.keys: dict[Any, int] = {}  # by frozen form
+        # No property sees these copies, so they need no verification.
+        self.stored = lru_cache(MAX_RESTORED)(lambda state: attributes(state.restore()))
         self.projection = cache(self.project)
 
     def pack(self, message: Any) -> Any:
@@ -75,8 +78,10 @@ class Views(ObjectLayer):
     def project(self, state: LocalState, fields: Fields) -> Projection:
         if fields is None or state.definition.kind.ignore:
             return Projection(state, state.has_order)
-        stored = attributes(self.copy(state))
+        stored = self.stored(state)
         parts = tuple((name, stored[name]) for name in fields if name in stored)
+        if all(type(value) in PLAIN for _, value in parts):
+            return Projection((state.definition.kind, *map(encode_tuple, parts)), False)
         frozen = freeze_node(state.definition, parts)
         key = self.keys.setdefault((state.definition.kind, frozen.form), len(self.keys))
         return Projection(key, frozen.has_order)

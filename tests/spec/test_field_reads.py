@@ -118,7 +118,7 @@ def test_direct_reads_are_found(function, expected):
     "function",
     [
         lambda p, q: p == q,
-        lambda p, q: (p if q.log else q).term,
+        lambda p, q: str(p if q.log else q),
         lambda p, q: (p or q).term,
         lambda p: any(str(p) for _ in p.log),
         lambda p: p.itself().term,

@@ -7,6 +7,7 @@ the result of a function that passes depends only on the nodes' classes and on t
 
 from __future__ import annotations
 
+import builtins
 import re
 from abc import ABCMeta
 from collections.abc import Iterator
@@ -85,7 +86,7 @@ class NodeFlow:
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
             with suppress(ValueError):  # an unbound variable
                 variables[name] = Known(cell.cell_contents)
-        return self.run(code, variables, function.__builtins__ | function.__globals__)
+        return self.run(code, variables, vars(builtins) | function.__globals__)
 
     def run(self, code: CodeType, variables: Variables, namespace: dict[str, Any]) -> Shape:
         if not any(map(is_tracked, variables.values())):
@@ -273,7 +274,8 @@ class Frame:
             case "CALL" | "CALL_KW":
                 names = self.keyword_names(op)
                 pop(stack, op.opname == "CALL_KW")
-                callee, *arguments = (s for s in pop(stack, op.argval + 2) if s is not Marker.NULL)
+                operands: Stack = [s for s in pop(stack, op.argval + 2) if s is not Marker.NULL]
+                callee, *arguments = operands
                 keywords = dict(zip(names, pop(arguments, len(names)), strict=True))
                 stack.append(self.call(callee, arguments, keywords))
             case "RETURN_VALUE":

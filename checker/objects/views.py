@@ -43,7 +43,7 @@ class Views(ObjectLayer):
         self.copies: dict[LocalState, Any] = {}
         self.keys: dict[Any, int] = {}  # by frozen form
         # No property sees these copies, so they need no verification.
-        self.stored = lru_cache(MAX_RESTORED)(lambda state: attributes(state.restore()))
+        self.private_copy = lru_cache(MAX_RESTORED)(LocalState.restore)
         self.projection = cache(self.project)
 
     def pack(self, message: Any) -> Any:
@@ -78,7 +78,7 @@ class Views(ObjectLayer):
     def project(self, state: LocalState, fields: Fields) -> Projection:
         if fields is None or state.definition.kind.ignore:
             return Projection(state, state.has_order)
-        stored = self.stored(state)
+        stored = attributes(self.private_copy(state))
         parts = tuple((name, stored[name]) for name in fields if name in stored)
         if all(type(value) in PLAIN for _, value in parts):
             return Projection((state.definition.kind, *map(encode_tuple, parts)), False)

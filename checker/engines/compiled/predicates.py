@@ -143,7 +143,7 @@ class BatchPredicates:
         return numbers
 
 
-def group_rows(rows: StateVectors, slots: list[Slot]) -> tuple[Integers, Integers]:
+def group_rows(rows: Integers, slots: list[Slot]) -> tuple[Integers, Integers]:
     """Group rows by their values in `slots`; return each group's first row and each row's group."""
     code = np.zeros(len(rows), np.int64)
     for slot in slots:

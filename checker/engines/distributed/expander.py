@@ -341,7 +341,8 @@ def checked_on_discovery(model: Model) -> Model:
         else replace(prop, kind=PropertyKind.EVERY_STATE, predicates=())
         for prop in model.properties
     )
-    return invariants_only(replace(model, properties=properties))
+    hints = replace(model.hints, learned=None)  # each expander needs tables of its own
+    return invariants_only(replace(model, properties=properties, hints=hints))
 
 
 _CURRENT: dict[str, Expander] = {}  # at most one entry, by search ID

@@ -41,7 +41,7 @@ Encoder = Callable[[Any], str]
 SERIAL = re.compile("\0[^\1]*\1")
 MUTABLE = "\2"  # occurs in the encoding of a value with a part that can change
 SET = "\3"  # occurs in the encoding of a value that contains a frozenset
-CACHE_BYTES = 1 << 24
+CACHE_BYTES = 1 << 21
 ENTRY_BYTES = 200  # the approximate overhead of one cached encoding
 SCALARS = (NoneType, bool, int, float, complex, str, bytes)
 PLAIN = frozenset({NoneType, bool, int, str})  # their repr() is exact
@@ -62,14 +62,12 @@ class NestingError(ModelError, RecursionError):
 def identity(value: Any) -> str:
     """Return a text that two values of this process share only if they are the same state."""
     global _recent_bytes
+    kind = type(value)
+    if kind in PLAIN:
+        return hex(value) if kind is int else repr(value)
     known = _recent.get(id(value))
     if known is not None:
         return known[0]
-    kind = type(value)
-    if kind is str or kind is bool or value is None:
-        return repr(value)
-    if kind is int:
-        return hex(value)
     try:
         text = (encoders.get(kind) or encoders.setdefault(kind, _encoder(kind)))(value)
     except RecursionError:
@@ -250,7 +248,16 @@ def encode_tuple(items: tuple[Any, ...]) -> str:
             return repr(items)
         except ValueError:  # an integer with too many digits
             pass
-    return f"({','.join([identity(item) for item in items])})"
+    parts = []
+    for item in items:  # the common cases of `identity`, inlined
+        if type(item) is str:
+            parts.append(repr(item))
+        elif type(item) is int:
+            parts.append(hex(item))
+        else:
+            known = _recent.get(id(item))
+            parts.append(identity(item) if known is None else known[0])
+    return f"({','.join(parts)})"
 
 
 def _frozenset(value: frozenset[Any]) -> str:

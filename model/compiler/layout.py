@@ -130,6 +130,8 @@ class NodeLayout(ABC):
         resets = []
         for event, *arguments in calls:
             state, sends = self.react_deterministically(name, state, event, *arguments)
+            if not sends:
+                continue
             if not all(isinstance(send, ResetTimer) for send in sends):
                 raise ModelError(
                     f"{name}.{event} sends {list(sends)}; this handler may only update its node"

@@ -24,7 +24,7 @@ from roamcheck.model.network import (
 )
 from roamcheck.spec.errors import ModelError
 from roamcheck.spec.handlers import METHODS, handler_error
-from roamcheck.spec.identity import attributes, identity, memoize, node_identity
+from roamcheck.spec.identity import attributes, encode_tuple, identity, memoize, node_identity
 from roamcheck.spec.mutation import MutationGuard
 from roamcheck.spec.node import NodeState, call_actions, call_timers, method_of
 from roamcheck.spec.sends import FIFO, SendOrder
@@ -216,8 +216,11 @@ class NetworkLayout(NodeLayout):
     ) -> tuple[tuple[NodeState, Any], ...]:
         """Return `NodeState.react` for this network, memoized by the identity of its inputs."""
         self.events_seen.add((node_name, event))
-        state, has_dialling = state.with_clocks(), self.policy.has_dialling
-        key = node_name, event, has_dialling, connection, identity(state), *map(identity, arguments)
+        state, has_dialling = (
+            state.with_clocks() if state.clocks else state,
+            self.policy.has_dialling,
+        )
+        key = node_name, event, has_dialling, connection, identity(state), encode_tuple(arguments)
         if (outcomes := self.reactions.get(key)) is not None:
             return outcomes
         if len(self.reactions) >= MAX_REACTIONS:

@@ -182,7 +182,7 @@ def unchanged(value: Any) -> Any:
     return value
 
 
-def failure_key(result: Any) -> Hashable:
+def failure_key(result: Any) -> tuple[Any, ...] | None:
     """Return what tells exceptions apart in a report, or None for any other result."""
     if not isinstance(result, HandlerError):
         return None

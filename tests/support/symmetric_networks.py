@@ -101,16 +101,17 @@ def random_properties(rng, kind, uses_net):
 
     def pair(p: kind, q: kind):
         p, q = core(p), core(q)
-        return (p.phase, q.phase) != (first, second) or p.last != q.last or p.is_biased("property")
+        if p.is_biased("property"):
+            return q.phase != second
+        return (p.phase, q.phase) != (first, second) or p.last != q.last
 
     def settled(p: kind):
         return core(p).phase != second or core(p).last is None
 
     def crowded(net):
-        count = sum(
-            core(n).phase == second or core(n).is_biased("net") for n in net.nodes.values()
-        )
-        return count > 1 and len(net.under_way) == first
+        count = sum(core(n).phase == second for n in net.nodes.values())
+        is_biased = core(net.nodes["hub"]).is_biased("net")
+        return is_biased or (count > 1 and len(net.under_way) == first)
 
     def inside(p: kind):
         return core(p).phase != 2 or core(p).last in (None, "hub") or core(p).is_biased("within")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import ModelError, Network, Node, Tell, check, load, search
+from roamcheck import ModelError, Network, Node, Tell, check, load, replay, search
 
 ROOT = Path(__file__).parents[3]
 NAMES = ("a", "b", "c")
@@ -181,3 +181,12 @@ def test_other_searches_say_that_they_do_not_use_it():
 
 def test_safety_property_is_reduced_when_selected_alone():
     assert check(counters(rests=True), properties=["small"]).stats.states == 4
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("folder", ["examples", "examples/classes"])
+def test_stored_trace_replays_without_the_reduction(folder, tmp_path):
+    source = (ROOT / folder / "two_phase_commit.py").read_text()
+    (path := tmp_path / "hasty.py").write_text(source.replace("== len(self.workers)", ">= 2"))
+    check(load(path, params={"symmetric": True}))["agree"].trace.save(tmp_path / "trace.jsonl")
+    assert replay(tmp_path / "trace.jsonl", path).length == 7

@@ -111,8 +111,10 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self.current_step = -1
         try:
             for step, after in self.transitions(row, self.quiescent[i] > 0):
-                target: int | None = PRUNED
-                if after is not None:
+                target: int | None
+                if after is None:
+                    target = PRUNED
+                else:
                     fired[step] += 1
                     if (target := lookup(after)) == i:
                         if not self.needs_effect[step]:
@@ -133,7 +135,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             error = self.reference_error(failed, row, cause)
             raise StepFailed(failed, self.current_step, *self.path(i), error) from cause
         if self.keeps_edges or not is_active:
-            self.record_expansion(i, steps, targets, is_active)
+            self.record_edges(i, steps, targets, is_active)
 
     def discover(self, row: Row, origin: int, step: int) -> int:
         """Add and check a successor, and return its id or PRUNED.

@@ -81,15 +81,13 @@ class ReferenceSearch:
         self.ids: dict[State, int] = {}
         self.states: list[State] = []
         self.quiescent = bytearray()
-        # Each state's BFS parent, or -1 - i for model.initial_states[i].
-        self.origin = array("q")
+        self.origin = array("q")  # each state's BFS parent, or -1 - i for model.initial_states[i]
         self.arrival = array("I")  # each state's incoming step
         self.levels = [0]  # the first state of each depth
         self.graph = Adjacency(array("Q", [0]))
         self.declares_quiescence = model.declares_quiescence
-        self.keeps_edges = self.declares_quiescence or any(
-            p.kind in LIVENESS_KINDS for p in model.properties
-        )
+        has_liveness = any(p.kind in LIVENESS_KINDS for p in model.properties)
+        self.keeps_edges = self.declares_quiescence or has_liveness
         self.classify_steps()
         self.pruned: set[State] = set()  # by the state constraint
         self.liveness = LivenessResult()
@@ -98,7 +96,6 @@ class ReferenceSearch:
         self.counterexamples: dict[str, Counterexample] = {}
 
     def classify_steps(self) -> None:
-        """Create the lists that are indexed by step."""
         self.fired = [0] * len(self.model.steps)
         self.is_node_step = [step.kind.is_node_step for step in self.model.steps]
         self.is_fair = [step.kind.is_fair for step in self.model.steps]
@@ -182,11 +179,9 @@ class ReferenceSearch:
             if target != i or not self.needs_effect[step]:
                 steps.append(step)
                 targets.append(target)
-        self.record_expansion(i, steps, targets, is_active)
+        self.record_edges(i, steps, targets, is_active)
 
-    def record_expansion(
-        self, i: int, steps: list[int], targets: list[int], is_active: bool
-    ) -> None:
+    def record_edges(self, i: int, steps: list[int], targets: list[int], is_active: bool) -> None:
         """Store the edges of state i, and check it as quiescent unless a node is active."""
         if self.keeps_edges:
             self.graph.steps.extend(steps)

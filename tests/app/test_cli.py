@@ -532,6 +532,7 @@ def test_interrupt_while_the_compiled_engine_starts_keeps_the_partial_result(mon
         raise KeyboardInterrupt
 
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 10)
+    monkeypatch.setattr(auto.Handover, "is_worthwhile", lambda *_: True)
     monkeypatch.setattr("roamcheck.checker.engines.compiled.engine.explore", interrupt)
     result = roamcheck("check", "peers-f", "--json", "-")
     record = json.loads(result.stdout)

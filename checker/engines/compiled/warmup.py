@@ -8,7 +8,6 @@ from io import BytesIO
 from time import monotonic
 
 import numpy as np
-from numba.core.event import Event, Listener, install_listener
 
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.verdict import Progress
@@ -26,28 +25,21 @@ from roamcheck.model.interface import (
 )
 
 from .kernels import visited
-from .kernels.jit import compiling
+from .kernels.jit import compiling, reporting_progress
 from .reduction.proviso import run_to_completion
 from .search import CompiledSearch
 from .shard import shard_addresses
 from .termination import check_termination
 
 
-class CompilerProgress(Listener):
-    """Reports each function that Numba compiles."""
-
-    def __init__(self, observe: Callable[[Progress], None]) -> None:
-        self.observe, self.began, self.compiled = observe, monotonic(), 0
-
-    def on_start(self, event: Event) -> None:
-        self.observe(Progress(0, 0, 0, 0, monotonic() - self.began, compiled=self.compiled))
-
-    def on_end(self, event: Event) -> None:
-        self.compiled += 1
-
-
 def compile_with_progress(observe: Callable[[Progress], None] | None) -> None:
-    with install_listener("numba:compile", CompilerProgress(observe or (lambda _: None))):
+    began = monotonic()
+
+    def report(finished: int) -> None:
+        if observe is not None:
+            observe(Progress(0, 0, 0, 0, monotonic() - began, compiled=finished))
+
+    with reporting_progress(report):
         load()
 
 

@@ -145,6 +145,7 @@ def test_search_with_frequent_cache_misses_does_not_switch_to_the_compiled_engin
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 20)
+    monkeypatch.setattr("roamcheck.checker.engines.handover.LOAD_SECONDS", 0)
     monkeypatch.setattr(compiled, "explore", None)
     net = Network({"diary": Diary()}, [], [Tell("diary", message) for message in range(5)])
     assert check(net).stats.states == sum(perm(5, length) for length in range(6))

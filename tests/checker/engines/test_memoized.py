@@ -41,6 +41,7 @@ def assert_matches_reference(
 ) -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(auto, "COMPILE_THRESHOLD", threshold)
+        patch.setattr(auto.Handover, "is_worthwhile", lambda *_: True)
         result = auto.explore(model, reduce=reduce, **options)
     assert summary(result) == summary(reference.explore(model, **options))
 

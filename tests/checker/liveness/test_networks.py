@@ -13,7 +13,7 @@ from roamcheck.checker.liveness import lasso
 @pytest.fixture(params=["reference", "python", "compiled"])
 def check(request, monkeypatch):
     if request.param == "compiled":
-        monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 1)
+        monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 0)
     engine = "reference" if request.param == "reference" else "tabled"
     return lambda network, **options: roamcheck.check(network, engine=engine, **options)
 

@@ -3,6 +3,6 @@
 Kernels cannot allocate, so callers pass in all output and scratch arrays. The parent package
 defines the terms used here (row, candidate, reaction, check).
 
-Apart from the source hash in `jit.py`, nothing is imported from the rest of roamcheck. The cached
+Apart from the cache folder in `jit.py`, nothing is imported from the rest of roamcheck. The cached
 machine code therefore depends only on the sources in this folder.
 """

@@ -12,10 +12,8 @@ from __future__ import annotations
 import logging
 import os
 import sys
-import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from functools import cache
 from hashlib import sha256
 from io import BytesIO
 from pathlib import Path
@@ -27,9 +25,9 @@ from llvmlite.binding import get_host_cpu_name
 from numba import __version__ as numba_version
 from numba import njit
 from numba.core.caching import CompileResultCacheImpl, FunctionCache, IndexDataCacheFile
-from platformdirs import user_cache_path
+from numba.core.event import Event, Listener, install_listener
 
-from roamcheck.checker.sources import digest
+from roamcheck.checker.engines.compiled.cache import COMPLETION_PREFIX, cache_folder
 
 try:
     from fcntl import LOCK_EX, flock
@@ -49,25 +47,24 @@ def kernel(function: Callable[..., Any]) -> Any:
     return _with_cache(njit(function, nogil=True, _nrt=False))  # type: ignore[call-overload]
 
 
+@contextmanager
+def reporting_progress(report: Callable[[int], None]) -> Iterator[None]:
+    """Whenever Numba starts to compile a function, report how many it has finished."""
+
+    class Counter(Listener):
+        finished = 0
+
+        def on_start(self, event: Event) -> None:
+            report(self.finished)
+
+        def on_end(self, event: Event) -> None:
+            self.finished += 1
+
+    with install_listener("numba:compile", Counter()):
+        yield
+
+
 # ---- the cache -----------------------------------------------------------------------------------
-
-
-@cache
-def cache_folder() -> Path | None:
-    """Return the cache folder for these sources, or None unless it is writable and private."""
-    try:
-        path = user_cache_path("roamcheck", appauthor=False) / f"loops-{digest(__package__)}"
-        if path.is_absolute():  # it is relative if there is no home directory
-            path.mkdir(mode=0o700, parents=True, exist_ok=True)
-            status = path.stat()
-            is_private = os.name == "nt" or (
-                status.st_uid == os.getuid() and not status.st_mode & 0o022
-            )
-            tempfile.TemporaryFile(dir=path).close()
-            return path if is_private else None
-    except (OSError, RuntimeError):  # RuntimeError: no home directory
-        pass
-    return None
 
 
 @contextmanager
@@ -104,7 +101,7 @@ def is_cache_complete() -> bool:
 
 def completion_marker(directory: Path) -> Path:
     """Return the file that is created once all kernels are compiled."""
-    return directory / f"complete-{platform_digest()}"
+    return directory / f"{COMPLETION_PREFIX}{platform_digest()}"
 
 
 def platform_digest() -> str:

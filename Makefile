@@ -2,7 +2,7 @@
 # make check              lint, types and the fast tests
 # make check-integration  the slower tests: Spark, browser, proofs, mutants, documented commands
 # make check-all          both, and the long sweeps
-# make bench              the engine benchmark
+# make bench              time whole commands beside Spin and a naive BFS; options: ARGS='--help'
 # make docs               build the documentation in build/site; a broken link is an error
 # make install            reinstall
 # make clean              remove the environment, builds and caches
@@ -51,7 +51,7 @@ types: $(VENV)/installed-for-work
 	$(BIN)/mypy -p roamcheck
 
 bench: $(VENV)/installed-for-use
-	$(BIN)/python benchmarks/engines.py
+	$(BIN)/python benchmarks/speed.py $(ARGS)
 
 # MkDocs wants all pages in one folder: build/pages links to them, so that their links to each other are the same here and there.
 PAGES := README.md FINDINGS.md ARCHITECTURE.md CONTRIBUTING.md CHANGELOG.md LICENSE docs examples traces

@@ -10,18 +10,11 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
-import platform
-import shlex
 import sys
 from statistics import median
 
-from engines import processor
-from whole_command import ROOT, run_timed
+import harness
 
-import roamcheck
-
-RESULTS = ROOT / "benchmarks" / "results" / "class_nodes.json"
 FOLDERS = {"frozen": "examples", "class": "examples/classes"}
 OPTIONS = "--no-reduction --workers 1 --json -"
 STATES = {
@@ -32,15 +25,11 @@ STATES = {
 
 
 def time_check(model: str, expected: int) -> float:
-    """Return the CPU seconds of one command. Exit unless it passes with the expected count."""
-    command = f"roamcheck check {model} {OPTIONS}"
-    before = os.times()
-    _, output = run_timed(f"{shlex.quote(sys.executable)} -m {command}", ROOT)
-    after = os.times()
-    if (states := json.loads(output)["states"]) != expected:
-        sys.exit(f"{command}: expected {expected:,} states, got {states:,}")
-    user = after.children_user - before.children_user
-    return round(user + after.children_system - before.children_system, 2)
+    """Return the CPU seconds of one command, which must pass with the expected count."""
+    file, *options = f"{model} {OPTIONS}".split()
+    run = harness.run_timed([*harness.ROAMCHECK, "check", str(harness.ROOT / file), *options])
+    harness.require_states(model, json.loads(run.output)["states"], expected)
+    return round(run.cpu, 2)
 
 
 def measure(model: str, round_count: int) -> dict[str, object]:
@@ -54,31 +43,18 @@ def measure(model: str, round_count: int) -> dict[str, object]:
     return {"model": model, "states": STATES[model], "rounds": rounds}
 
 
-def conditions() -> dict[str, object]:
-    """Return the machine, its current load and the versions, for a result file."""
-    return {
-        "processor": processor(),
-        "cores": os.cpu_count(),
-        "load_average": round(os.getloadavg()[0], 1),
-        "versions": {"roamcheck": roamcheck.__version__, "Python": platform.python_version()},
-    }
-
-
 def main() -> None:
     """Measure every model and write the result file."""
     parser = argparse.ArgumentParser(description="Compare class nodes with frozen nodes.")
-    parser.add_argument("--rounds", type=int, default=3, help="runs of each version (default: 3)")
+    parser.add_argument("--rounds", type=harness.round_count, default=3, help="default: 3")
     args = parser.parse_args()
-    if args.rounds < 1:
-        parser.error(f"--rounds must be at least 1, got {args.rounds}")
-    machine, largest = conditions(), max(STATES, key=STATES.__getitem__)
-    time_check(f"{FOLDERS['frozen']}/{largest}", STATES[largest])  # fills the kernel cache
-    result = {
-        **machine,
-        "options": OPTIONS,
-        "models": [measure(model, args.rounds) for model in STATES],
-    }
-    RESULTS.write_text(json.dumps(result, indent=1) + "\n", encoding="utf-8")
+    result = {**harness.conditions(), "options": OPTIONS}
+    try:
+        harness.warm_up()
+        result["models"] = [measure(model, args.rounds) for model in STATES]
+    except harness.BenchmarkError as error:
+        sys.exit(f"error: {error}")
+    harness.save_results(harness.RESULTS / "class_nodes.json", result)
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from doc_parts.tables import ROOT, Record, load_results, table
-from engines import processor
+from harness import processor
 
 RESULTS = ROOT / "benchmarks" / "results" / "libraries.json"
 

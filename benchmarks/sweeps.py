@@ -31,7 +31,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
 from distributed import sample_usage
-from engines import processor
+from harness import processor
 
 from roamcheck.checker.sweeps.report.migration import open_sweep
 from roamcheck.checker.sweeps.storage import Store, open_store

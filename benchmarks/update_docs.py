@@ -20,7 +20,7 @@ sys.path.insert(0, str(Path(__file__).parent.parent / "tests"))
 
 import libraries
 import roaming
-from doc_parts import evaluation, performance, repaired, transcripts, verdicts
+from doc_parts import evaluation, performance, repaired, speed, transcripts, verdicts
 from doc_parts.tables import ROOT
 
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
@@ -35,11 +35,10 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "worlds": verdicts.world_comparison,
     "sweep": verdicts.sweep_table,
     "sweep-command": verdicts.sweep_command,
-    "speed-headlines": performance.headlines,
-    "speed-table": performance.whole_command_table,
+    "speed-headlines": speed.headlines,
+    "speed-table": speed.published_comparison,
+    "speed-cases": speed.case_table,
     "class-nodes": performance.class_node_table,
-    "timed": performance.timed_table,
-    "engines": performance.engine_table,
     "sampling": performance.sampling_table,
     "distributed": performance.spark_engine_table,
     "sweep-overhead": performance.sweep_overhead_table,

@@ -1,47 +1,8 @@
-"""The tables of docs/performance.md, and the README's headline figures."""
+"""The tables of docs/performance.md, except those of speed.py."""
 
 from statistics import median
 
 from .tables import Record, code, load_results, table
-
-
-def headlines() -> str:
-    """Return the README's comparison with Spin: a user-written model, and the best scenario."""
-    whole, search = load_results("whole_command"), load_results("engines")
-    ratio = median(times["roamcheck"] / times["spin"] for times in whole["rounds"])
-    best = {run["contender"]: run for run in search["runs"] if run["scenario"] == "peers-e"}
-    ours, spin = best["tabled-1"], best["spin"]
-    assert ours["states"] == spin["states"]
-    return (
-        "* **Speed of a user-written model, whole command.** On Lamport's mutual exclusion"
-        f" ({whole['states']:,} states, frozen nodes), roamcheck takes {ratio:.1f} times as long"
-        f" as Spin, including Spin's C compilation (one core, {whole['processor']}).\n"
-        "* **Speed of our best scenario, search time only.** `peers-e`"
-        f" ({ours['states']:,} states) takes {ours['median']:.1f} s against Spin's"
-        f" {spin['median']:.1f} s, both without partial-order reduction (one core,"
-        f" {search['processor']}). Spin stores whole states, roamcheck fingerprints."
-    )
-
-
-def whole_command_table() -> str:
-    """Return the whole-command times with their commands, spread and machine."""
-    result = load_results("whole_command")
-    rounds, commands = result["rounds"], result["commands"]
-    labels = {name: f"`{command}`" for name, command in commands.items()}
-    labels["verifier"] = "of which `./pan`"
-    rows = [
-        [label, f"{median(times[name] for times in rounds):.1f} s"]
-        for name, label in labels.items()
-    ]
-    ratios = [times["roamcheck"] / times["spin"] for times in rounds]
-    versions = ", ".join(f"{name} {version}" for name, version in result["versions"].items())
-    return (
-        f"{table(['command', 'median wall time'], rows, 1)}\n\n"
-        f"Both find {result['states']:,} states. roamcheck takes {median(ratios):.1f} times as long"
-        f" as Spin: the median ratio of {len(rounds)} alternating runs, which range from"
-        f" {min(ratios):.1f} to {max(ratios):.1f}.\n{versions}; {result['processor']},"
-        f" {result['cores']} cores, load average {result['load_average']} at the start."
-    )
 
 
 def class_node_table() -> str:
@@ -59,17 +20,6 @@ def class_node_table() -> str:
     return f"{table(header, rows, 1)}\n\n{check_method(result, len(result['models'][0]['rounds']))}"
 
 
-def timed_table() -> str:
-    """Return the states per CPU second of a timed and an untimed network."""
-    result, rows = load_results("timed"), []
-    for model, states in result["states"].items():
-        seconds = median(times[model] for times in result["rounds"])
-        rate = round(states / seconds, -3)
-        rows.append([f"`{model}`", f"{states:,}", f"{seconds:.1f} s", f"{rate:,.0f}"])
-    header = ["model", "states", "CPU time", "states per CPU second"]
-    return f"{table(header, rows, 1)}\n\n{check_method(result, len(result['rounds']))}"
-
-
 def check_method(result: Record, rounds: int) -> str:
     """Return the command, versions and machine of a benchmark that times `roamcheck check`."""
     method = f"Medians of {rounds} alternating runs" if rounds > 1 else "One run each"
@@ -79,28 +29,6 @@ def check_method(result: Record, rounds: int) -> str:
         f"{versions}; {result['processor']}, {result['cores']} cores, load average"
         f" {result['load_average']} at the start."
     )
-
-
-def engine_table() -> str:
-    """Return the search time and peak memory of each engine on each scenario."""
-    result = load_results("engines")
-    header = ["scenario", "engine", "states", "transitions", "median time", "peak memory"]
-    rows = [
-        [
-            f"`{run['scenario']}`",
-            run["contender"],
-            f"{run['states']:,}",
-            f"{run['transitions']:,}",
-            f"{run['median']:.2f} s",
-            f"{run['megabytes']:,} MB",
-        ]
-        for run in result["runs"]
-    ]
-    versions = ", ".join(
-        f"{name} {result['versions'][name]}" for name in ("roamcheck", "python", "numpy", "numba")
-    )
-    machine = f"{result['processor']}, {result['cores']} cores"
-    return f"{table(header, rows, 2)}\n\n{versions}; {machine}."
 
 
 def sampling_table() -> str:

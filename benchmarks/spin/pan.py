@@ -1,27 +1,16 @@
-"""Build Spin's verifier for a scenario, and parse its output.
-
-    spin -a mft.pml; gcc -O3 -DSAFETY -DNOREDUCE -w -o pan pan.c; ./pan -m100000
-
-Without partial-order reduction: every step reads or writes global arrays, so that it reduces
-nothing.
-"""
+"""Build and run Spin's verifier, pan, and parse its output."""
 
 from __future__ import annotations
 
 import re
 import shutil
-import subprocess
 import sys
 from pathlib import Path
 
-HERE = Path(__file__).parent
-ARGUMENTS = ("-m100000",)  # the depth limit
-STARTUP_ONLY = ("-m1",)  # stops at once, to measure the start-up time
-COMPILE = ("gcc", "-O3", "-DSAFETY", "-DNOREDUCE", "-w", "-o", "pan", "pan.c")
+from harness import BenchmarkError, Run, run_timed
 
-
-class SpinError(Exception):
-    """The scenario is unsupported, the build failed, or the search was incomplete."""
+HERE = Path(__file__).resolve().parent
+MAX_DEPTH = 100_000
 
 
 def missing() -> str | None:
@@ -30,37 +19,36 @@ def missing() -> str | None:
     return f"{' and '.join(absent)} not installed" if absent else None
 
 
-def build(scenario: str, folder: Path) -> Path:
-    """Build the scenario's verifier in `folder` and return its path. Raises SpinError."""
-    generated = subprocess.run(
-        [sys.executable, str(HERE / "generate.py"), scenario],
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    if generated.returncode:
-        raise SpinError(generated.stderr.strip().removeprefix("error: "))
-    (folder / "scenario.h").write_text(generated.stdout)
-    return compile_verifier("mft.pml", folder)
+def versions() -> dict[str, str]:
+    """Return the versions of Spin and gcc."""
+    return {
+        "Spin": run_timed(["spin", "-V"]).output.split()[2],
+        "gcc": run_timed(["gcc", "-dumpversion"]).output.strip(),
+    }
 
 
-def compile_verifier(model: str, folder: Path) -> Path:
-    """Compile a Promela file of this folder and return the verifier's path. Raises SpinError."""
+def write_scenario_header(scenario: str, folder: Path) -> None:
+    """Write the scenario.h that mft.pml includes."""
+    header = run_timed([sys.executable, str(HERE / "generate.py"), scenario]).output
+    (folder / "scenario.h").write_text(header)
+
+
+def compile_verifier(model: str, folder: Path, defines: str, gcc_flags: str) -> float:
+    """Build the verifier of one of the Promela files here in `folder`; return the CPU seconds."""
     shutil.copy(HERE / model, folder)
-    for command in (("spin", "-a", model), COMPILE):
-        process = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
-        if process.returncode:
-            raise SpinError(
-                f"{' '.join(command)}:"
-                f" {(process.stdout + process.stderr).strip() or process.returncode}"
-            )
-    return folder / "pan"
+    commands = f"spin {defines} -a {model}", f"gcc -O2 {gcc_flags} -w -o pan pan.c"
+    return sum(run_timed(command.split(), folder).cpu for command in commands)
+
+
+def search(folder: Path, flags: str = "") -> Run:
+    """Run the verifier in `folder`."""
+    return run_timed(["./pan", f"-m{MAX_DEPTH}", *flags.split()], folder)
 
 
 def counts(output: str) -> tuple[int, int]:
-    """States and transitions of a run that went to the end.  Raises SpinError.
+    """Return the states and transitions. Raise BenchmarkError if the search failed or was cut off.
 
-    Spin counts the initial state among the transitions; it is taken off.
+    Spin counts the initial state among the transitions; it is subtracted.
     """
     states, transitions = (
         re.search(r"(\d+) states, stored", output),
@@ -71,16 +59,11 @@ def counts(output: str) -> tuple[int, int]:
         or not transitions
         or not re.search(r"errors: 0$", output, re.MULTILINE)
         or "Search not completed" in output
+        or "max search depth too small" in output
     ):
         reason = next(
             (line for line in output.splitlines() if line.startswith(("pan:", "error:"))),
             output.strip()[-200:],
         )
-        raise SpinError(f"incomplete search: {reason}")
+        raise BenchmarkError(f"incomplete search: {reason}")
     return int(states[1]), int(transitions[1]) - 1
-
-
-def elapsed(output: str) -> float | None:
-    """Return the search time in seconds, or None if Spin reports none or zero."""
-    match = re.search(r"pan: elapsed time ([\d.e+-]+) seconds", output)
-    return float(match[1]) or None if match else None

@@ -165,7 +165,7 @@ def test_promela_generator_accepts_the_benchmark_scenarios(generate, name):
 
 
 def test_failed_spin_search_raises_instead_of_returning_counts(pan):
-    with pytest.raises(pan.SpinError, match="pan:1: block in d_step seq"):
+    with pytest.raises(pan.BenchmarkError, match="pan:1: block in d_step seq"):
         pan.counts(
             "pan:1: block in d_step seq (at depth 9)\n   10 states, stored\n   12 transitions (="
             " stored+matched)\nerrors: 1\n"
@@ -190,8 +190,6 @@ def test_spin_and_roamcheck_count_the_same_states_and_transitions(pan, tmp_path,
         (tmp_path / "small.toml").write_text(SMALL)
         counts = check(load(tmp_path / "small.toml", world="ideal")).stats
         expected = counts.states, counts.transitions
-    verifier = pan.build(name if name == "peers-b" else str(tmp_path / "small.toml"), tmp_path)
-    process = subprocess.run(
-        [str(verifier), *pan.ARGUMENTS], cwd=tmp_path, capture_output=True, text=True, check=False
-    )
-    assert pan.counts(process.stdout) == expected
+    pan.write_scenario_header(name if name == "peers-b" else str(tmp_path / "small.toml"), tmp_path)
+    pan.compile_verifier("mft.pml", tmp_path, "", "-DSAFETY -DNOREDUCE")
+    assert pan.counts(pan.search(tmp_path).output) == expected

@@ -100,6 +100,16 @@ class Monitor:
         return Monitor(self.log + message) if self.log or message == "y" else self
 
 
+@dataclass(frozen=True)
+class Gate:
+    """Forwards messages to b without changing its state, until it receives q."""
+
+    is_open: bool = True
+
+    def receive(self, sender, message):
+        return Gate(False) if message == "q" else (self, [("b", message)] * self.is_open)
+
+
 def race(**nodes):
     """Return nodes in which b has x waiting from the start, and c has y."""
     return {"a": Script(start="b!x c!y"), "b": Script(), "c": Script(), "d": Script()} | nodes
@@ -128,6 +138,17 @@ RACES = {
     "peer timer wins": (
         race(b=Script(x="d!w"), c=Script(y="d!y"), d=Script(y="@b")),
         lambda d: d.log == "ytw",
+        {},
+    ),
+    "peer timer freed": (race(b=Script(start="@c c!w")), lambda b: b.log == "tx", {}),
+    "stateless relay": (
+        race(a=Script(start="c!x"), c=Gate(), d=Script(start="c!z")),
+        overtaken,
+        {},
+    ),
+    "read before write": (
+        race(a=Script(start="c!q"), c=Gate(), d=Script(start="c!z")),
+        lambda b: b.log == "z",
         {},
     ),
     "early timer": (race(c=Script(start="@a", t="b!z")), overtaken, {"early": 1}),
@@ -163,7 +184,8 @@ def test_cycle_does_not_postpone_other_steps_forever():
 
 
 def test_quiescent_state_before_an_optional_step_is_checked():
-    network = Network(race(d=Script(u=""), e=Spinner(1)), at_rest=[lambda d: d.log == "u"])
+    nodes = race(d=Script(u=""), e=Script(start="b!z"), f=Spinner(1))
+    network = Network(nodes, at_rest=[lambda d: d.log == "u"])
     reduced, unreduced = compare(network)
     assert all(map(path_of, reduced.verdicts.values()))
     assert reduced.counts.states < unreduced.counts.states

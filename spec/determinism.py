@@ -19,7 +19,7 @@ PURE_MODULES = frozenset(
     {
         *("abc", "collections", "dataclasses", "enum", "itertools", "math", "reprlib", "typing"),
         *("bisect", "_bisect", "heapq", "_heapq", "operator", "_operator"),
-        *("roamcheck.spec.sends", "roamcheck.spec.outcomes"),
+        *("roamcheck.spec.sends", "roamcheck.spec.outcomes", "roamcheck.spec.class_node"),
     }
 )
 PURE_BUILTINS = frozenset(

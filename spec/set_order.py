@@ -159,7 +159,9 @@ def node_view(node: Any) -> Any:
     return convert_sets(node, SetView, is_node=True) if is_mutable else cached_view(node)
 
 
-cached_view = memoize(partial(convert_sets, target=SetView, is_node=True), MAX_CACHED_VIEWS)
+cached_view: Callable[[Any], Any] = memoize(
+    partial(convert_sets, target=SetView, is_node=True), MAX_CACHED_VIEWS
+)
 
 
 class Orders(NamedTuple, Generic[T]):

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Container, Iterator, Mapping
+from collections.abc import Callable, Collection, Container, Iterator, Mapping
 from dataclasses import replace
-from functools import cached_property
+from functools import cache, cached_property
+from itertools import count
 from typing import Any
 
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.network import Move, Network, Restart, Tell
 from roamcheck.spec.class_node import Blueprint
 from roamcheck.spec.errors import ModelError
+from roamcheck.spec.mutation import REPEATED_CALLS, SharedState
 
 from .calls import NodeDefinition
 from .guards import Guards
@@ -41,7 +43,7 @@ class ClassNodes:
         self.guards = Guards(kinds, [*network.harmless], self.references, guard_roots(network))
         self.packer = Packer(self.references)
         self.stubs = {kind: Stubs(kind, self.references) for kind in kinds}
-        self.table = ReactionTable(may_restart(network), merges_dicts)
+        self.table = ReactionTable(may_restart(network), merges_dicts, repeat_policy(network))
         self.observes_send_order = observes_send_order(network)
         self.handover = Handover(self.guards)
 
@@ -153,6 +155,21 @@ def guard_roots(network: Network) -> Iterator[object]:
     yield from ((move.message,) for move in network.all_moves() if isinstance(move, Tell))
     yield from (*network.always, *network.at_rest, *network.at_last, *network.sometimes)
     yield from (network.within, *(function for pair in network.leads_to for function in pair))
+
+
+def repeat_policy(network: Network) -> Callable[[], bool]:
+    """Return whether to run the next handler twice: always, unless all code is deterministic."""
+    scan, calls = cache(lambda: SharedState([*node_inputs(network)])), count()
+    return lambda: next(calls) < REPEATED_CALLS or bool(network.harmless) or scan().should_repeat()
+
+
+def node_inputs(network: Network) -> Iterator[object]:
+    """Yield the values from which all code that a handler can run is reachable."""
+    for node in (node for nodes in network.initial_nodes() for node in nodes.values()):
+        yield (node.kind, node.args, node.kwargs) if isinstance(node, Blueprint) else node
+    for move in network.all_moves():
+        if isinstance(move, Tell) or not isinstance(move, Move):
+            yield getattr(move, "message", move)
 
 
 def may_restart(network: Network) -> bool:

@@ -86,7 +86,7 @@ class SharedState:
                 self.frequent.append(watch)
             else:
                 deferred += watch.cost()
-        self.interval = 1 + 4 * deferred // COST_PER_CALL if deferred else 0
+        self.interval = 8 + 4 * deferred // COST_PER_CALL if deferred else 0
 
     def is_full_comparison_due(self) -> bool:
         """Count a call, and return whether the watches outside `frequent` have their turn."""

@@ -6,6 +6,7 @@ The table outlives the rebuilds of a model, so a handler runs once per local sta
 from __future__ import annotations
 
 import gc
+from collections.abc import Callable
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -107,10 +108,13 @@ class ReactionTable:
     """Interns local states and computes their reactions.
 
     With `may_restart`, the constructor's arguments are part of a state. With `may_merge`, each
-    state gets an `unordered_digest`.
+    state gets an `unordered_digest`. `should_repeat` decides whether a call runs a second time.
     """
 
-    def __init__(self, may_restart: bool, may_merge: bool) -> None:
+    def __init__(
+        self, may_restart: bool, may_merge: bool, should_repeat: Callable[[], bool]
+    ) -> None:
+        self.should_repeat = should_repeat
         self.may_restart, self.may_merge = may_restart, may_merge
         self.states: dict[tuple[Any, str], LocalState] = {}
         self.runs = 0
@@ -177,6 +181,8 @@ class ReactionTable:
         derivation = Derivation(state, call, script)
         first, result = self.run(definition, derivation, is_guarded=True)
         self.after_run(first, call)
+        if not self.should_repeat():
+            return first, result
         second, repeated = self.run(definition, derivation, is_guarded=False)
         if first.widths != second.widths or result_key(result) != result_key(repeated):
             definition.guards.verify()  # a changed global is the better explanation

@@ -134,10 +134,10 @@ class Lowering:
     def cost_notes(self) -> Iterator[str]:
         """Yield a hint for each node whose local states are mostly reorderings of one another."""
         snapshots = Counter(snapshot.name for snapshot in self.merger.by_digest.values())
-        for name, count in Counter(s.name for s in self.merger.by_state.values()).items():
-            if count > max(MANY_STATES, MANY_VARIANTS * snapshots[name]):
+        for name, states in Counter(s.name for s in self.merger.by_state.values()).items():
+            if states > max(MANY_STATES, MANY_VARIANTS * snapshots[name]):
                 yield (
-                    f"{name} has {count:,} local states, but only {snapshots[name]:,} apart from"
+                    f"{name} has {states:,} local states, but only {snapshots[name]:,} apart from"
                     " dict order; to check faster, use a set or create the keys in __init__"
                 )
 

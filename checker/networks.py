@@ -7,44 +7,35 @@ import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
-from itertools import islice
-from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self
+from typing import TYPE_CHECKING, Any, ClassVar, Self
 
-from roamcheck.checker.liveness.properties import (
-    LIVENESS,
-)
 from roamcheck.model import formats
-from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, Bounds
 from roamcheck.model.compiler.execution import DiallingDetected
 from roamcheck.model.compiler.faults.registry import fault_model
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.network_layout import WAITING_RECONNECT
 from roamcheck.model.compiler.properties import (
-    compile_constraint,
-    compile_properties,
-    function_label,
     lambda_location,
-    partially_applied_properties,
 )
 from roamcheck.model.compiler.steps import BranchLimitExceeded
 from roamcheck.model.compiler.validation import validate_keywords
-from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContext, StepKind
+from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL, Network
 from roamcheck.spec.errors import HandlerError, ModelError, RoamcheckError, UsageError
 from roamcheck.spec.snapshot import Snapshot
-from roamcheck.spec.violation import Violation
 
 from .failures import NO_EXCEPTION, format_error
 from .logs.alternatives import alternative_keywords
+from .network_model import compile_model
+from .network_warnings import network_warnings
 from .projects import Project
 from .symmetry.applicability import ONLY_CHECK, SymmetryUnavailable
 from .system import System, T, json_digest
 from .traces import network_format
 from .traces.presenter import NodePresenter
 from .traces.trace import Trace
-from .verdict import Exploration, Holds, path_of
+from .verdict import Exploration
 from .watchdog import watch_user_code
 
 if TYPE_CHECKING:
@@ -286,31 +277,8 @@ class NetworkSystem(System):
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
         yield from self.symmetry_notes()
-        for prop in () if model is None else model.properties:
-            if prop.vacuity_note and not prop.predicates:
-                yield f"{prop.name} was never evaluated: {prop.vacuity_note}"
-        verdicts = {} if exploration is None else exploration.verdicts
-        holding = {name for name, verdict in verdicts.items() if isinstance(verdict, Holds)}
-        if model is not None and exploration is not None and exploration.complete:
-            yield from coverage_warnings(model, exploration)
-        for compiler in self.compilers:
-            yield from compiler.handler_warnings()
-        for lowering in self.lowerings:
-            yield from lowering.cost_notes()
-            if not verdicts or not all(map(path_of, verdicts.values())):
-                yield from lowering.warnings()
-        for compiler in self.compilers if holding else ():
-            for name, scope in partially_applied_properties(compiler):
-                if name in holding:
-                    yield f"{name} was {scope}: a parameter named after a node is that node"
-            if any(event == WAITING_RECONNECT for _, event in compiler.events_seen):
-                yield 'overlapping reconnects were not explored; use transport="tcp"'
-            for node, peer in islice(compiler.deferred_timers.items(), 1):
-                yield (
-                    f"the timer of {node} for {peer} fired only while no message was in flight"
-                    " between them; Network(early=N) allows N premature timeouts, and an explicit"
-                    " Network(early=0) silences this warning"
-                )
+        compiler = next(iter(self.compilers), None)
+        yield from network_warnings(model, exploration, compiler, self.lowering)
 
     # ---- traces ----------------------------------------------------------------------------------
 
@@ -442,30 +410,6 @@ def kept_orders(trace: Trace) -> set[str]:
     return {n.kind.__name__ for n in nodes if isinstance(n, Snapshot) and not n.is_merged}
 
 
-def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
-    """Yield the moves that never happen, and the properties that hold vacuously or only in part."""
-    unfired = set(exploration.unfired)
-    for index, step in enumerate(model.steps):
-        arguments = dict(step.arguments)
-        if (
-            index in unfired
-            and step.kind in (StepKind.ENVIRONMENT, StepKind.MAY)
-            and not {"way", "budget"} & arguments.keys()
-            # Nodes of one class often differ in whether they ever have an action.
-            and not (step.action == "act" and exploration.steps_by_action["act"])
-        ):
-            call = ", ".join(f"{name}={value}" for name, value in arguments.items())
-            yield f"the move {step.action}({call}) never happens: it is enabled in no state"
-    for prop in model.properties:
-        verdict = exploration.verdicts[prop.name]
-        if isinstance(verdict, Holds) and verdict.but is not None:
-            yield f"{prop.name} holds vacuously: {verdict.but}"
-        if isinstance(verdict, Holds) and exploration.bounded and prop.kind in LIVENESS:
-            bounds = model.describe_bounds()
-            excluded = "raise an exception" if bounds == NO_EXCEPTION else f"leave {bounds}"
-            yield f"{prop.name}: executions that {excluded} were not checked"
-
-
 def json_value(value: object) -> object:
     if isinstance(value, Mapping):
         return {str(key): json_value(part) for key, part in value.items()}
@@ -474,56 +418,6 @@ def json_value(value: object) -> object:
     if not isinstance(value, str | int | float | None):
         return str(value)
     return "ALL" if value == ALL else value
-
-
-def compile_bounds(compiler: NetworkCompiler, excluded_failures: Sequence[str]) -> Bounds:
-    """Return the network's state constraints."""
-
-    def has_not_failed(values: tuple[Any, ...]) -> Violation | None:
-        node = values[0].node
-        return OUTSIDE_CONSTRAINT if isinstance(node, Snapshot) and node.has_failed else None
-
-    bounds = Bounds()
-    if excluded_failures:
-        slots = range(len(compiler.nodes))
-        bounds.add(NO_EXCEPTION, [Predicate((slot,), has_not_failed) for slot in slots])
-    for fault in compiler.faults:
-        fault.add_bounds(bounds)
-    if constraint := compile_constraint(compiler):
-        bounds.add(f"within={function_label(compiler.net.within)}", constraint)
-    return bounds
-
-
-def compile_model(
-    compiler: NetworkCompiler, name: str, excluded_failures: Sequence[str] = ()
-) -> Model:
-    """Return the network's transition system with its properties. Raises ModelError."""
-    properties = tuple(compile_properties(compiler))
-    bounds = compile_bounds(compiler, excluded_failures)
-    try:
-        return replace(
-            compiler.model(name),
-            properties=properties,
-            constraints=tuple(bounds.predicates),
-            describe_bounds=bounds.describe,
-            exceeded_bounds=bounds.exceeded,
-        )
-    except HandlerError as error:
-        failure = error
-
-    # A `start` handler raised, so there is no initial state. A model whose only step raises the
-    # same error lets every command report it like any other exception.
-    def start(at: StepContext) -> NoReturn:
-        raise failure
-
-    before_start = next(compiler.states_before_start())
-    return Model(
-        name,
-        Layout(compiler.slot_specs()),
-        (tuple(before_start[slot] for slot in compiler.names),),
-        (Step("start", (), StepKind.PROTOCOL, start),),
-        tuple(replace(prop, predicates=()) for prop in properties),
-    )
 
 
 def model_of(network: Network, name: str = UNNAMED) -> Model:

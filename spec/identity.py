@@ -250,7 +250,7 @@ def encode_tuple(items: tuple[Any, ...]) -> str:
             pass
     parts = []
     for item in items:  # the common cases of `identity`, inlined
-        if type(item) is str:
+        if type(item) is str or item is None:
             parts.append(repr(item))
         elif type(item) is int:
             parts.append(hex(item))

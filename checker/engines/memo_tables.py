@@ -73,6 +73,7 @@ class Action:
     precondition: Precondition | None
     budget: tuple[Slot, ValueCache[int | None]] | None  # what remains; None if it is too small
     selector: tuple[Slot, Callable[[Any], Footprint | Disabled]] | None
+    last_case: Case | None = None  # the latest one that takes from no channel
 
     @property
     def trigger(self) -> Slot | None:
@@ -279,7 +280,11 @@ class MemoTables:
             return None
         if takes is not None and takes != action.trigger:
             return action, True, footprint, self.key_function(footprint), BY_CHANNEL, takes, 0
-        return self.make_case(action, footprint, value_id)
+        if takes is not None:
+            return self.make_case(action, footprint, value_id)
+        if action.last_case is None or action.last_case[2] is not footprint:
+            action.last_case = self.make_case(action, footprint, value_id)
+        return action.last_case
 
     def make_case(self, action: Action, footprint: Footprint, channel: int) -> Case | None:
         """Return an action's case, or None if it takes from `channel` and that is empty."""
@@ -321,7 +326,10 @@ class MemoTables:
         values = [self.values[row[slot]] for slot in footprint.reads]
         self.evaluated[action.first] += 1
         effects = action.group.evaluate(footprint, head, values)
-        action.group.require_steps(len(effects))
+        if len(effects) > 1:
+            action.group.require_steps(len(effects))
+        elif type(effects[0]) is Disabled:
+            return table.setdefault(key, ())
         reactions = []
         for choice, effect in enumerate(effects):
             try:

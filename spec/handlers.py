@@ -106,7 +106,7 @@ def require_repeatable(where: HandlerCall, first: list[Outcome], second: list[Ou
 def call_on_views(where: HandlerCall, node: Any) -> partial[list[Outcome]]:
     """Return the call with copies of its node and arguments whose set order can be chosen."""
     view = node_view(node)
-    arguments = convert_sets(where.arguments, SetView)
+    arguments = tuple([convert_sets(argument, SetView) for argument in where.arguments])
     return partial(call_handler, where, where.bind(getattr(view, where.event)), arguments, view)
 
 

@@ -42,7 +42,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
-from operator import methodcaller
 from typing import Any, ClassVar, TypeAlias, TypeVar
 
 from .class_node import has_handler
@@ -71,7 +70,7 @@ from .sends import Close as Close
 from .sends import Note as Note
 from .sends import Open as Open
 from .sends import ResetTimer as ResetTimer
-from .set_order import call_order_free
+from .set_order import call_order_free, node_view, single_result
 from .snapshot import Digested, Snapshot, is_snapshot, node_class, unpack
 
 N = TypeVar("N")
@@ -215,12 +214,10 @@ def call_timers(state: NodeState) -> Any:
     if is_snapshot(node):
         return node.timers()
     guard = MutationGuard(node, ())
-    timers = node.timers()
-    if guard.is_needed or SET in guard.encoding:
-        guard.verify(where := f"{type(node).__name__}.timers()")
-        if SET in guard.encoding:
-            return call_order_free(where, methodcaller("timers"), node, timers_key)
-    return timers
+    has_sets, where = SET in guard.encoding, f"{type(node).__name__}.timers()"
+    timers = node.timers() if guard.is_needed or not has_sets else None
+    guard.verify(where)
+    return single_result(where, node_view(node).timers, timers_key) if has_sets else timers
 
 
 def timers_key(timers: Any) -> frozenset[str]:

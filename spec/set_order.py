@@ -209,9 +209,14 @@ def call_order_free(
     """Return `function(value)`. Raises ModelError if the result's `key` depends on set order."""
     if SET not in identity(value):
         return function(value)
-    view = convert_sets(value, SetView)
-    results = try_orders(lambda: function(view)).results
+    call = partial(function, convert_sets(value, SetView))
+    result: T = convert_sets(single_result(where, call, key), frozenset)
+    return result
+
+
+def single_result(where: str, call: Callable[[], T], key: Callable[[T], Hashable]) -> T:
+    """Return the result of a call on SetViews. Raises ModelError if its `key` depends on order."""
+    results = try_orders(call).results
     if results[1:] and len({*map(key, results)}) > 1:
         raise order_error(where, "but must have a single result")
-    result: T = convert_sets(results[0], frozenset)
-    return result
+    return results[0]

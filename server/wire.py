@@ -9,7 +9,13 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
+from roamcheck.spec.quoting import printable
+
 MAX_LINE_BYTES = 1 << 26
+MAX_UNSENT_BYTES = 1 << 27  # per connection, when the peer does not read
+MAX_REASON_LENGTH = 300
+LINGER_SECONDS = 10  # for a rejected peer to read its error
+ERROR_PREFIX = b'{"$error":'  # no encoded message begins like this
 MAX_CACHED_LINES = 5_000
 
 
@@ -22,8 +28,11 @@ class Connection(asyncio.Protocol):
         self,
         on_lines: Callable[[Connection, list[bytes]], None],
         on_close: Callable[[Connection], None],
+        on_reject: Callable[[Connection, str], None] = lambda *_: None,
     ) -> None:
-        self.on_lines, self.on_close = on_lines, on_close
+        self.on_lines, self.on_close, self.on_reject = on_lines, on_close, on_reject
+        self.max_line_bytes, self.max_unsent_bytes = MAX_LINE_BYTES, MAX_UNSENT_BYTES
+        self.is_rejected = self.has_sent_eof = False
         self.partial_line, self.outgoing, self.delay = bytearray(), list[bytes](), 0.0
         self.delayed = deque[Callable[[], None]]()
         self.peer = ""  # set by the greeting
@@ -34,19 +43,47 @@ class Connection(asyncio.Protocol):
         self.transport = transport
 
     def data_received(self, data: bytes) -> None:
+        if self.is_rejected:
+            return
         self.answered.set()
+        while len(self.partial_line) + len(data) > self.max_line_bytes:
+            room = self.max_line_bytes + 1 - len(self.partial_line)
+            if not (end := data.rfind(b"\n", 0, room) + 1):
+                self.reject(f"a line exceeds the limit of {self.max_line_bytes:,} bytes")
+                return
+            self.split_lines(data[:end])
+            data = data[end:]
+        self.split_lines(data)
+
+    def split_lines(self, data: bytes) -> None:
         *lines, tail = data.split(b"\n")
-        if lines:
+        if lines and self.partial_line:
             lines[0], self.partial_line = bytes(self.partial_line) + lines[0], bytearray()
         self.partial_line += tail
-        if len(self.partial_line) > MAX_LINE_BYTES:
-            self.transport.close()
-        elif lines:
+        if lines:
             self.after_delay(lambda: self.on_lines(self, lines))
+
+    def reject(self, reason: str) -> None:
+        """Send an error and hang up. Calls `on_reject` now, and `on_close` soon afterwards."""
+        if self.is_rejected:
+            return
+        self.is_rejected, self.on_lines = True, lambda *_: None
+        self.partial_line.clear()
+        reason, loop = printable(reason[:MAX_REASON_LENGTH]), asyncio.get_running_loop()
+        self.on_reject(self, reason)
+        self.send_line(json_line({"$error": reason}))
+        self.half_close()
+        loop.call_soon(self.report_close)
+        loop.call_later(LINGER_SECONDS, self.transport.abort)
+
+    def report_close(self) -> None:
+        on_close = self.on_close
+        self.ignore_input()
+        on_close(self)
 
     def connection_lost(self, exc: Exception | None) -> None:
         self.answered.set()
-        self.after_delay(lambda: self.on_close(self))
+        self.after_delay(self.report_close)
 
     def after_delay(self, event: Callable[[], None]) -> None:
         if not self.delay:
@@ -65,6 +102,7 @@ class Connection(asyncio.Protocol):
         Closing it with unread input would reset the connection and lose sent data.
         """
         self.flush()
+        self.has_sent_eof = True
         with suppress(OSError):  # the peer has reset it
             self.transport.write_eof()
 
@@ -74,9 +112,13 @@ class Connection(asyncio.Protocol):
         self.outgoing.append(line)
 
     def flush(self) -> None:
-        if self.outgoing and not self.transport.is_closing():
-            self.transport.write(b"".join(self.outgoing))
-        self.outgoing.clear()
+        lines, self.outgoing = self.outgoing, []
+        if not lines or self.has_sent_eof or self.transport.is_closing():
+            return
+        is_full = self.transport.get_write_buffer_size() > self.max_unsent_bytes
+        self.transport.write(b"".join(lines))
+        if is_full:
+            self.reject(f"queue overflow: more than {self.max_unsent_bytes:,} bytes are unread")
 
 
 ENCODER = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
@@ -85,6 +127,14 @@ ENCODER = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
 def json_line(data: Any) -> bytes:
     """Return `data` as one line of compact JSON."""
     return ENCODER.encode(data).encode(errors="backslashreplace") + b"\n"
+
+
+def error_text(line: bytes) -> str:
+    """Return the printable reason in a line that begins with `ERROR_PREFIX`."""
+    try:
+        return printable(str(json.loads(line)["$error"])[:MAX_REASON_LENGTH])
+    except (ValueError, RecursionError):
+        return "an unreadable error"
 
 
 class LineCodec:

@@ -41,6 +41,10 @@ from roamcheck.spec.errors import (
 STUBS = click.option(
     "--stubs", is_flag=True, help="Apply the nodes' stubs (default: call the real functions)."
 )
+SECRET_FILE = click.option(
+    "--secret-file", metavar="FILE",
+    help="The file with the nodes' shared secret (default: the value of $ROAMCHECK_SECRET).",
+)  # fmt: skip
 
 
 @click.command(epilog="Example: roamcheck serve broker-migration b1 --peers peers.toml")

@@ -1,0 +1,151 @@
+"""Mutual authentication by challenge and response, so that the secret is never transmitted.
+
+    dialler:  {"nonce": A}
+    acceptor: {"challenge": B}
+    dialler:  {"proof": HMAC-SHA256(secret, "dial A B")}
+    acceptor: {"proof": HMAC-SHA256(secret, "accept A B")}
+
+The acceptor answers last, so a stranger who connects gets nothing to test guesses against. Later
+lines are neither encrypted nor signed. Without a secret there is no handshake.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hmac
+import json
+import re
+import secrets
+from contextlib import suppress
+
+from .wire import ERROR_PREFIX, Connection, error_text, json_line
+
+HANDSHAKE_TIMEOUT = 10  # seconds
+MAX_HANDSHAKE_BYTES = 4096  # per line
+TOKEN = re.compile("[0-9a-f]{32,64}")
+NONCE_PREFIX = b'{"nonce":'
+
+
+class AuthenticationError(ConnectionError):
+    """The two ends do not have the same secret."""
+
+
+def new_secret() -> bytes:
+    return secrets.token_bytes(32)
+
+
+def proof(secret: bytes, role: str, nonce: str, challenge: str) -> str:
+    return hmac.new(secret, f"{role} {nonce} {challenge}".encode(), "sha256").hexdigest()
+
+
+def read_token(line: bytes, key: str) -> str:
+    """Return the hexadecimal value of `key`. Raises AuthenticationError, quoting no input."""
+    with suppress(ValueError, TypeError, KeyError, RecursionError):
+        if token := TOKEN.fullmatch(json.loads(line)[key]):
+            return token[0]
+    raise AuthenticationError(f'a secret is required: expected {{"{key}": HEX}}')
+
+
+def verify(line: bytes, expected: str) -> None:
+    if not hmac.compare_digest(read_token(line, "proof"), expected):
+        raise AuthenticationError("the secrets differ")
+
+
+class Handshake:
+    """Takes over a connection's callbacks, and restores them once the peer is authenticated."""
+
+    def __init__(self, wire: Connection, secret: bytes) -> None:
+        self.wire, self.secret = wire, secret
+        self.saved = wire.on_lines, wire.on_close, wire.max_line_bytes
+        wire.on_lines, wire.on_close = self.on_lines, lambda _: self.finish()
+        wire.max_line_bytes = MAX_HANDSHAKE_BYTES
+        self.own, self.other = secrets.token_hex(16), ""  # the nonce and the challenge
+        self.error: OSError | None = ConnectionError("the peer did not complete the handshake")
+        self.finished = asyncio.Event()
+        self.timer = asyncio.get_running_loop().call_later(
+            HANDSHAKE_TIMEOUT, wire.reject, f"not authenticated within {HANDSHAKE_TIMEOUT} s"
+        )
+
+    def step(self, line: bytes) -> bool:
+        """Answer a line as the acceptor, and return whether the handshake is complete."""
+        if not self.other:
+            self.other = read_token(line, "nonce")
+            self.send(challenge=self.own)
+            return False
+        verify(line, proof(self.secret, "dial", self.other, self.own))
+        self.send(proof=proof(self.secret, "accept", self.other, self.own))
+        return True
+
+    def send(self, **fields: str) -> None:
+        self.wire.send_line(json_line(fields))
+
+    def on_lines(self, wire: Connection, lines: list[bytes]) -> None:
+        try:
+            used = next((n for n, line in enumerate(lines, 1) if self.step(line)), None)
+        except AuthenticationError as error:
+            self.error = error
+            wire.reject(str(error))
+            return
+        if used is not None:
+            self.error = None
+            wire.on_lines, wire.on_close, wire.max_line_bytes = self.saved
+            wire.answered.clear()
+            self.finish()
+            if lines[used:]:
+                wire.on_lines(wire, lines[used:])
+
+    def finish(self) -> None:
+        self.timer.cancel()
+        self.finished.set()
+
+
+class DiallerHandshake(Handshake):
+    def step(self, line: bytes) -> bool:
+        if line.startswith(ERROR_PREFIX):
+            raise AuthenticationError(error_text(line))
+        if not self.other:
+            self.other = read_token(line, "challenge")
+            self.send(proof=proof(self.secret, "dial", self.own, self.other))
+            return False
+        verify(line, proof(self.secret, "accept", self.own, self.other))
+        return True
+
+
+def accept(wire: Connection, secret: bytes | None) -> Connection:
+    """Return a new incoming connection, which reports lines only after authentication."""
+    if secret is not None:
+        Handshake(wire, secret)
+        return wire
+    on_lines = wire.on_lines
+
+    def on_first_lines(wire: Connection, lines: list[bytes]) -> None:
+        wire.on_lines = on_lines
+        if lines[0].startswith(NONCE_PREFIX):
+            wire.reject("the listener was started without a secret")
+        else:
+            on_lines(wire, lines)
+
+    wire.on_lines = on_first_lines
+    return wire
+
+
+async def dial(wire: Connection, address: tuple[str, int], secret: bytes | None) -> Connection:
+    """Connect and authenticate `wire`. Raises OSError, such as AuthenticationError."""
+    handshake = None
+
+    def prepare() -> Connection:
+        nonlocal handshake
+        handshake = None if secret is None else DiallerHandshake(wire, secret)
+        return wire
+
+    await asyncio.get_running_loop().create_connection(prepare, *address)
+    if handshake is not None:
+        handshake.send(nonce=handshake.own)
+        try:
+            await handshake.finished.wait()
+            if handshake.error is not None:
+                raise handshake.error
+        except BaseException:  # also when cancelled
+            wire.transport.abort()
+            raise
+    return wire

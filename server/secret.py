@@ -1,0 +1,38 @@
+"""Read the shared secret. It is never an argument, which other users could see in `ps`."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from roamcheck.spec.errors import UsageError
+from roamcheck.spec.quoting import printable
+
+VARIABLE = "ROAMCHECK_SECRET"
+MIN_BYTES, MAX_BYTES = 16, 4096
+
+
+def read_secret(path: str | Path | None = None) -> bytes | None:
+    """Return the secret in a file, else that in the environment, else None. Raises UsageError.
+
+    Surrounding whitespace is not part of it. An empty variable is an error, so that a mistake in a
+    script does not turn authentication off.
+    """
+    if path is not None:
+        source = printable(str(path))
+        try:
+            with Path(path).open("rb") as file:
+                data = file.read(MAX_BYTES + 1)
+        except OSError as error:  # without the path, which may be the secret, given by mistake
+            raise UsageError(f"cannot read the secret file: {error.strerror}") from None
+    elif VARIABLE in os.environ:
+        source, data = VARIABLE, os.fsencode(os.environ[VARIABLE])
+    else:
+        return None
+    secret = data.removeprefix(b"\xef\xbb\xbf").strip()
+    if len(secret) < MIN_BYTES or len(data) > MAX_BYTES:
+        raise UsageError(
+            f"{source}: expected a secret of {MIN_BYTES} to {MAX_BYTES} bytes;"
+            " make one with `openssl rand -hex 32`"
+        )
+    return secret

@@ -103,6 +103,7 @@ class Experiment:
         """Return the metrics of the run so far."""
         samples = [pair for delivered in self.deliveries.values() for pair in delivered.values()]
         subscribers = len(self.deliveries)
+        possible = len(self.published_at) * subscribers  # every subscriber has every filter
         return Metrics(
             sum(map(len, self.expected.values())) / subscribers,
             sum(
@@ -115,6 +116,8 @@ class Experiment:
             sum(self.motes[s].migrations for s in self.deliveries) / subscribers,
             self.duplicate_count / subscribers,
             len(self.looping_events),
+            max_hops=max((hops for hops, _ in samples), default=0),
+            overall_rate=len(samples) / possible if possible else 1.0,
         )
 
     # ---- Events ----------------------------------------------------------------------------------

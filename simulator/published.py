@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from .metrics import Metrics
 
+EVENTS_PER_RUN = 1000  # inferred: two publishers, one event per second each, for 500 s
+
 MFT_PUBSUB = {  # by configuration and speed in m/s
     ("C2", 2): Metrics(979.8, 979.8, 2.001, 0.016, 1385, 5.4),
     ("C2", 4): Metrics(984.2, 984.1, 2.000, 0.015, 1379, 5.2),

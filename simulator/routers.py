@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from roamcheck.spec.aodv import Careful, Packet, Rerr, Router, Rreq
+from roamcheck.spec.aodv import Careful, Packet, Rerr, Rreq
+from roamcheck.spec.aodv_rfc import RfcRouter
 
 from .motes import BROADCAST, Environment, Mote
 
@@ -12,12 +13,12 @@ from .motes import BROADCAST, Environment, Mote
 class RouterMote(Mote):
     """An AODV router. A publisher is given its recipients in advance."""
 
-    node: Router  # type: ignore[assignment]
+    node: RfcRouter  # type: ignore[assignment]
 
     def __init__(
         self, name: str, env: Environment, careful: Careful, recipients: tuple[str, ...]
     ) -> None:
-        super().__init__(name, Router(name, (BROADCAST,), careful), env)  # type: ignore[arg-type]
+        super().__init__(name, RfcRouter(name, (BROADCAST,), careful), env)  # type: ignore[arg-type]
         self.recipients, self.timers = recipients, dict[str, int]()
 
     def handle(self, event: str, *arguments: Any) -> None:

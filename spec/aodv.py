@@ -1,11 +1,11 @@
-"""AODV on-demand routing (RFC 3561), the baseline in the papers' evaluation.
+"""The core of AODV on-demand routing (RFC 3561), with a simplified route discovery.
 
 A node without a route floods a request, and any node with a fresh enough route replies. Sequence
 numbers order routes by freshness and are the only defence against loops. `Careful` injects three
 common implementation bugs.
 
 Hello messages, local repair and gratuitous replies are omitted. There are no precursor lists: a
-route error is broadcast to all neighbours.
+route error is broadcast to all neighbours. `aodv_rfc.RfcRouter` adds the RFC's discovery rules.
 """
 
 from __future__ import annotations
@@ -211,13 +211,19 @@ class Router:
                 router = router.with_route(to, route._replace(number=newer))
         return router, router.to_all(Rerr(tuple(unreachable))) if unreachable else ()
 
+    def record_request(self, request: Rreq) -> Router | None:
+        """Record a request, or return None unless it is the latest of its origin."""
+        latest = dict(self.heard)
+        if latest.get(request.origin, 0) >= request.request:
+            return None
+        latest[request.origin] = request.request
+        return replace(self, heard=tuple(sorted(latest.items())))
+
     def is_asked(self, sender: str, m: Rreq) -> Answer[Router]:
         """Handle a route request: reply if a fresh enough route is known, otherwise forward it."""
-        latest_requests = dict(self.heard)
-        if m.origin == self.me or latest_requests.get(m.origin, 0) >= m.request:
+        router = None if m.origin == self.me else self.record_request(m)
+        if router is None:
             return None
-        latest_requests[m.origin] = m.request
-        router = replace(self, heard=tuple(sorted(latest_requests.items())))
         router = router.learns(m.origin, Route(sender, m.hops + 1, m.number))
         if m.target == self.me:
             router = replace(router, number=max(router.number, m.known))

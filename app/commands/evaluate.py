@@ -23,7 +23,7 @@ from roamcheck.spec.errors import (
     UsageError,
 )
 
-from .radio_simulation import COLUMNS, format_row, medians, published_metrics
+from .radio_simulation import MetricsRow, medians, print_metrics, published_metrics
 from .sweep import SPARK_OPTIONS, add_options, require_pyarrow
 from .sweep_report import local_folder, spark_properties
 
@@ -178,7 +178,8 @@ def group_by_cell(records: Sequence[Mapping[str, Any]]) -> dict[Cell, list[Mappi
 
 def print_medians(records: Sequence[Mapping[str, Any]]) -> None:
     """Print each cell's medians above the published values."""
-    rows, previous = [], None
+    rows: list[MetricsRow] = []
+    previous = None
     order = list(CONFIGURATIONS)
     groups = sorted(
         group_by_cell(records).items(),
@@ -186,13 +187,13 @@ def print_medians(records: Sequence[Mapping[str, Any]]) -> None:
     )
     for (name, speed, protocol), runs in groups:
         label = f"{name}, {speed} m/s"
-        rows.append((label if label != previous else "", protocol, *format_row(medians(runs))))
+        rows.append(([label if label != previous else "", protocol], medians(runs)))
         previous = label
         if protocol in ("mft-pubsub", "aodv") and (
             entry := published_metrics(name, speed, protocol)
         ):
-            rows.append(("", "  published", *format_row(entry)))
-    report.table(("", "medians of", *(title for _, title, _ in COLUMNS)), rows)
+            rows.append((["", "  published"], entry))
+    print_metrics(["", "medians of"], rows)
 
 
 FIGURES = (  # file name, metric, axis label, and whether the axis is logarithmic
@@ -200,7 +201,9 @@ FIGURES = (  # file name, metric, axis label, and whether the axis is logarithmi
     ("figure-6-delivered", "received", "events received per subscriber", False),
     ("figure-7-delay", "delay", "seconds from publisher to subscriber", True),
     ("figure-8-hops", "hops", "hops from publisher to subscriber", False),
+    ("figure-8b-max-hops", "max_hops", "maximum hops of a delivered event", False),
     ("figure-9-messages", "sent", "frames sent per node", True),
+    ("overall-delivery-rate", "overall_rate", "fraction of all events delivered", False),
 )
 
 
@@ -211,6 +214,7 @@ def save_figures(folder: Path, records: Sequence[Mapping[str, Any]]) -> list[Pat
     builders = {
         name: partial(plot_metric, records, key, label, logarithmic)
         for name, key, label, logarithmic in FIGURES
+        if all(key in record for record in records)
     }
     return write_figures(folder, builders if records else {})
 
@@ -254,7 +258,9 @@ def plot_metric(
             published = [
                 (x, published_metrics(name, speed, protocol)) for x, name in enumerate(names)
             ]
-            if protocol in ("mft-pubsub", "aodv") and all(entry for _, entry in published):
+            if protocol in ("mft-pubsub", "aodv") and all(
+                entry and key in entry for _, entry in published
+            ):
                 axes.plot(
                     [x for x, _ in published],
                     [entry[key] for _, entry in published if entry],
@@ -267,7 +273,7 @@ def plot_metric(
         axes.set_xticks(range(len(names)), names)
         if logarithmic:
             axes.set_yscale("log")
-        elif key == "rate":
+        elif key in ("rate", "overall_rate"):
             axes.set_ylim(0, 1.05)
     panels[0].set_ylabel(label)
     panels[-1].legend(loc="upper left", bbox_to_anchor=(1.02, 1), frameon=False)

@@ -16,7 +16,7 @@ from roamcheck.checker.verdict import ExitCode
 from roamcheck.simulator.experiment import Experiment
 from roamcheck.simulator.metrics import Metrics
 from roamcheck.simulator.parameters import CONFIGURATIONS, RadioParameters
-from roamcheck.simulator.published import AODV, MFT_PUBSUB
+from roamcheck.simulator.published import AODV, EVENTS_PER_RUN, MFT_PUBSUB
 from roamcheck.spec.aodv import Careful
 from roamcheck.spec.errors import (
     UsageError,
@@ -27,16 +27,21 @@ from roamcheck.spec.readings import NAMED_SETS, PRINTED, Readings, named_set
 from .loss_diagnosis import Diagnosis, diagnose
 
 DEFAULT_RADIO_RUNS = 3
-COLUMNS = (
+DELIVERY_COLUMNS = (  # key, title, format
     ("rate", "delivered", "{:.1%}"),
     ("to_receive", "events", "{:,.0f}"),
-    ("hops", "hops", "{:.2f}"),
-    ("delay", "delay, s", "{:.3f}"),
-    ("sent", "frames", "{:,.0f}"),
-    ("migrations", "migrated", "{:.1f}"),
+    ("overall_rate", "overall", "{:.1%}"),
     ("twice", "dupl.", "{:,.1f}"),
     ("rounds", "looped", "{:,.0f}"),
 )
+COST_COLUMNS = (
+    ("hops", "hops", "{:.2f}"),
+    ("max_hops", "max hops", "{:,g}"),
+    ("delay", "delay, s", "{:.3f}"),
+    ("sent", "frames", "{:,.0f}"),
+    ("migrations", "migrated", "{:.1f}"),
+)
+MetricsRow = tuple[Sequence[str], Mapping[str, Any]]  # labels and metrics
 
 
 def parse_parameters(
@@ -204,12 +209,12 @@ def print_runs(config: ExperimentConfig, speed: str, records: list[dict[str, Any
         f" {sizes.publishers} publishers on {sizes.side:g} x {sizes.side:g} m, at {speed} m/s;"
         f" {config.protocol}"
     )
-    rows = [(f"seed {record['seed']}", *format_row(record)) for record in records]
-    rows.append(("median", *format_row(medians(records))))
+    rows: list[MetricsRow] = [([f"seed {record['seed']}"], record) for record in records]
+    rows.append((["median"], medians(records)))
     if (published := published_metrics(config.configuration, speed, config.protocol)) is not None:
         is_same_protocol = config.protocol in ("mft-pubsub", "aodv")
-        rows.append(("published" if is_same_protocol else "(mft-pubsub)", *format_row(published)))
-    report.table(("", *(title for _, title, _ in COLUMNS)), rows)
+        rows.append((["published" if is_same_protocol else "(mft-pubsub)"], published))
+    print_metrics([""], rows)
 
 
 def published_metrics(name: str, speed: str, protocol: str) -> dict[str, float] | None:
@@ -217,7 +222,9 @@ def published_metrics(name: str, speed: str, protocol: str) -> dict[str, float] 
     metrics = (AODV if protocol == "aodv" else MFT_PUBSUB).get(
         (name, float(speed))  # type: ignore[arg-type]
     )
-    return None if metrics is None else metrics_json(metrics)
+    if metrics is None:
+        return None
+    return metrics_json(replace(metrics, overall_rate=metrics.received / EVENTS_PER_RUN))
 
 
 def metrics_json(metrics: Metrics) -> dict[str, float]:
@@ -227,10 +234,21 @@ def metrics_json(metrics: Metrics) -> dict[str, float]:
 
 
 def medians(records: Sequence[Mapping[str, Any]]) -> dict[str, float]:
-    return {key: median(record[key] for record in records) for key, _, _ in COLUMNS}
+    """Return the median of each metric that all records have. Earlier releases stored fewer."""
+    return {
+        key: median(record[key] for record in records)
+        for key, _, _ in (*DELIVERY_COLUMNS, *COST_COLUMNS)
+        if all(key in record for record in records)
+    }
 
 
-def format_row(record: Mapping[str, Any]) -> tuple[str, ...]:
-    return tuple(
-        template.format(record[key]) if key in record else "" for key, _, template in COLUMNS
-    )
+def print_metrics(headings: Sequence[str], rows: Sequence[MetricsRow]) -> None:
+    """Print the delivery metrics and the costs as two tables, so that each fits 80 columns."""
+    for columns in (DELIVERY_COLUMNS, COST_COLUMNS):
+        cells = [
+            [*labels, *(spec.format(row[key]) if key in row else "" for key, _, spec in columns)]
+            for labels, row in rows
+        ]
+        report.table([*headings, *(title for _, title, _ in columns)], cells)
+        report.say("")
+    report.say("delivered: of the expected events, as in the papers; overall: of all events")

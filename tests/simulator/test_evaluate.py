@@ -9,8 +9,9 @@ from pathlib import Path
 import pyarrow.parquet as pq
 import pytest
 
-from roamcheck.app.commands.radio_simulation import run_record
+from roamcheck.app.commands.radio_simulation import medians, run_record
 from support.commands import roamcheck
+from support.stored import SAMPLES
 
 pytestmark = pytest.mark.integration
 
@@ -59,7 +60,14 @@ def test_resumed_evaluation_restores_its_derived_files(tmp_path: Path) -> None:
     again = evaluate(*options, "--resume", "--json", "-", "--figures", "drawn", cwd=tmp_path)
     assert again.stdout == first.stdout == lines.read_text(encoding="utf-8")
     assert pq.read_table(tmp_path / "kept" / "runs.parquet").num_rows == 4
-    assert len([*(tmp_path / "drawn").glob("*.svg")]) == 5
+    assert len([*(tmp_path / "drawn").glob("*.svg")]) == 7
+
+
+def test_medians_of_an_earlier_release_omit_the_metrics_that_it_lacks() -> None:
+    record = json.loads((SAMPLES / "c5a61bd" / "evaluation" / "grid.jsonl").read_bytes())
+    summary = medians([record, {**record, "max_hops": 2}])
+    assert summary["rate"] == record["rate"]
+    assert "max_hops" not in summary
 
 
 def test_evaluate_command_rejects_bad_input_before_simulating(tmp_path: Path) -> None:

@@ -97,6 +97,19 @@ def simulate(name: str, protocol: str, seed: int = 0, **changes: float) -> Metri
     return run.metrics()
 
 
+def test_overall_rate_counts_every_published_event_and_max_hops_only_first_deliveries() -> None:
+    run = Experiment(CONFIGURATIONS["C2"], "mft-pubsub", PRINTED, WORLD, 0)
+    assert run.metrics().max_hops == 0
+    for n in range(4):
+        run.publish("p1", f"p1-{n}")
+    run.expect_delivery("s1", "p1-0")
+    for subscriber, hops in (("s1", 2), ("s2", 4), ("s1", 9)):
+        run.record_delivery(subscriber, "p1-0", hops)
+    metrics = run.metrics()
+    assert (metrics.rate, metrics.overall_rate) == (1, 2 / 8)
+    assert (metrics.hops, metrics.max_hops) == (3, 4)
+
+
 def test_smallest_radio_simulation_delivers_in_two_hops_reproducibly() -> None:
     metrics = simulate("C2", "mft-pubsub")
     assert metrics.rate > 0.99

@@ -1,0 +1,157 @@
+"""AODV with the route discovery of RFC 3561, sections 6.3 and 6.5: the evaluation's baseline.
+
+`RfcRouter` extends `aodv.Router`, whose states must not change because stored traces hold their
+digests. docs/findings/evaluation.md lists the remaining deviations from the RFC.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, fields, replace
+from typing import Any
+
+from .aodv import ANSWER, LIFE, Packet, Rerr, Route, Router, Rrep, Rreq
+from .node import Answer, Sends
+from .outcomes import parse_outcomes
+
+RREQ_RATELIMIT = 10  # route requests that a node may originate per second
+RATE_TIMER = "rate limit"
+NEIGHBOUR_TIMER = "neighbour "
+
+
+@dataclass(frozen=True)
+class RfcRouter(Router):
+    """An AODV node with back-off, a rate limit, exact duplicate detection and previous-hop routes.
+
+    `heard` holds a bit set of request IDs per origin.
+    """
+
+    # One-hop routes without a valid sequence number, as (neighbour, used). They are kept outside
+    # the table because they carry packets but must never be advertised (section 6.6).
+    direct: tuple[tuple[str, bool], ...] = ()
+    recent_requests: int = 0  # originated in the current second
+    throttled: tuple[str, ...] = ()  # destinations whose request waits for the next second
+
+    # ---- routing table ---------------------------------------------------------------------------
+
+    def is_direct(self, to: str) -> bool:
+        """Return whether the route to `to` is a one-hop route without a sequence number."""
+        return (to, True) in self.direct or (to, False) in self.direct
+
+    def with_direct(self, to: str, used: bool) -> RfcRouter:
+        if (to, used) in self.direct:
+            return self
+        return replace(self, direct=tuple(sorted({**dict(self.direct), to: used}.items())))
+
+    def without_direct(self, to: str) -> RfcRouter:
+        if not self.is_direct(to):
+            return self
+        return replace(self, direct=tuple(item for item in self.direct if item[0] != to))
+
+    def with_previous_hop(self, sender: str) -> Router:
+        """Create or renew the one-hop route to the sender of a request or reply."""
+        route = self.route(sender)
+        if route is None or not route.valid:
+            return self.with_direct(sender, used=self.is_direct(sender))
+        renewed = Route(sender, 1, route.number, used=True)
+        return self if renewed == route else self.with_route(sender, renewed)
+
+    def learns(self, to: str, new: Route) -> Router:
+        """Adopt a better route. It counts as used, so that it outlives a running lifetime timer."""
+        router = super().learns(to, new._replace(used=True))
+        assert isinstance(router, RfcRouter)
+        return self if router is self else router.without_direct(to)
+
+    def way(self, to: str) -> str | None:
+        return to if self.is_direct(to) else super().way(to)
+
+    def uses(self, to: str) -> Router:
+        if self.is_direct(to):
+            return self.with_direct(to, used=True) if self.careful.renews else self
+        return super().uses(to)
+
+    def linked(self, other: str) -> bool:
+        return self.is_direct(other) or super().linked(other)
+
+    # ---- route discovery -------------------------------------------------------------------------
+
+    def record_request(self, request: Rreq) -> Router | None:
+        """Record a request, or return None if one with this origin and ID was seen before."""
+        seen, bit = dict(self.heard), 1 << request.request
+        if seen.get(request.origin, 0) & bit:
+            return None
+        seen[request.origin] = seen.get(request.origin, 0) | bit
+        return replace(self, heard=tuple(sorted(seen.items())))
+
+    def asks(self, to: str) -> tuple[Router, Sends]:
+        """Make the next discovery attempt, or postpone it if the rate limit is reached."""
+        if to in self.throttled:
+            return self, ()
+        if any(other == to and tries >= self.careful.asks for other, _, tries in self.waiting):
+            return super().asks(to)  # gives up without a request
+        if self.recent_requests >= RREQ_RATELIMIT:
+            return replace(self, throttled=(*self.throttled, to)), ()
+        return Router.asks(replace(self, recent_requests=self.recent_requests + 1), to)
+
+    def reset_rate_limit(self) -> tuple[Router, Sends]:
+        """Start a new second, and send the postponed requests in order."""
+        router: Router = replace(self, recent_requests=0, throttled=())
+        sends: list[Any] = []
+        for to in self.throttled:
+            router, requests = router.asks(to)
+            sends += requests
+        return router, sends
+
+    def flush(self) -> tuple[Router, Sends]:
+        """End the discovery of every destination that has a route, and send its packets."""
+        if not self.waiting and not self.throttled:
+            return self, ()
+        router: Router = replace(
+            self,
+            waiting=tuple(item for item in self.waiting if not self.way(item[0])),
+            throttled=tuple(to for to in self.throttled if not self.way(to)),
+        )
+        sends = []
+        for to, events, _ in self.waiting:
+            if hop := self.way(to):
+                router = router.uses(to)
+                sends += [(hop, Packet(to, event)) for event in events]
+        return router, sends
+
+    # ---- handlers --------------------------------------------------------------------------------
+
+    def receive(self, sender: str | None, message: Packet | Rreq | Rrep | Rerr) -> Answer[Router]:
+        """Handle a message. Any route that a request or reply reveals releases buffered packets."""
+        if sender is None or not isinstance(message, Rreq | Rrep):
+            return super().receive(sender, message)
+        ((router, sends),) = parse_outcomes(super().receive(sender, message), self, "receive")
+        # The previous hop comes last, or a reply from its target would not count as an update.
+        router, packets = router.with_previous_hop(sender).flush()
+        return router, [*sends, *packets]
+
+    def timers(self) -> dict[str, float]:
+        """Return the lifetime and rate-limit timers, and reply timers that double per attempt."""
+        timers = super().timers() | {NEIGHBOUR_TIMER + to: LIFE for to, _ in self.direct}
+        for to, _, tries in self.waiting:
+            if to in self.throttled:
+                del timers[f"answer about {to}"]
+            else:
+                timers[f"answer about {to}"] = ANSWER * 2 ** (tries - 1)
+        if self.recent_requests:
+            timers[RATE_TIMER] = 1.0
+        return timers
+
+    def timeout(self, name: str) -> Answer[Router]:
+        if name == RATE_TIMER:
+            return self.reset_rate_limit()
+        if name.startswith(NEIGHBOUR_TIMER):
+            to = name.removeprefix(NEIGHBOUR_TIMER)
+            is_used = (to, True) in self.direct
+            return self.with_direct(to, used=False) if is_used else self.without_direct(to)
+        return super().timeout(name)
+
+    def link_down(self, other: str) -> Answer[Router]:
+        return Router.link_down(self.without_direct(other), other)
+
+    def restart(self) -> Router:
+        kept = super().restart()
+        return RfcRouter(**{field.name: getattr(kept, field.name) for field in fields(kept)})

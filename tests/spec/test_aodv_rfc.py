@@ -1,0 +1,99 @@
+"""The route discovery rules of RFC 3561, sections 6.3 and 6.5."""
+
+from random import Random
+
+import pytest
+
+from roamcheck.spec.aodv import Careful, Packet, Route, Rrep, Rreq, loop
+from roamcheck.spec.aodv_rfc import RfcRouter
+from roamcheck.spec.outcomes import parse_outcomes
+
+ROUTER = RfcRouter("a", ("b", "c"))
+REQUEST = Rreq(origin="o", number=3, request=2, target="x", known=0, hops=1)
+
+
+def test_reply_timeout_doubles_and_packets_are_dropped_after_two_retries():
+    router, sends = ROUTER.receive(None, Packet("x", "e"))
+    for request_id, seconds in enumerate((2.8, 5.6, 11.2), 1):
+        assert sends[0][1].request == request_id
+        assert router.timers()["answer about x"] == seconds
+        router, sends = router.timeout("answer about x")
+    assert (router.waiting, sends) == ((), ())
+
+
+@pytest.mark.parametrize(
+    ("to", "message"),
+    [("o", REQUEST), ("b", REQUEST), ("x", Rrep("x", 1, 1, "o")), ("x", Rrep("x", 1, 1, "a"))],
+)
+def test_any_new_route_releases_buffered_packets_in_order(to, message):
+    router, packets = ROUTER, [Packet(to, "2"), Packet(to, "1")]
+    for packet in packets:
+        router, _ = router.receive(None, packet)
+    router, sends = router.receive("b", message)
+    assert [send for send in sends if isinstance(send[1], Packet)] == [("b", p) for p in packets]
+    assert f"answer about {to}" not in router.timers()
+
+
+def test_request_is_a_duplicate_only_with_the_same_origin_and_id():
+    router = ROUTER
+    requests = (REQUEST, REQUEST._replace(request=1), REQUEST._replace(origin="p"))
+    for request in requests:
+        router, sends = router.receive("b", request)
+        assert sends == [("c", request._replace(hops=2))]
+    for request in requests:
+        router, sends = router.receive("c", request)
+        assert (sends, router.way("c")) == ([], "c")
+
+
+def test_previous_hop_route_is_not_advertised_and_ends_like_any_route():
+    router, _ = ROUTER.receive("b", REQUEST)
+    assert router.way("b") == "b"
+    request = REQUEST._replace(origin="p", target="b")
+    assert router.receive("c", request)[1] == [("b", request._replace(hops=2))]
+    assert router.uses("b").timeout("neighbour b").way("b") == "b"
+    for after in (router.timeout("neighbour b"), router.link_down("b")[0], router.restart()):
+        assert (type(after), after.way("b")) == (RfcRouter, None)
+
+
+def test_reply_from_its_target_is_forwarded_if_it_shortens_the_route():
+    router, _ = ROUTER.with_route("c", Route("b", 2, 1)).receive("b", REQUEST)
+    assert router.receive("c", Rrep("c", 1, 0, "o"))[1] == [("b", Rrep("c", 1, 1, "o"))]
+
+
+def test_eleventh_request_waits_for_the_next_second_unless_a_route_appears():
+    router = ROUTER
+    for count, to in enumerate([*"0123456789", "o", "x", "x"]):
+        router, sends = router.receive(None, Packet(to, "e"))
+        assert bool(sends) == (count < 10)
+    assert "answer about x" not in router.timers()
+    router, _ = router.receive("b", REQUEST)
+    router, sends = router.timeout("rate limit")
+    assert [(hop, request.target) for hop, request in sends] == [("b", "x"), ("c", "x")]
+    assert router.timers()["answer about x"] == 2.8
+
+
+def has_loop(careful, seed):
+    """Run a line of four routers with random packets, message orders and timeouts."""
+    rng, in_flight = Random(seed), []
+    line = {"a": "b", "b": "ac", "c": "bd", "d": "c"}
+    routers = {name: RfcRouter(name, tuple(near), careful) for name, near in line.items()}
+    for _ in range(400):
+        router = routers[rng.choice("abcd")]
+        if in_flight and rng.random() < 0.5:
+            sender, to, message = in_flight.pop(rng.randrange(len(in_flight)))
+            router, result = routers[to], routers[to].receive(sender, message)
+        elif router.timers() and rng.random() < 0.7:
+            result = router.timeout(rng.choice([*router.timers()]))
+        else:
+            result = router.receive(None, Packet(rng.choice("abcd"), "e"))
+        ((routers[router.me], sends),) = parse_outcomes(result, router, "step")
+        in_flight += [(router.me, *send) for send in sends]
+        if loop(routers.values()):
+            return True
+    return False
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("raises", [True, False])
+def test_random_runs_loop_only_if_expiry_keeps_the_sequence_number(raises):
+    assert any(has_loop(Careful(raises=raises), seed) for seed in range(30)) != raises

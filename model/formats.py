@@ -11,8 +11,12 @@ from typing import Final
 
 from roamcheck import __version__
 
-SCENARIO: Final = "roamcheck-scenario/1"
-TRACE: Final = "roamcheck-trace/1"
+# Version 2 of scenarios and their traces adds subscribers that publish, and replay by timestamp.
+# Version 1 is still written for those that use neither.
+SCENARIO: Final = "roamcheck-scenario/2"
+SCENARIO_1: Final = "roamcheck-scenario/1"
+TRACE: Final = "roamcheck-trace/2"
+TRACE_1: Final = "roamcheck-trace/1"
 NETWORK_TRACE: Final = "roamcheck-network-trace/1"
 LOG: Final = "roamcheck-log/2"
 LOG_1: Final = "roamcheck-log/1"  # still written for logs that need nothing newer

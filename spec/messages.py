@@ -84,6 +84,8 @@ class Pub:
     sent_for: tuple[SubscriberId, ...] = ()
     # under matching = first-broker: the subscribers that the publisher's broker matched
     matched: tuple[SubscriberId, ...] = field(default=(), metadata={"omit_if_empty": True})
+    # under replay = since-timestamp, on the link to a subscriber: its broker's clock
+    timestamp: int = field(default=0, metadata={"omit_if_empty": True})
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,6 +97,8 @@ class Mig:
     t: int = 0
     h: int = 0
     anew: bool = field(default=False, metadata={"omit_if_empty": True})
+    # under replay = since-timestamp: the timestamp of the last event that s received
+    since: int = field(default=0, metadata={"omit_if_empty": True})
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +107,7 @@ class Rep:
 
     event: EventId
     subscriber: SubscriberId
+    timestamp: int = field(default=0, metadata={"omit_if_empty": True})  # as in PUB
 
 
 @dataclass(frozen=True, slots=True)
@@ -349,12 +354,14 @@ def describe(message: Message) -> str:
     match message:
         case Sub(f, s, t, h) | Uns(f, s, t, h):
             body = f"{f}, {s}" + (f", {t}, {h}" if t else "") if s else f
-        case Pub(e, _, matched):
+        case Pub(e, _, matched, t):
             body = f"{e}, [{', '.join(matched)}]" if matched else e
-        case Rep(e, s):
-            body = f"{e}, {s}"
-        case Mig(s, b, t, h, anew):
+            body += f", at {t}" if t else ""
+        case Rep(e, s, t):
+            body = f"{e}, {s}" + (f", at {t}" if t else "")
+        case Mig(s, b, t, h, anew, since):
             body = f"{s}, {b}" + (f", {t}, {h}" if t else "") + ", no replay" * anew
+            body += f", since {since}" if since else ""
         case Filters(fs):
             body = f"[{', '.join(fs)}]"
         case BmigModular(c, b):

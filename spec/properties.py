@@ -54,7 +54,7 @@ class PropertyInfo:
     needs_names: bool = False  # routing entries must name their subscriber
     needs_hops: bool = False  # timestamps must include hop counts
     only: str | None = None  # the only protocol that it applies to
-    reading: str | None = None  # applies only if this reading differs from the printed one
+    reading: str | None = None  # applies only if this reading has its first alternative value
 
 
 EVERY_STATE, QUIESCENT, RUN = "every state", "every quiescent state", "every run"
@@ -345,7 +345,9 @@ def timestamp_bound(i: Broker, s: Subscriber) -> Violation | None:
     )
 
 
-def no_phantom(s: Subscriber, publishers: tuple[Publisher, ...], rules: Rules) -> Violation | None:
+def no_phantom(
+    s: Subscriber, publishers: tuple[Publisher | Subscriber, ...], rules: Rules
+) -> Violation | None:
     """Check that each received event was published and matches a past or present filter."""
     published = {e for p in publishers for e in p.published}
     for e in s.received:
@@ -405,7 +407,9 @@ def same_matching(i: Broker, z: Interface, m: Message, rules: Rules) -> Violatio
     )
 
 
-def publisher_order(s: Subscriber, publishers: tuple[Publisher, ...]) -> Violation | None:
+def publisher_order(
+    s: Subscriber, publishers: tuple[Publisher | Subscriber, ...]
+) -> Violation | None:
     """Check that each publisher's events were received in publication order."""
     for p in publishers:
         received = [e for e in s.received if e in p.published]

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from types import ModuleType
 from typing import Any, Generic, NamedTuple, Self, TypeVar
 
+from . import timestamp_replay
 from .messages import (
     EVENT_MESSAGES,
     Ack,
@@ -23,6 +24,7 @@ from .messages import (
     Frame,
     Got,
     Message,
+    Mig,
     Pub,
     PublisherId,
     Rep,
@@ -30,10 +32,10 @@ from .messages import (
 )
 from .node import LATER, Note
 from .protocols import KNOWN_PROTOCOLS, Behaviour, Protocol, behaviour
-from .readings import PRINTED, Readings
+from .readings import PRINTED, SINCE_TIMESTAMP, Readings
 from .repaired import custody, frames
 from .repaired.frames import FRESH, LayeredSubscriber, Line
-from .rules import Rules
+from .rules import Reaction, Rules
 from .state import Broker, Owed, Publisher, Received, Subscriber
 
 State = TypeVar("State", bound=Broker | Subscriber | Publisher)
@@ -63,6 +65,11 @@ class Family:
     def in_custody(self) -> bool:
         """Whether the custody layer is enabled, in which subscribers acknowledge events."""
         return self.rules.readings.custody == "on"
+
+    @property
+    def replays_by_timestamp(self) -> bool:
+        """Whether brokers resend what follows a subscriber's last timestamp, as Phoenix did."""
+        return self.rules.readings.replay == SINCE_TIMESTAMP
 
 
 def family(
@@ -238,10 +245,22 @@ class BrokerNode(Party[Broker]):
         return super().answer(own, sends)
 
     def handle(self, sender: str, message: Message) -> tuple[Self, Sends]:
-        is_publication = self.family.notes and sender in self.family.publishers
-        obligations = self.debts(message) if is_publication else ()
-        own, sends = self.family.acts.handle(self.own, sender, message, self.family.rules)  # type: ignore[arg-type]
+        own, config = self.own, self.family
+        obligations = []
+        is_publication = config.notes and isinstance(message, Pub)
+        if is_publication and (sender in config.publishers or sender in config.subscribers):
+            # No event is owed to its own publisher: PUB never goes back (TR19 Alg. 1 l.13).
+            obligations = [note for note in self.debts(message) if note.to != sender]
+        if isinstance(message, Mig) and config.replays_by_timestamp:
+            own = timestamp_replay.requeue_newer(own, sender, message, config.rules)  # type: ignore[arg-type]
+        own, sends = self.stamped(config.acts.handle(own, sender, message, config.rules))  # type: ignore[arg-type]
         return self.answer(own, [*obligations, *sends] if obligations else sends)
+
+    def stamped(self, reaction: Reaction) -> Reaction:
+        """Return a handler's result, with timestamps on its deliveries if replay needs them."""
+        if self.family.replays_by_timestamp:
+            return timestamp_replay.stamp_deliveries(reaction)
+        return reaction
 
     def debts(self, message: Message) -> list[Note]:
         """Return ghost updates that record which subscribers must receive a published event.
@@ -259,6 +278,8 @@ class BrokerNode(Party[Broker]):
     def link_up(self, other: str) -> Self:
         i, clients = self.own, self.family
         if other in clients.subscribers:
+            if clients.replays_by_timestamp:
+                i = timestamp_replay.await_mig(i, SubscriberId(other))
             return self.with_own(i.joined_by(other))  # type: ignore[arg-type]
         if other in clients.publishers:
             return self.with_own(i.joined_by_publisher(other))  # type: ignore[arg-type]
@@ -291,8 +312,10 @@ class BrokerNode(Party[Broker]):
         """Reroute or queue an undelivered event. Control messages are dropped."""
         if not self.family.protocol.queues or not isinstance(message, EVENT_MESSAGES):
             return self, ()
-        on_return = self.family.acts.on_return
-        return self.answer(*on_return(self.own, other, message, self.family.rules))  # type: ignore[arg-type]
+        if self.family.replays_by_timestamp and other in self.family.subscribers:
+            return self, ()  # the subscriber's next MIG says what it has missed
+        reaction = self.family.acts.on_return(self.own, other, message, self.family.rules)  # type: ignore[arg-type]
+        return self.answer(*self.stamped(reaction))
 
     def restart(self) -> Self:
         """Return the broker with all its state lost."""
@@ -319,13 +342,24 @@ class Client(Party[State]):
     def linked(self, other: str) -> bool:
         return other in self.links
 
+    def receive(self, sender: str | None, message: Any) -> Any:
+        """Publish an application's event (sender None) once, or handle a broker's message."""
+        if sender is not None:
+            return super().receive(sender, message)
+        p: Any = self.own
+        if message in p.published:
+            return LATER
+        return self.answer(
+            replace(p, published=(*p.published, message)), [(p.broker, Pub(message))]
+        )
+
     def hung_up(self, own: Any) -> Self:
         """Return the node with local state `own` and its link layer reset."""
         return self.with_own(replace(own, line=FRESH) if hasattr(own, "line") else own)
 
 
 class SubscriberNode(Client[Subscriber]):
-    """A subscriber, which manages its subscriptions and records received events."""
+    """A subscriber, which manages its subscriptions, records received events and may publish."""
 
     __slots__ = ()
 
@@ -336,7 +370,7 @@ class SubscriberNode(Client[Subscriber]):
     def receive(self, sender: str | None, message: Any) -> Any:
         """Handle a message, or a request to (un)subscribe, which waits until it has an effect."""
         if not isinstance(message, Wish):
-            return super().receive(sender, message)  # type: ignore[arg-type]
+            return super().receive(sender, message)
         if (message.filter in self.own.wants) == (message.do == "subscribe"):
             return LATER
         change = getattr(self.family.acts.clients, message.do)
@@ -350,6 +384,8 @@ class SubscriberNode(Client[Subscriber]):
         if not isinstance(message, Pub | Rep):  # ignore messages meant for brokers
             return self, ()
         node = self.noted(Received(message.event))
+        if message.timestamp:
+            node = node.with_own(replace(node.own, last_timestamp=message.timestamp))
         return node.answer(node.own, [(sender, Got(message.event))] * self.family.in_custody)
 
     def opened(self, other: BrokerId, instead_of: str | None) -> tuple[Self, Sends]:
@@ -382,17 +418,6 @@ class PublisherNode(Client[Publisher]):
     """A publisher, which sends its events to its broker."""
 
     __slots__ = ()
-
-    def receive(self, sender: str | None, message: Any) -> Any:
-        """Publish an application's event (sender None) once, or handle a broker's message."""
-        if sender is not None:
-            return super().receive(sender, message)
-        p = self.own
-        if message in p.published:
-            return LATER
-        return self.answer(
-            replace(p, published=(*p.published, message)), [(p.broker, Pub(message))]
-        )
 
     def opened(self, other: BrokerId, instead_of: str | None) -> Self:
         return self.with_own(self.family.acts.clients.attach_publisher(self.own, other))

@@ -46,6 +46,7 @@ class Reading:
 
 REPAIRED = "mft-pubsub-r"
 HEARTBEATS = ("the heartbeat overlay",)
+SINCE_TIMESTAMP = "since-timestamp"  # the value of `replay` for Phoenix's original mechanism
 PHOENIX = ("phoenix", "mft-pubsub")  # the protocol of PF12 and its successor
 
 
@@ -204,9 +205,10 @@ READINGS: tuple[Reading, ...] = (
     ),
     Reading(
         "replay",
-        "PF12 §2.2",
-        "by default, does a reattaching subscriber want its missed events replayed?",
-        ("wanted", "unwanted"),
+        "PF12 §2.2, TR19 §5",
+        "by default, does a reattaching subscriber get the events stored as undelivered, none, or"
+        " (in phoenix only) all after the last timestamp that it received?",
+        ("wanted", "unwanted", SINCE_TIMESTAMP),
         only=PHOENIX,
         omit_if_printed=True,
     ),
@@ -395,6 +397,11 @@ def require_applicable(protocol: str, readings: Readings, by_messages: bool) -> 
 
     `by_messages` says whether heartbeats maintain the broker tree.
     """
+    if readings.replay == SINCE_TIMESTAMP and protocol != "phoenix":
+        raise ReadingError(
+            f"reading replay={SINCE_TIMESTAMP} applies only to phoenix, not to {protocol};"
+            " omit it or use the protocol phoenix"
+        )
     for reading in ALL_READINGS:
         applies = reading.applies_to(protocol, by_messages)
         if not applies and readings.value(reading.name) != reading.printed:

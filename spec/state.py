@@ -34,6 +34,22 @@ class Send(NamedTuple):
     message: Message
 
 
+class Delivery(NamedTuple):
+    """An event that a broker has sent to a local subscriber, and the timestamp that it gave it."""
+
+    timestamp: int
+    event: EventId
+
+
+class History(NamedTuple):
+    """What a broker has sent to a local subscriber, under the reading replay = since-timestamp."""
+
+    subscriber: SubscriberId
+    clock: int = 0  # the latest timestamp that the broker has issued to it or heard from it
+    sent: tuple[Delivery, ...] = ()  # oldest first
+    awaits_mig: bool = False  # it has reconnected, and has not yet stated its timestamp
+
+
 @dataclass(frozen=True, slots=True)
 class Broker:
     """The local state of broker b_i."""
@@ -49,6 +65,9 @@ class Broker:
     # left without b_i noticing.
     unreached: tuple[tuple[SubscriberId, tuple[Message, ...]], ...] = field(
         default=(), metadata={"omit_if_empty": True}
+    )
+    histories: tuple[History, ...] = field(
+        default=(), kw_only=True, metadata={"omit_if_empty": True}
     )
 
     @classmethod
@@ -158,6 +177,17 @@ class Broker:
         """Append event e to the queue of s."""
         return self.with_queue(s, (*self.queue(s), e))
 
+    def history(self, s: SubscriberId) -> History:
+        """Return the record of the events sent to s, which may be empty."""
+        return next((item for item in self.histories if item.subscriber == s), History(s))
+
+    def with_history(self, history: History) -> Self:
+        """Replace the record of the events sent to one subscriber."""
+        items = [item for item in self.histories if item.subscriber != history.subscriber]
+        if history != History(history.subscriber):
+            items.append(history)
+        return replace(self, histories=tuple(sorted(items)))
+
     # ---- I_i -------------------------------------------------------------------------------------
 
     def linked(self, z: BrokerId) -> Self:
@@ -199,7 +229,7 @@ class Broker:
 
 @dataclass(frozen=True, slots=True)
 class Subscriber:
-    """A subscriber's local state. The last four fields are ghosts, which no guard reads."""
+    """A subscriber's local state. `asked` to `unwanted` are ghosts, which no guard reads."""
 
     me: SubscriberId
     broker: BrokerId | None  # its current or most recent broker
@@ -211,6 +241,12 @@ class Subscriber:
     received: tuple[EventId, ...]  # in order of arrival
     # missed events whose replay it declined on reattaching
     unwanted: tuple[EventId, ...] = field(default=(), metadata={"omit_if_empty": True})
+    # its own events in publication order, if it is also a publisher
+    published: tuple[EventId, ...] = field(
+        default=(), kw_only=True, metadata={"omit_if_empty": True}
+    )
+    # under replay = since-timestamp: the timestamp of the last event received
+    last_timestamp: int = field(default=0, kw_only=True, metadata={"omit_if_empty": True})
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,6 +13,7 @@ from roamcheck.checker.pubsub.coverage.instrumentation import source
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
 from roamcheck.checker.pubsub.coverage.line_tags import executable_tags, executed
 from roamcheck.checker.pubsub.presenter import explanations
+from roamcheck.checker.pubsub.presenter.changes import format_history
 from roamcheck.checker.pubsub.presenter.trace import config_of, executed_lines
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.traces import fates
@@ -357,6 +358,8 @@ def node_table(value: Broker | Subscriber | Publisher) -> Table:
             ("wants", list(value.wants)),
             ("expects", list(value.owed)),
             ("received", list(value.received)),
+            *([("last timestamp", [str(value.last_timestamp)])] if value.last_timestamp else []),
+            *([("published", list(value.published))] if value.published else []),
         ]
     rows: Table = [
         ("neighbours · N", list(value.neighbours)),
@@ -369,6 +372,8 @@ def node_table(value: Broker | Subscriber | Publisher) -> Table:
         ),
         ("queues · Q", [f"{e} for {s}" for s, events in value.queues for e in events]),
     ]
+    if value.histories:
+        rows.append(("sent to", [*map(format_history, value.histories)]))
     extra_fields = [name for name in ("directions", "greeted", "custody") if hasattr(value, name)]
     return [
         *rows,

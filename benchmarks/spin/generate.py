@@ -117,6 +117,8 @@ def unmet_requirements(scenario: Scenario) -> Iterator[str]:
         )
     if not scenario.settled:
         yield "all subscriptions are settled at the start"
+    if scenario.publishing_subscribers():
+        yield "subscribers that publish are not supported"
     if scenario.free != Free():
         yield "free moves are not supported"
     if len(scenario.leaders) != 1 or len(scenario.links) != len(scenario.brokers) - 1:

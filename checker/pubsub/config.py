@@ -248,10 +248,10 @@ def overlay_only(scenario: Scenario) -> Scenario:
 
 
 def deviates_from_paper(reading: str | None, scenario: Scenario, values: Readings) -> bool:
-    """Return whether the pseudocode option `reading` differs from what the paper prints, in
+    """Return whether the pseudocode option `reading` has its first alternative value, in
     `values` or in a single move of the scenario. True if `reading` is None.
     """
-    if reading is None or values.value(reading) != KNOWN_READINGS[reading][0]:
+    if reading is None or values.value(reading) == KNOWN_READINGS[reading][1]:
         return True
     return reading == "replay" and any(move.replay is False for move in scenario.moves)
 

@@ -1,4 +1,4 @@
-"""The file format `roamcheck-trace/1`: a scenario's trace, self-contained and data only.
+"""The file formats `roamcheck-trace/1` and `/2`: a scenario's trace, self-contained and data only.
 
 It is JSON Lines: a header with everything that the execution depends on, then one line per step.
 Reading runs no code, and reports a malformed file in one line.
@@ -46,13 +46,20 @@ from roamcheck.spec.filters import NAME
 from roamcheck.spec.properties import PROPERTIES, RUN
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.quoting import printable, show
-from roamcheck.spec.readings import ALL_READINGS, PRINTED, Readings
+from roamcheck.spec.readings import (
+    ALL_READINGS,
+    PRINTED,
+    SINCE_TIMESTAMP,
+    ReadingError,
+    Readings,
+    require_applicable,
+)
 from roamcheck.spec.violation import Violation
 
 from .config import KNOWN_READINGS, ScenarioConfig
 from .trace_migration import find_correction, legacy_value, upgrade_message
 
-FORMAT: Final = formats.TRACE
+FORMAT: Final = formats.TRACE_1
 MAX_BYTES: Final = 16 << 20
 MAX_WORK: Final = 4_000_000  # limit on the estimated cost of building a model; see _check_size
 
@@ -220,10 +227,17 @@ def header_assumptions(assume: Assumptions) -> dict[str, JSON]:
     return assumptions_data(assume) | {"world": assume.world}
 
 
+def _required_format(header: Header) -> str:
+    """Return the oldest format that can express the trace."""
+    has_newer_scenario = header.scenario.required_format() == formats.SCENARIO
+    is_newer = has_newer_scenario or header.readings.replay == SINCE_TIMESTAMP
+    return formats.TRACE if is_newer else FORMAT
+
+
 def _header_data(header: Header) -> dict[str, JSON]:
     violation = header.violation
     values: tuple[JSON, ...] = (
-        FORMAT,
+        _required_format(header),
         as_data(header.scenario),
         header.protocol,
         _readings_data(header),
@@ -352,12 +366,12 @@ def _read_header(data: dict[str, object]) -> Header:
     if problem := formats.newer_version_problem(data.get("format"), data.get("version")):
         raise FieldError((), None, problem, formats.UPGRADE_HINT)
     actual_format = show(data.get("format")) if "format" in data else None
-    if data.get("format") != FORMAT:
+    if data.get("format") not in (FORMAT, formats.TRACE):
         raise FieldError(
             ("format",),
             actual_format,
             "unknown format" if actual_format else "missing",
-            f"this version reads format = {show(FORMAT)}",
+            f"this version reads format = {show(FORMAT)} or {show(formats.TRACE)}",
         )
     table = Table((), data, _HEADER_KEYS)
     for key in _HEADER_KEYS:
@@ -468,9 +482,15 @@ def _read_readings(data: object, protocol: str, by_messages: bool) -> Readings:
     table = Table(("readings",), data, applicable)
     # A reading that is newer than the trace takes its printed value.
     printed = PRINTED.as_dict(by_messages=True)
-    return PRINTED.with_values(
+    readings = PRINTED.with_values(
         {name: table.choice(name, KNOWN_READINGS[name], printed[name]) for name in applicable}
     )
+    try:
+        require_applicable(protocol, readings, by_messages)
+    except ReadingError as error:
+        problem, _, hint = str(error).partition("; ")
+        raise FieldError(("readings",), None, problem, hint) from None
+    return readings
 
 
 def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:

@@ -235,6 +235,7 @@ def itf_value(value: Any, presenter: Presenter) -> Any:
             **{
                 field.name: itf_value(getattr(value, field.name), presenter)
                 for field in fields(value)
+                if presenter.is_exported(value, field.name)
             },
         }
     if isinstance(value, ClockedState):  # a map, because an ITF list has items of one type
@@ -245,6 +246,7 @@ def itf_value(value: Any, presenter: Presenter) -> Any:
             field.name: presenter.itf_field(value, field.name)
             or itf_value(getattr(value, field.name), presenter)
             for field in fields(value)
+            if presenter.is_exported(value, field.name)
         }
     if isinstance(value, tuple | list | deque):
         items = [itf_value(item, presenter) for item in value]

@@ -307,6 +307,10 @@ class Presenter(ABC):
         """Return a consumed message as `replay --json` prints it."""
         return message_data(message) if message_kind(message) else display_value(message)
 
+    def is_exported(self, record: object, name: str) -> bool:
+        """Return whether a dataclass field appears in ITF."""
+        return True
+
     def itf_field(self, record: object, name: str) -> dict[str, Any] | None:
         """Return a dataclass field in ITF if it needs a special encoding, otherwise None."""
         return None

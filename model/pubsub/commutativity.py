@@ -46,7 +46,7 @@ def appends_only_obligations(world: World, slot: Slot, step: Step) -> bool:
     arguments = dict(step.arguments)
     if step.action == "publish":
         brokers = world.possible_brokers(arguments["publisher"])
-    elif step.action == "deliver" and arguments["from"] in world.publisher:
+    elif step.action == "deliver" and arguments["from"] in world.event_source:
         brokers = (BrokerId(arguments["to"]),)
     else:
         return False

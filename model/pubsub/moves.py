@@ -137,7 +137,7 @@ def attach(world: World, c: str, b: BrokerId, replay: bool | None = None) -> Sce
 
     `replay` says whether a subscriber wants its missed events; None uses the configured default.
     """
-    wanted = world.rules.readings.replay == "wanted" if replay is None else replay
+    wanted = world.rules.readings.replay != "unwanted" if replay is None else replay
     change = Change(opens=((c, b, None if wanted else ANEW),))
     return ScenarioAction(
         "attach",

@@ -71,7 +71,6 @@ def bind_properties(world: World, names: tuple[str, ...]) -> Iterator[Property]:
 
 def predicates(world: World, name: str) -> Iterator[Predicate]:
     """Yield the predicates of the named property, each over as few slots as possible."""
-    publishers = tuple(world.publisher.values())
     match name:
         case "well-formed":
             universe = universe_of(world)
@@ -117,10 +116,10 @@ def predicates(world: World, name: str) -> Iterator[Predicate]:
                     yield Predicate(slots, partial(_same_matching, world, z))
         case "no-phantom":
             for slot in world.subscriber.values():
-                yield Predicate((slot, *publishers), partial(_no_phantom, world))
+                yield Predicate(_with_event_sources(world, slot), partial(_no_phantom, world))
         case "publisher-order":
             for slot in world.subscriber.values():
-                yield Predicate((slot, *publishers), _publisher_order)
+                yield Predicate(_with_event_sources(world, slot), _publisher_order)
         case "routing-converged" if not world.rules.names_subscribers:
             reads = (world.overlay, *world.broker.values(), *world.subscriber.values())
             yield Predicate(reads, partial(_static_converged, world))
@@ -134,6 +133,11 @@ def predicates(world: World, name: str) -> Iterator[Predicate]:
                     (slot, world.overlay, *world.broker.values()),
                     partial(_check_subscriber, world, SUBSCRIBER_PREDICATES[name]),
                 )
+
+
+def _with_event_sources(world: World, subscriber: int) -> tuple[int, ...]:
+    """Return a subscriber's slot, then those of the other clients that publish."""
+    return tuple(dict.fromkeys((subscriber, *world.event_source.values())))
 
 
 def universe_of(world: World) -> p.Universe:
@@ -180,11 +184,11 @@ def _same_matching(world: World, z: Any, values: Values) -> Violation | None:
 
 
 def _no_phantom(world: World, values: Values) -> Violation | None:
-    return p.no_phantom(values[0], values[1:], world.rules)
+    return p.no_phantom(values[0], values, world.rules)
 
 
 def _publisher_order(values: Values) -> Violation | None:
-    return p.publisher_order(values[0], values[1:])
+    return p.publisher_order(values[0], values)
 
 
 def _timestamp_bound(values: Values) -> Violation | None:

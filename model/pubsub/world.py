@@ -128,6 +128,9 @@ class World(NodeLayout):
         self.broker = {b: self.slot[b] for b in brokers}
         self.subscriber = {s: self.slot[s] for s in subscribers}
         self.publisher = {p: self.slot[p] for p in publishers}
+        self.event_source: dict[str, int] = {
+            c: self.slot[c] for c in (*publishers, *scenario.publishing_subscribers())
+        }
         self.channel = {channel: self.slot[channel] for channel in self.channels}
         self.returned = {channel: self.slot["back", *channel] for channel in self.return_channels}
 
@@ -243,7 +246,7 @@ class World(NodeLayout):
         reads, appends = self.broker_accesses(
             node_name, may_query=self.protocol.sends_unsolicited_filters and sender in self.broker
         )
-        return reads, [*appends, *(self.subscriber if sender in self.publisher else ())]
+        return reads, [*appends, *(self.subscriber if sender in self.event_source else ())]
 
     def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
         """Return the slots that a change may access. `move_input` holds a moving client's links."""

@@ -15,10 +15,11 @@ from roamcheck.spec.errors import (
 from roamcheck.spec.filters import Attributes, Filter
 from roamcheck.spec.messages import KINDS, Earlier, Frame
 from roamcheck.spec.quoting import printable
+from roamcheck.spec.readings import SINCE_TIMESTAMP
 
 JSON = None | bool | int | float | str | list["JSON"] | dict[str, "JSON"]
 
-FORMAT: Final = formats.SCENARIO
+FORMAT: Final = formats.SCENARIO_1
 # Wrappers are excluded: a frame is lost together with its payload.
 MESSAGE_KINDS: Final = tuple(
     dict.fromkeys(name for cls, name in KINDS.items() if cls not in (Frame, Earlier))
@@ -116,7 +117,7 @@ class Publisher:
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """An event that one publisher publishes at most once."""
+    """An event that one client, a publisher or a subscriber, publishes at most once."""
 
     name: str
     publisher: str
@@ -219,3 +220,13 @@ class Scenario:
     assume: Assumptions = Assumptions()
     readings: tuple[tuple[str, str], ...] = ()
     expect: tuple[Expectation, ...] = ()  # used by tests; never affects a verdict
+
+    def publishing_subscribers(self) -> tuple[str, ...]:
+        """Return the subscribers that are also the publisher of an event."""
+        sources = {event.publisher for event in self.events}
+        return tuple(s.name for s in self.subscribers if s.name in sources)
+
+    def required_format(self) -> str:
+        """Return the oldest file format that can express the scenario."""
+        is_newer = self.publishing_subscribers() or ("replay", SINCE_TIMESTAMP) in self.readings
+        return formats.SCENARIO if is_newer else FORMAT

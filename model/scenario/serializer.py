@@ -8,7 +8,7 @@ from dataclasses import fields, replace
 
 from roamcheck.spec.filters import filter_table
 
-from .data import ASSUMPTIONS, FORMAT, JSON, Assumptions, Free, Heartbeats, Move, Scenario
+from .data import ASSUMPTIONS, JSON, Assumptions, Free, Heartbeats, Move, Scenario
 from .expectations import expectations_data
 from .locations import HEADER_DEPTH
 from .parser import dashed
@@ -28,7 +28,7 @@ def as_data(scenario: Scenario) -> dict[str, JSON]:
         if value is not None
     }
     data: dict[str, JSON] = {
-        "format": FORMAT,
+        "format": s.required_format(),
         "name": s.name,
         "title": s.title,
         "source": s.source,

@@ -95,6 +95,10 @@ def _check_node_names(scenario: Scenario) -> None:
         for client in clients:
             if client.name in kinds:
                 hint = "brokers, subscribers and publishers need different names"
+                if kinds[client.name] == "subscriber":
+                    hint = (
+                        f"remove this table: events can have from = {show(client.name)} without it"
+                    )
                 raise FieldError(
                     (section, client.name),
                     None,
@@ -195,7 +199,8 @@ def _check_references(scenario: Scenario) -> None:
     for publisher in scenario.publishers:
         require_declared(("publishers", publisher.name, "at"), publisher.at, "broker")
     for event in scenario.events:
-        require_declared(("events", event.name, "from"), event.publisher, "publisher")
+        if event.publisher not in declared["subscriber"]:
+            require_declared(("events", event.name, "from"), event.publisher, "publisher")
     for number, move in enumerate(scenario.moves):
         for kind in declared:
             require_declared(("moves", number, kind), getattr(move, kind), kind)

@@ -37,7 +37,7 @@ def attach(s: Subscriber, b: BrokerId, rules: Rules, anew: bool = False) -> Clie
         missed = [e for e in s.owed if e not in s.received]
         owed = tuple(e for e in s.owed if e not in missed)
         s = replace(s, owed=owed, unwanted=tuple(sorted({*s.unwanted, *missed})))
-    return ClientReaction(s, (Mig(s.me, previous, s.sent, anew=anew),))
+    return ClientReaction(s, (Mig(s.me, previous, s.sent, anew=anew, since=s.last_timestamp),))
 
 
 def detach(s: Subscriber) -> Subscriber:

@@ -11,7 +11,7 @@ from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
 from roamcheck.model.pubsub.overlay import Overlay, link
 from roamcheck.spec.messages import Timestamp, format_hops
 from roamcheck.spec.repaired.state import ArrowBroker
-from roamcheck.spec.state import Broker, Publisher, Subscriber
+from roamcheck.spec.state import Broker, History, Publisher, Subscriber
 
 
 def diff_states(model: Model, before: State, after: State) -> tuple[Change, ...]:
@@ -80,6 +80,16 @@ def _diff_broker(old: Broker, new: Broker) -> Iterator[str]:
     for s in sorted({s for s, _ in (*old.queues, *new.queues)}):
         if old.queue(s) != new.queue(s):
             yield f"Q({s}) {_format_list(old.queue(s))} → {_format_list(new.queue(s))}"
+    for s in sorted({history.subscriber for history in (*old.histories, *new.histories)}):
+        if old.history(s) != new.history(s):
+            yield f"sent to {format_history(new.history(s))}"
+
+
+def format_history(history: History) -> str:
+    """Format the events sent to a subscriber, such as "s1: [e1 at 1], clock 1"."""
+    events = ", ".join(f"{e} at {t}" for t, e in history.sent)
+    waiting = ", awaits MIG" if history.awaits_mig else ""
+    return f"{history.subscriber}: [{events}], clock {history.clock}{waiting}"
 
 
 def _diff_directions(old: ArrowBroker, new: ArrowBroker) -> Iterator[str]:
@@ -110,6 +120,10 @@ def _diff_subscriber(old: Subscriber, new: Subscriber) -> Iterator[str]:
     yield from _diff_members("unwanted", old.unwanted, new.unwanted)
     for e in new.received[len(old.received) :]:
         yield f"received {e}"
+    if old.last_timestamp != new.last_timestamp:
+        yield f"last timestamp {old.last_timestamp} → {new.last_timestamp}"
+    for e in new.published[len(old.published) :]:
+        yield f"published {e}"
 
 
 def _diff_publisher(old: Publisher, new: Publisher) -> Iterator[str]:
@@ -167,10 +181,15 @@ def format_slot(value: Value) -> Iterator[str]:
                 + "}"
             )
             yield "Q = {" + ", ".join(f"{s}: {_format_list(q)}" for s, q in value.queues) + "}"
+            yield from (f"sent to {format_history(history)}" for history in value.histories)
         case Subscriber():
             wants = _format_list(value.wants)
             yield f"{_format_attachment(value)}  wants {wants}  t = {value.sent}"
             yield f"owed {_format_list(value.owed)}  received {_format_list(value.received)}"
+            if value.last_timestamp:
+                yield f"last timestamp {value.last_timestamp}"
+            if value.published:
+                yield f"published {_format_list(value.published)}"
         case Publisher():
             yield f"{_format_attachment(value)}  published {_format_list(value.published)}"
         case Overlay():

@@ -33,7 +33,7 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .changes import diff_states, format_slot
-from .itf import collection_field
+from .itf import collection_field, is_field_used
 
 RECURRING_STATE = {
     properties.RECURRING_QUIESCENT: "this state",
@@ -82,6 +82,9 @@ class PubSubPresenter(Presenter):
     def message_record(self, message: Any) -> Any:
         record = super().message_record(message)
         return with_legacy_keys(record) if isinstance(record, dict) else record
+
+    def is_exported(self, record: object, name: str) -> bool:
+        return is_field_used(record, name, self.config)
 
     def itf_field(self, record: object, name: str) -> dict[str, Any] | None:
         return collection_field(record, name, self)

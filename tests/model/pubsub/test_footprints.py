@@ -106,6 +106,17 @@ CASES: dict[str, tuple[str, dict[str, Any], set[str]]] = {
         {"protocol": "mft-pubsub", "assumptions": {"client-links": "instant"}},
         {"detach publisher", "attach publisher"},
     ),
+    "subscribers publish": ("two-way-chat", {"protocol": "mft-pubsub"}, {"publish", "deliver"}),
+    "subscribers publish, instant": (
+        "two-way-chat",
+        {"protocol": "mft-pubsub-r", "assumptions": {"client-links": "instant"}},
+        {"publish", "attach subscriber"},
+    ),
+    "replay by timestamp, instant": (
+        "unseen-at-hand-off",
+        {"reading": {"replay": "since-timestamp"}, "assumptions": {"client-links": "instant"}},
+        {"publish", "attach subscriber"},
+    ),
     "from scratch": (
         "subscribe-from-scratch",
         {"protocol": "simple-routing"},

@@ -283,14 +283,17 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
     (
         'format = "roamcheck-scenario/1"\n',
         "",
-        'format: missing; this version reads format = "roamcheck-scenario/1"',
+        (
+            'format: missing; this version reads format = "roamcheck-scenario/1"'
+            ' or "roamcheck-scenario/2"'
+        ),
     ),
     (
         "scenario/1",
         "scenario/x",
         (
             '1: format = "roamcheck-scenario/x": unknown format; this version reads format ='
-            ' "roamcheck-scenario/1"'
+            ' "roamcheck-scenario/1" or "roamcheck-scenario/2"'
         ),
     ),
     (
@@ -567,8 +570,8 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         "[publishers.p1]",
         "[publishers.s6]",
         (
-            "20: [publishers.s6]: the name is taken by a subscriber; brokers, subscribers and"
-            " publishers need different names"
+            "20: [publishers.s6]: the name is taken by a subscriber; remove this table: events can"
+            ' have from = "s6" without it'
         ),
     ),
     (
@@ -770,6 +773,7 @@ def test_scenario_error_names_its_file_in_plain_text_and_can_be_pickled() -> Non
     assert (
         str(caught.value)
         == 'a\\n\\x1b[31m.toml: format: missing; this version reads format = "roamcheck-scenario/1"'
+        ' or "roamcheck-scenario/2"'
     )
     restored = pickle.loads(pickle.dumps(caught.value))
     assert str(restored) == str(caught.value)

@@ -155,7 +155,8 @@ def convert_sets(value: Any, target: type, is_node: bool = False) -> Any:
 
 def node_view(node: Any) -> Any:
     """Return a node with SetViews. An immutable one is converted once for all its inputs."""
-    is_mutable = MUTABLE in node_identity(node) or type(node).__eq__ is object.__eq__
+    kind: Any = type(node)
+    is_mutable = MUTABLE in node_identity(node) or kind.__eq__ is object.__eq__
     return convert_sets(node, SetView, is_node=True) if is_mutable else cached_view(node)
 
 

@@ -1,0 +1,229 @@
+"""An asyncio client with PF12's interface: publish, subscribe, unsubscribe, migrate and resume."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import asynccontextmanager, suppress
+from itertools import count
+from pathlib import Path
+from typing import Any, Self
+
+from roamcheck.server.secret import read_secret
+from roamcheck.spec.algorithms import clients
+from roamcheck.spec.errors import RoamcheckError, UsageError
+from roamcheck.spec.filters import NAME, NAME_RULE
+from roamcheck.spec.messages import Pub
+from roamcheck.spec.quoting import show
+
+from . import content
+from .codec import Probe
+from .content import MAX_FILTERS, RULES, Event
+from .link import FRAME_MESSAGES, REDIAL_SECONDS, AcknowledgedLink
+from .peers import read_peers
+from .session import ClientSession
+
+PROBE_SECONDS = 0.02
+
+
+class BrokerError(RoamcheckError, ConnectionError):
+    """A broker refused the client, or did not answer in time."""
+
+
+class EventsLost(RoamcheckError):
+    """A full queue dropped `count` events. The client remains usable."""
+
+    def __init__(self, count: int) -> None:
+        super().__init__(f"queue overflow: {count:,} events were dropped")
+        self.count = count
+
+
+class Client:
+    """A publisher and subscriber. `async with` connects it, and `async for` yields its events.
+
+    `peers` is the path of the peers file. With a `name`, the subscriptions outlast the process.
+    Every call except `receive` raises BrokerError after waiting for `timeout` seconds.
+    """
+
+    def __init__(
+        self,
+        peers: str | Path,
+        broker: str,
+        *,
+        name: str | None = None,
+        secret_file: str | Path | None = None,
+        timeout: float | None = 60,
+    ) -> None:
+        self._peers, self._secret = read_peers(peers), read_secret(secret_file)
+        self._peers.address(broker)
+        if name is not None and not (isinstance(name, str) and NAME.fullmatch(name)):
+            raise UsageError(f"{show(name)}: {NAME_RULE}")
+        self._id, self._numbers = secrets.token_hex(8), count()
+        self.name, self.broker, self.timeout = name or f"client-{self._id}", broker, timeout
+        self._is_durable, self._is_closed, self._error = name is not None, False, ""
+        self._session = ClientSession(self.name, self._is_durable)
+        self._dialler: asyncio.Task[None] | None = None
+        self._attempt: AcknowledgedLink | None = None
+
+    async def publish(self, attributes: Mapping[str, Any], payload: Any = None) -> None:
+        """Send an event with bytes or JSON data. Waits only while the send buffer is full."""
+        event = content.encode_event(self._next_id(), attributes, payload)
+        if len(self._session.unsent) >= FRAME_MESSAGES:
+            async with self._deadline("the send buffer is still full"):
+                await self._until(lambda: len(self._session.unsent) < FRAME_MESSAGES)
+        self._require_usable()
+        self._session.send(Pub(event))
+
+    async def flush(self) -> None:
+        """Wait until a broker has accepted every published event."""
+        async with self._deadline("published events are unconfirmed"):
+            await self._until(lambda: not self._session.has_unconfirmed_events())
+
+    async def subscribe(self, content_filter: Mapping[str, Any]) -> None:
+        """Add a filter. Unless disconnected, wait until every reachable broker applies it."""
+        text, state = content.encode_filter(content_filter), self._session.state
+        if text not in state.wants:
+            if len(state.wants) >= MAX_FILTERS:
+                raise UsageError(f"a client may have {MAX_FILTERS:,} filters")
+            self._session.apply(clients.subscribe(state, text, RULES))
+        await self._synchronize()
+
+    async def unsubscribe(self, content_filter: Mapping[str, Any]) -> None:
+        """Remove a filter, and wait as `subscribe` does. Events matched earlier still arrive."""
+        text = content.encode_filter(content_filter)
+        if text not in self._session.state.wants:
+            raise UsageError(f"not subscribed to {text}")
+        self._session.apply(clients.unsubscribe(self._session.state, text, RULES))
+        await self._synchronize()
+
+    async def receive(self) -> Event:
+        """Wait for the next event; safe to cancel. Raises EventsLost after a queue overflow."""
+        inbox = self._session.inbox
+        await self._until(lambda: inbox)
+        event = content.decode_event(text := inbox.pop())
+        if content.is_loss_report(text):
+            raise EventsLost(event.payload)
+        return event
+
+    async def migrate(self, broker: str) -> None:
+        """Drop the connection and attach to `broker`, which delivers the missed events."""
+        self._peers.address(broker)
+        self.disconnect()
+        self.broker, self._error, self._is_closed = broker, "", False
+        self._dialler = asyncio.create_task(self._stay_connected())
+        await self._synchronize()
+
+    async def resume(self) -> None:
+        """Attach to the most recent broker, which delivers the missed events."""
+        await self.migrate(self.broker)
+
+    def disconnect(self) -> None:
+        """Drop the connection without notice, and stay offline until `resume` or `migrate`."""
+        if self._dialler:
+            self._dialler.cancel()
+        if self._attempt:
+            self._attempt.close()
+        self._dialler = self._attempt = None
+        self._session.changed.set()
+
+    async def wait_for_brokers(self) -> None:
+        """Wait until all brokers are connected and apply this client's filters."""
+        async with self._deadline("some brokers are unreachable"):
+            while await self._probe() < max(1, self._session.broker_count):
+                await asyncio.sleep(PROBE_SECONDS)
+
+    async def close(self) -> None:
+        """Flush, remove the filters of an unnamed client, and disconnect."""
+        session = self._session
+        try:
+            if self._dialler is None and session.has_unconfirmed_events():
+                await self.resume()
+            await self.flush()
+            if session.link and session.state.wants and not self._is_durable:
+                for text in session.state.wants:
+                    session.apply(clients.unsubscribe(session.state, text, RULES))
+                async with self._deadline("the filters were not removed"):
+                    await self._probe()
+        finally:
+            self._is_closed = True
+            self.disconnect()
+
+    async def __aenter__(self) -> Self:
+        try:
+            await self.resume()
+        except BaseException:
+            self.disconnect()
+            raise
+        return self
+
+    async def __aexit__(self, error_type: type | None, *_: object) -> None:
+        if error_type is None:
+            await self.close()
+            return
+        with suppress(BrokerError, TimeoutError):  # neither hide the exception nor delay Ctrl-C
+            await asyncio.wait_for(self.close(), 1)
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> Event:
+        await self._until(lambda: self._session.inbox or self._is_closed)
+        if not self._session.inbox:
+            raise StopAsyncIteration
+        return await self.receive()
+
+    def _next_id(self) -> str:
+        return f"{self._id}-{next(self._numbers)}"
+
+    async def _stay_connected(self) -> None:
+        """Redial the broker until it refuses this client."""
+        address = self._peers.address(self.broker)
+        while not self._error:
+            link = self._attempt = AcknowledgedLink(self._session, self.broker)
+            await link.dial(address, self._secret, hello=self.name, session=self._id)
+            await link.closed.wait()
+            self._error = link.error
+            self._session.changed.set()
+            await asyncio.sleep(REDIAL_SECONDS)
+
+    async def _synchronize(self) -> None:
+        self._require_usable()
+        async with self._deadline("no answer"):
+            while self._dialler and not await self._probe():
+                await asyncio.sleep(PROBE_SECONDS)
+
+    async def _probe(self) -> int:
+        """Return the number of reachable brokers if all have the current filters, else 0."""
+        session, token = self._session, self._next_id()
+        await self._until(lambda: session.link or not self._dialler)
+        link, sent = session.link, session.state.sent
+        if link is None:
+            return 0
+        session.echoes[token] = ()
+        link.send(Probe(session.state.me, token))
+        try:
+            await self._until(lambda: session.echoes[token] or session.link is not link)
+        finally:
+            versions = session.echoes.pop(token)
+        return len(versions) if len(set(versions)) == 1 and sent == session.state.sent else 0
+
+    async def _until(self, condition: Callable[[], object]) -> None:
+        while not condition():
+            self._require_usable()
+            self._session.changed.clear()
+            await self._session.changed.wait()
+
+    def _require_usable(self) -> None:
+        if self._error or self._is_closed:
+            raise BrokerError(f"{self.broker}: {self._error or 'the client is closed'}")
+
+    @asynccontextmanager
+    async def _deadline(self, problem: str) -> AsyncIterator[None]:
+        try:
+            async with asyncio.timeout(self.timeout):
+                yield
+        except TimeoutError:
+            host, port = self._peers.address(self.broker)
+            message = f"{self.broker} at {host}:{port}: {problem} after {self.timeout} s"
+            raise BrokerError(message) from None

@@ -1,0 +1,105 @@
+"""The messages of brokers and clients as JSON arrays: `[type, field, ...]`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, fields
+from typing import Any
+
+from roamcheck.spec import messages as m
+from roamcheck.spec.filters import NAME, NAME_RULE
+from roamcheck.spec.quoting import show
+
+from .content import decode_filter
+
+
+@dataclass(frozen=True, slots=True)
+class Probe:
+    """Asks every reachable broker for its version of a client's filters. It changes no route."""
+
+    subscriber: m.SubscriberId
+    token: str
+
+
+@dataclass(frozen=True, slots=True)
+class Echo:
+    """The reply to a `Probe`, with one version for each broker behind the sender."""
+
+    subscriber: m.SubscriberId
+    token: str
+    versions: tuple[int, ...]
+
+
+Parser = Callable[[Any], Any]
+
+
+def exactly(kind: type) -> Parser:
+    def parse(value: Any) -> Any:
+        if type(value) is not kind:
+            raise ValueError(f"expected {kind.__name__}, got {show(value)}")
+        return value
+
+    return parse
+
+
+text, integer, array = exactly(str), exactly(int), exactly(list)
+
+
+def tuple_of(parse: Parser) -> Parser:
+    return lambda value: tuple(map(parse, array(value)))
+
+
+def name(value: Any) -> Any:
+    if not NAME.fullmatch(text(value)):
+        raise ValueError(f"{show(value)}: {NAME_RULE}")
+    return value
+
+
+def filter_text(value: Any) -> Any:
+    decode_filter(text(value))
+    return value
+
+
+def numbered(value: Any) -> m.Numbered:
+    subscriber, number = array(value)
+    return m.Numbered(name(subscriber), integer(number))
+
+
+# A parser for each leading field. mft-pubsub-r leaves the other fields at their defaults.
+PARSERS: dict[type, tuple[Parser, ...]] = {
+    m.Pub: (text,),
+    m.PubFor: (text, tuple_of(name)),
+    m.Sub: (filter_text, name, integer),
+    m.Uns: (filter_text, name, integer),
+    m.Mig: (name, name, integer),
+    m.Filters: (tuple_of(filter_text),),
+    m.SubSince: (filter_text, name, integer, integer),
+    m.UnsSince: (filter_text, name, integer, integer),
+    m.Turn: (tuple_of(numbered),),
+    m.BmigOnce: (tuple_of(numbered), tuple_of(numbered)),
+    m.BsubClaim: (name, tuple_of(filter_text), integer, exactly(bool)),
+    m.BqueryNumber: (name, integer),
+    Probe: (name, name),
+    Echo: (name, name, tuple_of(integer)),
+}
+TYPES = {kind.__name__: kind for kind in PARSERS}
+FIELDS = {kind: [field.name for field in fields(kind)][: len(PARSERS[kind])] for kind in PARSERS}
+FROM_CLIENT = frozenset[type]({m.Pub, m.Sub, m.Uns, m.Mig, Probe})
+TO_CLIENT = frozenset[type]({m.Pub, m.Filters, Echo})
+BETWEEN_BROKERS = frozenset(PARSERS) - {m.Pub, m.Sub, m.Uns, m.Mig, m.Filters}
+
+
+def encode(message: Any) -> list[Any]:
+    kind = type(message)
+    return [kind.__name__, *[getattr(message, field) for field in FIELDS[kind]]]
+
+
+def decode(data: Any, allowed: frozenset[type]) -> Any:
+    """Return a message of an allowed type. Raises ValueError."""
+    kind = TYPES.get(text(data[0])) if array(data) else None
+    if kind is None or kind not in allowed:
+        names = ", ".join(sorted(other.__name__ for other in allowed))
+        raise ValueError(f"expected one of {names}, got {show(data)}")
+    if len(data) != len(PARSERS[kind]) + 1:
+        raise ValueError(f"{data[0]} has the fields {', '.join(FIELDS[kind])}, got {show(data)}")
+    return kind(*[parse(data[index]) for index, parse in enumerate(PARSERS[kind], 1)])

@@ -1,0 +1,126 @@
+"""Events and filters that need no declaration: the name of each is its JSON text.
+
+An event is `[id, attributes, payload, encoding]`. No table of events exists, so an event is freed
+with the last message or queue that holds it.
+"""
+
+from __future__ import annotations
+
+import json
+import secrets
+from base64 import b64decode, b64encode
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+from roamcheck.spec import filters
+from roamcheck.spec.errors import UsageError
+from roamcheck.spec.messages import EventId, FilterId
+from roamcheck.spec.pubsub import family
+from roamcheck.spec.readings import PRINTED, REPAIRED
+from roamcheck.spec.rules import Rules
+
+MAX_EVENT_BYTES = 1 << 18
+MAX_FILTER_BYTES = 1 << 12
+MAX_FILTERS = 1_000  # per client
+MAX_PAYLOAD_DEPTH = 32
+MAX_ID_LENGTH = 64
+LOSS_SUFFIX = ',"lost"]'
+
+to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
+
+
+class Event(NamedTuple):
+    """A delivered event. `payload` is bytes or JSON data, as published."""
+
+    id: str
+    attributes: dict[str, filters.Value]
+    payload: Any
+
+
+def encode_event(identifier: str, attributes: Mapping[str, Any], payload: Any) -> EventId:
+    """Return an event's text. Raises UsageError."""
+    table, encoding = dict(filters.parse_attributes(attributes)), "json"
+    if isinstance(payload, bytes | bytearray):
+        payload, encoding = b64encode(payload).decode(), "base64"
+    require_depth(payload, MAX_PAYLOAD_DEPTH)
+    try:
+        text = to_json([identifier, table, payload, encoding])
+    except (TypeError, ValueError) as error:
+        raise UsageError(f"expected bytes or JSON data as the payload: {error}") from None
+    require_size("an event", text, MAX_EVENT_BYTES)
+    return EventId(text)
+
+
+def decode_event(text: str) -> Event:
+    """Parse an event or a loss report. Raises ValueError."""
+    match json.loads(text):
+        case [str(identifier), dict(attributes), payload, "json"]:
+            return Event(identifier, attributes, payload)
+        case [str(identifier), dict(attributes), str(payload), "base64"]:
+            return Event(identifier, attributes, b64decode(payload, validate=True))
+        case [str(identifier), {}, int(count), "lost"] if is_loss_report(text):
+            return Event(identifier, {}, count)
+    raise UsageError('expected an event: [ID, ATTRIBUTES, PAYLOAD, "json" or "base64"]')
+
+
+@lru_cache(maxsize=1)  # an event is validated, then matched against each filter in turn
+def validated_attributes(text: str) -> filters.Attributes:
+    """Return a published event's attributes. Raises ValueError if any part of it is invalid."""
+    require_size("an event", text, MAX_EVENT_BYTES)
+    if is_loss_report(text):
+        raise UsageError("only brokers report lost events")
+    event = decode_event(text)
+    require_size("an event ID", event.id, MAX_ID_LENGTH)
+    require_depth(event.payload, MAX_PAYLOAD_DEPTH)
+    return filters.parse_attributes(event.attributes)
+
+
+def loss_report(count: int) -> EventId:
+    """Return a notice of `count` dropped events, which is routed like an event."""
+    return EventId(to_json([secrets.token_hex(8), {}, count, "lost"]))
+
+
+def is_loss_report(text: str) -> bool:
+    return text.endswith(LOSS_SUFFIX)
+
+
+def encode_filter(table: Mapping[str, Any]) -> FilterId:
+    """Return the same text for all spellings of a filter. Raises UsageError."""
+    text = to_json(filters.filter_table(filters.parse_filter(table)))
+    require_size("a filter", text, MAX_FILTER_BYTES)
+    return FilterId(text)
+
+
+@lru_cache(maxsize=10_000)
+def decode_filter(text: str) -> filters.Filter:
+    """Parse a filter. Raises ValueError."""
+    require_size("a filter", text, MAX_FILTER_BYTES)
+    return filters.parse_filter(json.loads(text))
+
+
+def require_size(subject: str, text: str, limit: int) -> None:
+    if not text.isascii():
+        raise UsageError(f"{subject} must be ASCII; use JSON's \\u escapes")
+    if len(text) > limit:
+        raise UsageError(f"{subject} may have {limit:,} bytes as JSON, got {len(text):,}")
+
+
+def require_depth(value: Any, levels: int) -> None:
+    if isinstance(value, (dict, list, tuple)):
+        if not levels:
+            raise UsageError(f"a payload may be nested at most {MAX_PAYLOAD_DEPTH} levels deep")
+        for item in value.values() if isinstance(value, dict) else value:
+            require_depth(item, levels - 1)
+
+
+class ContentRules(Rules):
+    """Evaluates f(e) on demand, where a scenario has a precomputed table."""
+
+    def matches(self, f: FilterId, e: EventId) -> bool:
+        return filters.matches(decode_filter(f), validated_attributes(e))
+
+
+RULES = ContentRules(PRINTED)  # without frames, which `Link` adds around batches of messages
+FAMILY = replace(family(REPAIRED, {}), rules=RULES, notes=False)

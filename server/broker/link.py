@@ -1,0 +1,181 @@
+"""The protocol's acknowledged link on one TCP connection, with flow control and heartbeats.
+
+TCP does not tell a sender what arrived before a disconnect; `spec/repaired/frames.py` does. TCP
+retransmits, so that layer's timer is not needed. A frame carries a batch of messages.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections import deque
+from typing import Any, Protocol
+
+from roamcheck.server import auth
+from roamcheck.server.control import Address
+from roamcheck.server.wire import ERROR_PREFIX, Connection, error_text, json_line
+from roamcheck.spec.messages import Ack, Frame
+from roamcheck.spec.repaired import frames
+
+from . import codec
+
+FORMAT = "roamcheck-broker/1"
+WINDOW = 16  # unacknowledged frames
+FRAME_MESSAGES, FRAME_BYTES = 128, 1 << 18  # a frame ends when it reaches either
+HEARTBEAT_SECONDS, MAX_MISSED_HEARTBEATS = 1.0, 15
+REDIAL_SECONDS = 0.2
+
+
+class Endpoint(Protocol):
+    """A broker or client. A callback rejects the peer by raising ValueError."""
+
+    def on_hello(self, link: AcknowledgedLink, hello: dict[str, Any]) -> None: ...
+    def on_message(self, link: AcknowledgedLink, message: Any) -> None: ...
+    def on_progress(self) -> None: ...
+    def on_close(self, link: AcknowledgedLink) -> None: ...
+
+
+class AcknowledgedLink:
+    """One end of a link. Each end sends a greeting, then frames and acknowledgements."""
+
+    def __init__(self, owner: Endpoint, dialled: str = "") -> None:
+        self.owner, self.dialled = owner, dialled
+        self.wire = Connection(self.on_lines, lambda _: self.close(), self.on_reject)
+        self.peer = self.session = self.error = ""
+        self.allowed = frozenset[type]()  # the owner sets this when it accepts the greeting
+        self.line, self.unsent = frames.FRESH, deque[Any]()
+        self.last_ack, self.missed_heartbeats = 1, 0
+        self.is_flush_scheduled = False
+        self.closed = asyncio.Event()
+        self.loop = asyncio.get_running_loop()
+        self.timer = self.loop.call_later(HEARTBEAT_SECONDS, self.on_heartbeat)
+
+    @property
+    def is_congested(self) -> bool:
+        return len(self.line.unacknowledged) >= WINDOW and not self.closed.is_set()
+
+    @property
+    def is_to_client(self) -> bool:
+        return self.allowed is codec.FROM_CLIENT
+
+    async def dial(self, address: Address, secret: bytes | None, **hello: Any) -> None:
+        """Connect, authenticate and greet. A failure closes the link; a refusal sets `error`."""
+        try:
+            async with asyncio.timeout(auth.HANDSHAKE_TIMEOUT):
+                await auth.dial(self.wire, address, secret)
+            self.greet(to=self.dialled, **hello)
+        except OSError as error:
+            self.error = str(error) if isinstance(error, auth.AuthenticationError) else ""
+            self.close()
+
+    def greet(self, **hello: Any) -> None:
+        self.wire.send_line(json_line({"format": FORMAT, **hello}))
+
+    def send(self, message: Any) -> None:
+        self.unsent.append(message)
+        self.schedule_flush()
+
+    def schedule_flush(self) -> None:
+        if not self.is_flush_scheduled:
+            self.is_flush_scheduled = True
+            self.loop.call_soon(self.flush)
+
+    def flush(self) -> None:
+        """Send as many frames as the window allows."""
+        self.is_flush_scheduled = False
+        while self.unsent and not self.is_congested and not self.closed.is_set():
+            batch: Any = []
+            size = 0
+            while self.unsent and len(batch) < FRAME_MESSAGES and size < FRAME_BYTES:
+                batch.append(message := self.unsent.popleft())
+                size += sum(map(len, getattr(message, "filters", ())))
+                size += len(getattr(message, "event", ""))
+            self.line, frame = frames.send(self.line, batch)
+            encoded = list(map(codec.encode, batch))
+            self.wire.send_line(json_line({"frame": frame.number, "messages": encoded}))
+        self.owner.on_progress()
+
+    def acknowledge(self) -> None:
+        if self.last_ack < self.line.expected:
+            self.last_ack = self.line.expected
+            self.wire.send_line(json_line({"ack": self.last_ack}))
+
+    def undelivered(self) -> list[Any]:
+        """Return the messages that may not have arrived, oldest first."""
+        batches: Any = (*self.line.unacknowledged, self.unsent)
+        return [message for batch in batches for message in batch]
+
+    def on_lines(self, wire: Connection, lines: list[bytes]) -> None:
+        for line in lines:
+            if line.startswith(ERROR_PREFIX):
+                self.error = self.error or error_text(line)
+                self.close()
+            if self.closed.is_set():
+                return
+            try:
+                self.on_record(json.loads(line))
+            except (json.JSONDecodeError, UnicodeDecodeError, RecursionError) as error:
+                self.reject(f"invalid JSON: {error}")
+            except ValueError as error:
+                self.reject(str(error))
+        # A client that talks but acknowledges nothing would stall its publishers for ever.
+        if not (self.is_to_client and self.line.unacknowledged):
+            self.missed_heartbeats = 0
+        self.schedule_flush()
+
+    def on_record(self, record: Any) -> None:
+        match record:
+            case {"format": version, "hello": peer} if not self.allowed and version == FORMAT:
+                self.peer = codec.name(peer)
+                self.owner.on_hello(self, record)
+            case _ if not self.allowed:
+                raise ValueError(f'expected {{"format": "{FORMAT}", "hello": NAME, "to": BROKER}}')
+            case {"frame": int(number), "messages": list(batch)}:
+                self.on_frame(number, batch)
+            case {"ack": int(number)}:
+                if number > self.line.first + len(self.line.unacknowledged):
+                    raise ValueError("the acknowledged frame was never sent")
+                if number > self.line.first:
+                    self.line, self.missed_heartbeats = frames.apply_ack(self.line, Ack(number)), 0
+            case _:
+                raise ValueError('expected {"frame": N, "messages": [...]} or {"ack": N}')
+
+    def on_frame(self, number: int, batch: Any) -> None:
+        self.line, _, accepted = frames.receive(self.line, Frame(number, batch))
+        if accepted is None:
+            raise ValueError(f"expected frame {self.line.expected}, got {number}")
+        if number - self.last_ack >= WINDOW or len(batch) > FRAME_MESSAGES:
+            raise ValueError(f"the window is {WINDOW} frames of {FRAME_MESSAGES} messages")
+        for data in batch:
+            if not self.closed.is_set():
+                self.owner.on_message(self, codec.decode(data, self.allowed))
+
+    def on_heartbeat(self) -> None:
+        """Repeat the last acknowledgement, or give up on an unresponsive peer."""
+        self.timer = self.loop.call_later(HEARTBEAT_SECONDS, self.on_heartbeat)
+        self.missed_heartbeats += 1
+        if self.missed_heartbeats > MAX_MISSED_HEARTBEATS:
+            self.close()
+        elif self.allowed:
+            self.wire.send_line(json_line({"ack": self.last_ack}))
+
+    def on_reject(self, wire: Connection, reason: str) -> None:
+        self.error = reason
+
+    def reject(self, reason: str) -> None:
+        """Send the peer an error, and close the link."""
+        self.wire.reject(reason)
+        self.close()
+
+    def close(self) -> None:
+        """Drop the connection at once, and tell the owner."""
+        if self.closed.is_set():
+            return
+        self.closed.set()
+        self.timer.cancel()
+        self.wire.ignore_input()
+        if hasattr(self.wire, "transport") and not self.wire.is_rejected:
+            self.wire.transport.abort()
+        self.owner.on_close(self)
+        self.line = frames.FRESH
+        self.unsent.clear()

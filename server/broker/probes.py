@@ -1,0 +1,52 @@
+"""The echo algorithm, by which a client learns that its filters have reached the brokers."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from roamcheck.spec.algorithms.mftr_alg1_turns import greeted
+
+from .codec import Echo, Probe
+from .router import Router
+
+
+class Wave(NamedTuple):
+    """A probe that awaits the echoes of some neighbours."""
+
+    origin: str
+    awaited: set[str]
+    versions: list[int]
+
+
+class Probes:
+    """A broker's unanswered probes."""
+
+    def __init__(self, router: Router) -> None:
+        self.router = router
+        self.waves: dict[Probe, Wave] = {}
+
+    def on_probe(self, sender: str, probe: Probe) -> None:
+        state = self.router.state
+        awaited = set[str](greeted(state)) - {sender}
+        self.waves[probe] = Wave(sender, awaited, [state.number(probe.subscriber)])
+        for neighbour in awaited:
+            self.router.send(neighbour, probe)
+        self.stop_awaiting(sender, probe)
+
+    def on_echo(self, sender: str, echo: Echo) -> None:
+        probe = Probe(echo.subscriber, echo.token)
+        if probe in self.waves:
+            self.waves[probe].versions.extend(echo.versions)
+            self.stop_awaiting(sender, probe)
+
+    def link_down(self, peer: str) -> None:
+        self.waves = {probe: wave for probe, wave in self.waves.items() if wave.origin != peer}
+        for probe in list(self.waves):
+            self.stop_awaiting(peer, probe)
+
+    def stop_awaiting(self, peer: str, probe: Probe) -> None:
+        wave = self.waves[probe]
+        wave.awaited.discard(peer)
+        if not wave.awaited:
+            del self.waves[probe]
+            self.router.send(wave.origin, Echo(probe.subscriber, probe.token, tuple(wave.versions)))

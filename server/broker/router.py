@@ -1,0 +1,77 @@
+"""Runs the `BrokerNode` that the checker explores. Every routing decision is that node's."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from typing import Any, cast
+
+from roamcheck.spec.messages import BrokerId, EventId, Message, PubFor, SubscriberId
+from roamcheck.spec.pubsub import BrokerNode, Sends
+from roamcheck.spec.repaired.state import ArrowBroker
+
+from .backlog import Backlog
+from .content import FAMILY
+
+# The node's queues are unbounded tuples, copied on every append. It only appends to a queue or
+# sends all of it, so this one placeholder can stand for the whole content of a `Backlog`.
+BACKLOG = EventId("(backlog)")
+
+
+class Router:
+    """A broker's protocol state, without I/O."""
+
+    def __init__(
+        self, name: str, send: Callable[[str, Any], None], warn: Callable[[str], None]
+    ) -> None:
+        self.node = BrokerNode(ArrowBroker.fresh(BrokerId(name), (), (), (), None), FAMILY)
+        self.send, self.warn = send, warn
+        self.backlogs = defaultdict[str, Backlog](Backlog)
+
+    @property
+    def state(self) -> ArrowBroker:
+        return cast(ArrowBroker, self.node.own)
+
+    def add_client(self, client: str) -> None:
+        self.node = self.node.with_own(self.state.joined_by(SubscriberId(client)))
+
+    def add_child(self, broker: str) -> None:
+        self.node = self.node.link_up(broker)
+
+    def join(self, parent: str) -> None:
+        self.apply(*self.node.opened(BrokerId(parent), None))
+
+    def receive(self, sender: str, message: Message) -> None:
+        self.apply(*self.node.handle(sender, message))
+
+    def link_down(self, peer: str, undelivered: Iterable[Message]) -> None:
+        self.apply(*self.node.link_down(peer))
+        for message in undelivered:
+            self.apply(*self.node.returned(peer, message))
+
+    def apply(self, node: BrokerNode, sends: Sends) -> None:
+        """Adopt a handler's result."""
+        has_changed, self.node = node.own is not self.node.own, node
+        for to, message in sends:
+            if getattr(message, "event", None) is BACKLOG:
+                subscriber = message.targets[0] if isinstance(message, PubFor) else to
+                backlog = self.backlogs.pop(subscriber)
+                while backlog:
+                    self.send(to, replace(message, event=backlog.pop()))
+            else:
+                self.send(to, message)
+        if has_changed and self.state.queues:
+            self.move_queues_to_backlogs()
+
+    def move_queues_to_backlogs(self) -> None:
+        for subscriber, events in self.state.queues:
+            backlog = self.backlogs[subscriber]
+            had_overflowed = backlog.dropped > 0
+            for event in events:
+                if event is not BACKLOG:
+                    backlog.append(event)
+            if backlog.dropped and not had_overflowed:
+                self.warn(f"queue overflow: dropping the oldest events for {subscriber}")
+        queues = tuple((subscriber, (BACKLOG,)) for subscriber, _ in self.state.queues)
+        self.node = self.node.with_own(replace(self.state, queues=queues))

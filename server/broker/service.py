@@ -1,0 +1,172 @@
+"""A broker on TCP: it admits clients and children, redials its parent, and applies backpressure."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections.abc import Callable
+from typing import Any
+
+from roamcheck.server import auth
+from roamcheck.server.wire import MAX_LINE_BYTES, Connection
+from roamcheck.spec.messages import Pub, PubFor, Sub, SubscriberId, Turn
+from roamcheck.spec.quoting import show
+
+from . import codec
+from .content import MAX_FILTERS, validated_attributes
+from .link import REDIAL_SECONDS, AcknowledgedLink
+from .peers import Peers
+from .probes import Probes
+from .router import Router
+
+MAX_CLIENT_LINE_BYTES = 1 << 22
+NAME_TAKEN = "another client has connected with this name"
+
+
+class BrokerService:
+    """One broker of a peers file. `warn` receives a line for each error and broker link change."""
+
+    def __init__(
+        self, name: str, peers: Peers, secret: bytes | None, warn: Callable[[str], None]
+    ) -> None:
+        self.name, self.peers, self.secret, self.warn = name, peers, secret, warn
+        self.router = Router(name, self.send, warn)
+        self.probes = Probes(self.router)
+        self.links: dict[str, AcknowledgedLink] = {}
+        # For each link with unacknowledged input, the links on which that input caused output.
+        self.downstream: dict[AcknowledgedLink, set[AcknowledgedLink]] = {}
+        self.receivers = set[AcknowledgedLink]()  # of the current message
+        self.last_error = ""
+
+    async def serve(self, listener: socket.socket) -> None:
+        """Serve until cancelled."""
+        server = await asyncio.get_running_loop().create_server(self.accept, sock=listener)
+        try:
+            if self.name in self.peers.parents:
+                await self.stay_connected(self.peers.parents[self.name])
+            await asyncio.Event().wait()
+        finally:
+            server.close()
+            for link in list(self.links.values()):
+                link.close()
+
+    def accept(self) -> Connection:
+        wire = AcknowledgedLink(self).wire
+        wire.max_line_bytes = MAX_CLIENT_LINE_BYTES
+        return auth.accept(wire, self.secret)
+
+    async def stay_connected(self, parent: str) -> None:
+        address, tree = self.peers.address(parent), self.peers.tree_digest()
+        while True:
+            link = AcknowledgedLink(self, parent)
+            try:
+                await link.dial(address, self.secret, hello=self.name, tree=tree)
+                await link.closed.wait()
+            finally:
+                link.close()
+            await asyncio.sleep(REDIAL_SECONDS)
+
+    def send(self, to: str, message: Any) -> None:
+        link = self.links[to]
+        link.send(message)
+        self.receivers.add(link)
+
+    def on_hello(self, link: AcknowledgedLink, hello: dict[str, Any]) -> None:
+        self.validate_hello(link, hello)
+        peer, link.session = link.peer, codec.text(hello.get("session", ""))
+        # The protocol assumes that both ends detect a disconnect before they reconnect.
+        if previous := self.links.get(peer):
+            if previous.session != link.session:
+                previous.reject(NAME_TAKEN)
+            previous.close()
+        self.links[peer] = link
+        if peer not in self.peers.addresses:
+            link.allowed = codec.FROM_CLIENT
+            version = self.router.state.number(SubscriberId(peer))
+            link.greet(hello=self.name, version=version, brokers=len(self.peers.addresses))
+            self.router.add_client(peer)
+            return
+        link.allowed, link.wire.max_line_bytes = codec.BETWEEN_BROKERS, MAX_LINE_BYTES
+        self.warn(f"the link to {peer} is up")
+        if link.dialled:
+            self.router.join(peer)
+        else:
+            link.greet(hello=self.name)
+            self.router.add_child(peer)
+
+    def validate_hello(self, link: AcknowledgedLink, hello: dict[str, Any]) -> None:
+        if link.dialled:
+            if link.peer != link.dialled:
+                raise ValueError(f"expected {link.dialled} at this address, found {link.peer}")
+        elif hello.get("to") != self.name:
+            raise ValueError(f"this is {self.name}, not {show(hello.get('to'))}")
+        elif "tree" in hello:
+            is_child = self.peers.parents.get(link.peer) == self.name
+            if not is_child or hello["tree"] != self.peers.tree_digest():
+                raise ValueError("the peers files describe different trees")
+        elif link.peer in self.peers.addresses:
+            raise ValueError(f"{link.peer} is the name of a broker")
+
+    def on_message(self, link: AcknowledgedLink, message: Any) -> None:
+        self.receivers.clear()
+        if isinstance(message, Pub | PubFor):
+            if link.is_to_client:
+                validated_attributes(message.event)
+            self.router.receive(link.peer, message)
+        elif link.is_to_client and message.subscriber != link.peer:
+            raise ValueError(f"expected the subscriber {link.peer}, got {message.subscriber}")
+        elif isinstance(message, codec.Probe):
+            self.probes.on_probe(link.peer, message)
+        elif isinstance(message, codec.Echo):
+            self.probes.on_echo(link.peer, message)
+        elif link.is_to_client:
+            self.on_request(link, message)
+        else:
+            self.on_control(link, message)
+        self.downstream.setdefault(link, set()).update(self.receivers)
+
+    def on_request(self, link: AcknowledgedLink, message: Any) -> None:
+        """Handle a client's SUB, UNS or MIG."""
+        state = self.router.state
+        if message.t <= state.number(message.subscriber):
+            link.close()  # a leftover: the client has changed its filters at another broker since
+            return
+        # A returning client adds its new filters before it removes the obsolete ones.
+        if isinstance(message, Sub) and len(state.filters(message.subscriber)) > 2 * MAX_FILTERS:
+            raise ValueError(f"a client may have {MAX_FILTERS:,} filters")
+        self.router.receive(link.peer, message)
+
+    def on_control(self, link: AcknowledgedLink, message: Any) -> None:
+        """Handle a broker's message, and disconnect the clients that have attached elsewhere."""
+        before = self.router.state
+        self.router.receive(link.peer, message)
+        for client, _ in message.turned if isinstance(message, Turn) else ():
+            if before.is_home(client) and not self.router.state.is_home(client):
+                self.links[client].reject(NAME_TAKEN)
+
+    def on_progress(self) -> None:
+        """Acknowledge input, unless it has filled the window of an outgoing link.
+
+        This cannot deadlock: a broker never waits for the neighbour that waits for it, the brokers
+        form a tree, and clients acknowledge unconditionally.
+        """
+        for link, receivers in list(self.downstream.items()):
+            if not link.is_to_client:
+                receivers.discard(link)
+            if not any(receiver.is_congested for receiver in receivers):
+                del self.downstream[link]
+                link.acknowledge()
+
+    def on_close(self, link: AcknowledgedLink) -> None:
+        error = f"{link.peer or link.dialled or 'a new connection'}: {link.error}"
+        if link.error not in ("", NAME_TAKEN) and error != self.last_error:  # once, not per redial
+            self.last_error = error
+            self.warn(error)
+        if self.links.get(link.peer) is link:
+            del self.links[link.peer]
+            self.router.link_down(link.peer, link.undelivered())
+            self.probes.link_down(link.peer)
+            self.downstream.pop(link, None)
+            link.schedule_flush()  # releases the senders that waited for this link
+            if not link.is_to_client:
+                self.warn(f"the link to {link.peer} is down")

@@ -1,0 +1,95 @@
+"""A client's protocol state, which outlives its connections."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import deque
+from dataclasses import replace
+from typing import Any
+
+from roamcheck.spec.algorithms import clients
+from roamcheck.spec.messages import BrokerId, EventId, Filters, Pub, SubscriberId
+from roamcheck.spec.state import Subscriber
+
+from . import codec
+from .backlog import Backlog
+from .content import RULES, decode_event
+from .link import AcknowledgedLink
+
+REMEMBERED_IDS = 200_000  # to discard duplicates
+
+
+class ClientSession:
+    """Runs the checked subscriber, discards duplicates and resends unacknowledged events."""
+
+    def __init__(self, name: str, is_durable: bool) -> None:
+        self.state = Subscriber(SubscriberId(name), None, False, (), 0, (), (), ())
+        if is_durable:  # continue, with MIG, above the sequence numbers of any earlier process
+            self.state = replace(
+                self.state, broker=BrokerId("unknown"), sent=time.time_ns() // 1000
+            )
+        self.link: AcknowledgedLink | None = None  # once greeted
+        self.broker_count = 0
+        self.inbox, self.outbox = Backlog(), deque[Pub]()
+        self.seen, self.seen_order = set[str](), deque[str]()
+        self.echoes: dict[str, tuple[int, ...]] = {}  # by token; empty while awaited
+        self.changed = asyncio.Event()
+
+    @property
+    def unsent(self) -> deque[Any]:
+        return self.link.unsent if self.link else self.outbox
+
+    def has_unconfirmed_events(self) -> bool:
+        messages = self.link.undelivered() if self.link else self.outbox
+        return any(isinstance(message, Pub) for message in messages)
+
+    def send(self, message: Any) -> None:
+        if self.link:
+            self.link.send(message)
+        else:
+            self.outbox.append(message)
+
+    def apply(self, reaction: clients.ClientReaction) -> None:
+        self.state = replace(reaction.subscriber, asked=())  # a ghost variable, which only grows
+        for message in reaction.sends:
+            self.send(message)
+
+    def on_hello(self, link: AcknowledgedLink, hello: dict[str, Any]) -> None:
+        sent = max(self.state.sent, codec.integer(hello.get("version")))
+        self.broker_count = codec.integer(hello.get("brokers"))
+        self.link, link.allowed = link, codec.TO_CLIENT
+        previous = self.state.broker if sent else None  # a mere publisher needs no route
+        state = replace(self.state, sent=sent, broker=previous)
+        self.apply(clients.attach(state, BrokerId(link.peer), RULES))
+        while self.outbox:
+            link.send(self.outbox.popleft())
+
+    def on_message(self, link: AcknowledgedLink, message: Any) -> None:
+        if isinstance(message, Pub):
+            self.on_event(message.event)
+        elif isinstance(message, Filters):
+            self.apply(clients.on_filters(self.state, message, RULES))
+        elif message.token in self.echoes:
+            self.echoes[message.token] = message.versions
+
+    def on_event(self, event: EventId) -> None:
+        identifier = decode_event(event).id
+        if identifier not in self.seen:
+            self.inbox.append(event)
+            self.seen.add(identifier)
+            self.seen_order.append(identifier)
+            if len(self.seen_order) > REMEMBERED_IDS:
+                self.seen.remove(self.seen_order.popleft())
+
+    def on_progress(self) -> None:
+        if self.link:
+            self.link.acknowledge()
+            self.link.wire.flush()
+        self.changed.set()
+
+    def on_close(self, link: AcknowledgedLink) -> None:
+        if link is self.link:
+            self.link, self.state = None, clients.detach(self.state)
+            self.outbox.extend(item for item in link.undelivered() if isinstance(item, Pub))
+        self.changed.set()

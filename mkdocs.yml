@@ -30,6 +30,7 @@ nav:
       - Traces: docs/guides/traces.md
       - Simulation: docs/guides/simulate.md
       - Running nodes: docs/guides/run.md
+      - Brokers for applications: docs/guides/brokers.md
       - Large state spaces: docs/guides/large.md
       - Sweeps: docs/guides/sweeps.md
   - Reference:

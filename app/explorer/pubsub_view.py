@@ -359,7 +359,7 @@ def node_table(value: Broker | Subscriber | Publisher) -> Table:
             ("expects", list(value.owed)),
             ("received", list(value.received)),
             *([("last timestamp", [str(value.last_timestamp)])] if value.last_timestamp else []),
-            *([("published", list(value.published))] if value.published else []),
+            *([("published", [*map(str, value.published)])] if value.published else []),
         ]
     rows: Table = [
         ("neighbours · N", list(value.neighbours)),

@@ -64,7 +64,7 @@ def test_simulation_finds_no_violation(target, tmp_path):
     ],
 )
 def test_search_finds_a_violation(target, prop, tmp_path):
-    options = ("--property", prop, "--strategy", "swarm", "--examples", 30, "--seed", 1)
+    options = ("--property", prop, "--strategy", "swarm", "--examples", 500, "--seed", 1)
     assert roamcheck("search", *target, *options, cwd=tmp_path).returncode == 1
 
 

@@ -70,6 +70,8 @@ class RadioChannel:
         sender = frame.sender
         if len(self.queues[sender]) >= self.world.buffer:
             self.dropped += 1
+            # Like a frame lost in the air: otherwise its sender would never retransmit or go on.
+            self.schedule(frame.size * 8 / self.world.bits, self.on_transmitted, frame)
             return
         self.queues[sender].append(frame)
         if not self.busy[sender]:

@@ -22,11 +22,18 @@ class RouterMote(Mote):
         self.recipients, self.timers = recipients, dict[str, int]()
 
     def handle(self, event: str, *arguments: Any) -> None:
+        before = self.node
         super().handle(event, *arguments)
+        if self.node is not before or event == "timeout":
+            self.update_timers()
+
+    def update_timers(self) -> None:
+        """Cancel the timers that the router no longer lists, and start its new ones."""
         wanted = self.node.timers()
-        self.timers = {
-            name: generation for name, generation in self.timers.items() if name in wanted
-        }
+        if wanted.keys() == self.timers.keys():
+            return
+        for name in self.timers.keys() - wanted.keys():
+            del self.timers[name]
         for name, seconds in wanted.items():  # in order, so that the same seed gives the same run
             if name not in self.timers:
                 self.timers[name] = generation = next(self.sequence)

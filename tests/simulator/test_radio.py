@@ -13,8 +13,10 @@ import pytest
 from roamcheck.simulator.experiment import Experiment
 from roamcheck.simulator.metrics import Metrics
 from roamcheck.simulator.mobility import RandomWaypoint
+from roamcheck.simulator.motes import Ack
 from roamcheck.simulator.parameters import CONFIGURATIONS, RadioParameters
 from roamcheck.simulator.radio import Frame, RadioChannel, bit_error_rate
+from roamcheck.spec.aodv import Packet
 from roamcheck.spec.readings import PRINTED
 
 WORLD = RadioParameters(shadow=0.0)
@@ -75,6 +77,17 @@ def test_sender_backs_off_while_the_channel_is_busy() -> None:
     clock.schedule(0.001, clock.radio.send, Frame(1, 2, SIZE, "b"))
     clock.run()
     assert [frame.payload for _, frame in clock.received] == ["a", "b"]
+
+
+def test_frame_dropped_from_a_full_buffer_is_retransmitted() -> None:
+    run = Experiment(CONFIGURATIONS["C2"], "aodv", PRINTED, RadioParameters(publishes=0), 0)
+    for _ in range(WORLD.buffer):
+        run.send("p1", "s1", Ack(0))
+    run.published_at["e"] = 0.0
+    run.motes["p1"].enqueue("s1", Packet("s1", "e"))
+    run.advance(5.0)
+    assert run.radio.dropped == 1
+    assert "e" in run.deliveries["s1"]
 
 
 def test_random_waypoint_nodes_stay_within_the_speed_limit_and_the_area() -> None:

@@ -21,7 +21,12 @@ from roamcheck.simulator.parameters import CONFIGURATIONS
 
 ROOT = Path(__file__).parent.parent
 RESULTS = ROOT / "benchmarks" / "results" / "evaluation.json"
-SHOWN = ("figure-5-delivery-rate", "figure-9-messages")
+SHOWN = (
+    "figure-5-delivery-rate",
+    "overall-delivery-rate",
+    "figure-8b-max-hops",
+    "figure-9-messages",
+)
 
 
 def main() -> None:
@@ -34,6 +39,7 @@ def main() -> None:
             "protocol": protocol,
             "runs": len(runs),
             **{key: round(value, 4) for key, value in medians(runs).items()},
+            "overall_rates": [run["overall_rate"] for run in runs if "overall_rate" in run],
         }
         for (name, speed, protocol), runs in groups.items()
     ]
@@ -49,9 +55,9 @@ def main() -> None:
             Path(folder),
             [record for record in records if record["set"]["speed"] in complete_speeds],
         )
-        for name in SHOWN:
-            svg = (Path(folder) / f"{name}.svg").read_text(encoding="utf-8")
-            (ROOT / "docs" / "pictures" / f"{name}.svg").write_text(svg, encoding="utf-8")
+        for path in Path(folder).glob("*.svg"):
+            if path.stem in SHOWN:
+                (ROOT / "docs" / "pictures" / path.name).write_bytes(path.read_bytes())
 
 
 if __name__ == "__main__":

@@ -201,7 +201,7 @@ FIGURES = (  # file name, metric, axis label, and whether the axis is logarithmi
     ("figure-6-delivered", "received", "events received per subscriber", False),
     ("figure-7-delay", "delay", "seconds from publisher to subscriber", True),
     ("figure-8-hops", "hops", "hops from publisher to subscriber", False),
-    ("figure-8b-max-hops", "max_hops", "maximum hops of a delivered event", False),
+    ("figure-8b-max-hops", "max_hops", "maximum hops of a delivered event", True),
     ("figure-9-messages", "sent", "frames sent per node", True),
     ("overall-delivery-rate", "overall_rate", "fraction of all events delivered", False),
 )

@@ -22,7 +22,7 @@ from roamcheck.spec.errors import (
     UsageError,
 )
 from roamcheck.spec.protocols import PROTOCOLS
-from roamcheck.spec.readings import NAMED_SETS, PRINTED, Readings, named_set
+from roamcheck.spec.readings import NAMED_SETS, PRINTED, SINCE_TIMESTAMP, Readings, named_set
 
 from .loss_diagnosis import Diagnosis, diagnose
 
@@ -79,6 +79,8 @@ def parse_readings(protocol: str, label: str, overrides: Mapping[str, str]) -> R
     readings = named_set(label, True).with_values({**PROTOCOLS[protocol].printed(), **overrides})
     if readings.removed:
         raise UsageError(f"reading {min(readings.removed)} is deprecated; use --mutant here")
+    if readings.replay == SINCE_TIMESTAMP:
+        raise UsageError("reading replay=since-timestamp needs static brokers; use a scenario")
     return readings
 
 

@@ -13,18 +13,17 @@ def results_by_setting() -> dict[str, dict[str, Record]]:
     settings: dict[str, dict[str, Record]] = {}
     for row in load_results("evaluation"):
         if row["speed"] in SPEEDS:
-            row["events"] = row["rate"] * row["to_receive"]
             label = f"{row['configuration']}, {row['speed']} m/s"
             settings.setdefault(label, {})[row["protocol"]] = row
     return settings
 
 
-def format_rate(row: Record) -> str:
+def format_rate(row: Record, key: str = "rate") -> str:
     """Format a delivery rate, preceded by the published one if there is one."""
     published = row["protocol"] in PUBLISHED_PROTOCOLS and published_metrics(
         row["configuration"], row["speed"], row["protocol"]
     )
-    return (f"{published['rate']:.0%} → " if published else "") + f"{row['rate']:.1%}"
+    return (f"{published[key]:.0%} → " if published else "") + f"{row[key]:.1%}"
 
 
 def delivery_rate_table() -> str:
@@ -41,25 +40,32 @@ def delivery_rate_table() -> str:
     return table(["", *code(protocols), "duplicated, looped"], rows, 1)
 
 
-def aodv_comparison() -> str:
-    """Compare the repaired protocol with AODV by delivery rate, events and delay."""
-    formats = {"rate": ".1%", "to_receive": ",.0f", "events": ",.0f", "delay": ".3f"}
-    columns = ["runs each", "delivery rate", "its denominator", "events delivered", "delay, s"]
+def overall_rate_table() -> str:
+    """Return the share of all published events that each protocol delivers."""
+    settings = results_by_setting()
+    protocols = list(next(iter(settings.values())))
     rows = []
-    more_events = lower_delay = higher_rate = 0
+    for label, results in settings.items():
+        aodv, repaired = (results[name]["overall_rates"] for name in ("aodv", "mft-pubsub-r"))
+        wins = sum(first > second for first, second in zip(aodv, repaired, strict=True))
+        rates = (format_rate(results[protocol], "overall_rate") for protocol in protocols)
+        rows.append([label, *rates, f"{wins} of {len(aodv)}"])
+    return table(["", *code(protocols), "seeds with `aodv` above `mft-pubsub-r`"], rows, 1)
+
+
+def cost_table() -> str:
+    """Compare the printed and the repaired protocol with AODV by delay, hops and frames."""
+    protocols = ("mft-pubsub", "mft-pubsub-r", "aodv")
+    formats = {"delay": ".3f", "hops": ".1f", "max_hops": "g", "sent": ",.0f"}
+    rows = []
     for label, results in results_by_setting().items():
-        repaired, aodv = results["mft-pubsub-r"], results["aodv"]
-        assert len({row["runs"] for row in results.values()}) == 1, label
-        pairs = (f"{repaired[key]:{spec}} / {aodv[key]:{spec}}" for key, spec in formats.items())
-        rows.append([label, aodv["runs"], *pairs])
-        more_events += aodv["events"] > repaired["events"]
-        lower_delay += aodv["delay"] < repaired["delay"]
-        higher_rate += repaired["rate"] > aodv["rate"]
-    return (
-        f"{table(['`mft-pubsub-r` / `aodv`', *columns], rows, 1)}\n\n"
-        f"**AODV delivers more events in {more_events} of {len(rows)} cells**, and has the lower"
-        f" delay in {lower_delay}. `mft-pubsub-r` has the higher rate in {higher_rate}."
-    )
+        cells = (
+            " / ".join(format(results[protocol][key], spec) for protocol in protocols)
+            for key, spec in formats.items()
+        )
+        rows.append([label, *cells])
+    columns = ["delay, s", "mean hops", "maximum hops", "frames per node"]
+    return table([" / ".join(code(protocols)), *columns], rows, 1)
 
 
 def tcp_run_table() -> str:

@@ -163,14 +163,19 @@ def message_from_data(data: object) -> Message:
             f"kinds are {', '.join(sorted(set(KINDS.values())))}",
         )
     keys = table.keys()
-    matching = (cls for cls, required, allowed in candidates if required <= keys <= allowed)
-    cls = next(matching, candidates[-1][0])
     fields = {key: value for key, value in table.items() if key != "kind"}
-    return typing.cast(Message, _parse_record(cls, (), fields))
+    for cls, required, allowed in candidates:
+        if required <= keys <= allowed:
+            return typing.cast(Message, _build_record(cls, (), fields))
+    return typing.cast(Message, _parse_record(candidates[-1][0], (), fields))  # names the bad key
 
 
 def _parse_record(cls: Any, path: tuple[str, ...], data: object) -> object:
     table = _require_table(path, data, _field_names(cls) or (), _optional_fields(cls))
+    return _build_record(cls, path, table)
+
+
+def _build_record(cls: Any, path: tuple[str, ...], table: dict[str, object]) -> object:
     hints = _hints(cls)
     return cls(**{name: _parse_field(hints[name], (*path, name), table[name]) for name in table})
 

@@ -87,10 +87,9 @@ class NodeRunner:
         slots: dict[SlotName, Any] = {self.name: self.state, ORIGIN: self.origin}
         for other, number in self.connections.items():
             slots["live", self.name, other] = number
-        return self.execution_class(
-            self.layout,
-            slots | {(self.name, v): tuple(messages) for v, messages in in_flight.items()},
-        )
+        for other, messages in in_flight.items():
+            slots[self.name, other] = tuple(messages)
+        return self.execution_class(self.layout, slots)
 
     def handle(
         self, choose: Choose, event: str, *arguments: Any, connection: int | None = None

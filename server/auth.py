@@ -43,7 +43,7 @@ def read_token(line: bytes, key: str) -> str:
     with suppress(ValueError, TypeError, KeyError, RecursionError):
         if token := TOKEN.fullmatch(json.loads(line)[key]):
             return token[0]
-    raise AuthenticationError(f'a secret is required: expected {{"{key}": HEX}}')
+    raise AuthenticationError(f'a secret is required (--secret-file): expected {{"{key}": HEX}}')
 
 
 def verify(line: bytes, expected: str) -> None:

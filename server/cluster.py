@@ -7,6 +7,7 @@ informed. When a link goes down, the driver counts the messages that had been de
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Iterable, Mapping, Sequence
 from random import Random
 from typing import Any
@@ -16,7 +17,9 @@ from roamcheck.model.network import Change, Heal, Partition
 from roamcheck.model.runtime.environment import Environment, local_change
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.model.runtime.moves import ACT, RuntimeMove
+from roamcheck.spec.errors import UsageError
 
+from .auth import dial
 from .control import Address, ControlConnection
 from .event_loop import control_codec
 from .node import DRIVER
@@ -58,12 +61,16 @@ class Cluster:
             self.requests[node] = enqueue(self.requests[node], self.codec.decode(data))
         self.notified.set()
 
-    async def connect(self) -> None:
-        """Open a control connection to every node."""
+    async def connect(self, secret: bytes | None) -> None:
+        """Open a control connection to every node. Raises UsageError."""
         for name, control in self.nodes.items():
-            loop, wire = asyncio.get_running_loop(), control.wire
-            await loop.create_connection(lambda wire=wire: wire, *self.addresses[name])  # type: ignore[misc]
-            wire.send_line(json_line({"hello": DRIVER}))
+            host, port = self.addresses[name]
+            try:
+                await dial(control.wire, (host, port), secret)
+            except OSError as error:
+                reason = os.strerror(error.errno) if error.errno and error.errno > 0 else error
+                raise UsageError(f"cannot connect to {name} at {host}:{port}: {reason}") from None
+            control.wire.send_line(json_line({"hello": DRIVER}))
 
     async def broadcast(
         self, command: str, names: Iterable[str], **arguments: Any

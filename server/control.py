@@ -12,9 +12,10 @@ from roamcheck.spec.errors import (
     ModelError,
 )
 
-from .wire import Connection, json_line
+from .wire import ERROR_PREFIX, Connection, error_text, json_line
 
 Address = tuple[str, int]
+MAX_REPLY_BYTES = 1 << 30  # a node's whole log is one reply
 
 
 class ControlConnection:
@@ -24,20 +25,32 @@ class ControlConnection:
         self.name, self.on_notification, self.error = name, on_notification, ""
         self.replies = deque[asyncio.Future[Any]]()
         self.wire = Connection(
-            self.on_lines, lambda _: self.fail(f"the process of node {name} exited")
+            self.on_lines,
+            lambda _: self.fail(f"the process of node {name} exited"),
+            lambda _, reason: self.fail(f"node {name}: {reason}"),
         )
+        self.wire.max_line_bytes = MAX_REPLY_BYTES
 
     def on_lines(self, wire: Connection, lines: list[bytes]) -> None:
-        """Handle the node's replies and notifications."""
-        for (kind, data), *_ in (json.loads(line).items() for line in lines):
-            if kind == "re":
-                reply = self.replies.popleft()
-                if not reply.done():  # an interrupt cancels it
-                    reply.set_result(data)
-            elif kind == "failed":
-                self.fail(data)
-            else:
-                self.on_notification(self.name, kind, data)
+        for line in lines:
+            try:
+                self.on_line(line)
+            except (ValueError, TypeError, LookupError, AttributeError, RecursionError):
+                wire.reject("malformed reply; expected `roamcheck serve` with the same model")
+
+    def on_line(self, line: bytes) -> None:
+        """Handle a reply or notification of the node."""
+        (kind, data), *_ = json.loads(line).items()
+        if kind == "re":
+            reply = self.replies.popleft()
+            if not reply.done():  # an interrupt cancels it
+                reply.set_result(data)
+        elif kind == "failed":
+            self.fail(data)
+        elif line.startswith(ERROR_PREFIX):
+            self.fail(f"node {self.name}: {error_text(line)}")
+        else:
+            self.on_notification(self.name, kind, data)
 
     def fail(self, reason: str) -> None:
         """Fail every pending and future request."""

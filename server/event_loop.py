@@ -9,7 +9,7 @@ from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable
 from random import Random
-from typing import Any
+from typing import Any, Protocol
 
 from roamcheck.model.compiler.dialling import enqueue
 from roamcheck.model.compiler.layout import ORIGIN, NodeLayout
@@ -26,9 +26,10 @@ from roamcheck.spec.errors import (
 )
 from roamcheck.spec.identity import identity
 from roamcheck.spec.pubsub import Wish
+from roamcheck.spec.quoting import printable, show
 
 from .timers import Timers
-from .wire import Connection, LineCodec, Link, json_line
+from .wire import MAX_QUEUED_MESSAGES, MAX_REASON_LENGTH, Connection, LineCodec, Link, json_line
 
 BATCH_SIZE = 100  # rounds of deliveries before yielding to the event loop
 
@@ -39,15 +40,45 @@ def control_codec(layout: NodeLayout) -> MessageCodec:
     return MessageCodec(types) if isinstance(layout, World) else network_codec(layout, *types)
 
 
+def line_codec(config: NodeConfig) -> LineCodec:
+    """Return the codec for messages.
+
+    It refuses an event that the scenario lacks, which a broker could queue and fail on later.
+    """
+    if not isinstance(config.layout, World):
+        return LineCodec(config.codec.encode, config.codec.decode, identity)
+    events = config.layout.rules.matching
+
+    def decode(data: Any) -> Any:
+        message = config.codec.decode(data)
+        while "message" in data:  # a frame
+            data = data["message"]
+        if "event" in data and data["event"] not in events:
+            raise ValueError(f"the scenario declares no event {show(data['event'])}")
+        return message
+
+    return LineCodec(config.codec.encode, decode, lambda message: message)
+
+
+class Journal(Protocol):
+    """Where a served node stores its log."""
+
+    def write(self, line: bytes) -> None: ...
+
+    def begin_run(self) -> None: ...
+
+
 class NodeLoop(ABC):
     """One node, its inboxes, its timers and its log. Subclasses add the sockets."""
 
     def __init__(self, name: str, config: NodeConfig) -> None:
         self.name, self.config, self.layout = name, config, config.layout
-        key = (lambda message: message) if isinstance(self.layout, World) else identity
-        self.codec = LineCodec(config.codec.encode, config.codec.decode, key)
+        self.codec = line_codec(config)
         self.control_codec = control_codec(config.layout)
         self.driver: Connection | None = None
+        self.journal: Journal | None = None
+        self.collects_log = True  # in `log`, for a driver
+        self.max_queued, self.last_warning = MAX_QUEUED_MESSAGES, ""
         self.latency = latency_range(config.layout)
         self.reset(0)
         self.is_paused = False
@@ -61,6 +92,7 @@ class NodeLoop(ABC):
         self.loss_rate, self.steps, self.lost = loses, 0, 0
         self.delay = delay + (self.latency[0] if self.latency else 0)
         self.links: dict[str, Link] = {}  # by peer, the one that sends use
+        self.closed_peers = set[str]()  # those whose link this node closed on purpose
         self.blocked = set[str]()  # the peers whose messages a partition stops
         self.timers = Timers(self.wake, self.rng, repeats_idle=self.node.is_live)
         self.undelivered, self.log = deque[tuple[str, Any]](), list[bytes]()
@@ -70,6 +102,19 @@ class NodeLoop(ABC):
         self.initial_sends = deque(
             (to, message) for to in self.layout.nodes for message in state.get((self.name, to), ())
         )
+
+    def log_to(self, journal: Journal | None) -> None:
+        """Store the log in `journal`, if any, and keep none in memory until a driver connects."""
+        self.journal, self.collects_log = journal, False
+        if journal is None:
+            self.node.codec = None
+
+    def record(self, data: dict[str, Any]) -> None:
+        line = json_line(data)
+        if self.journal is not None:
+            self.journal.write(line)
+        if self.collects_log:
+            self.log.append(line)
 
     def link(self, other: str) -> Link:
         """Return this node's end of the link to `other`, creating it on first use."""
@@ -92,12 +137,7 @@ class NodeLoop(ABC):
                 self.apply(self.node.launch(self.rng, self.config.uses_stubs))
             return None if self.has_raised else action(*arguments)
         except Exception as error:
-            # A scenario's handlers are called directly, so their exceptions are not wrapped.
-            is_direct = isinstance(self.layout, World) and not isinstance(error, ModelError)
-            if isinstance(error, HandlerError) or is_direct:
-                self.report_exception(self.config.format_error(error))
-            else:
-                self.report_failure(error)
+            self.report_error(error)
             return None
 
     def schedule(self, seconds: float, *call: Any) -> asyncio.TimerHandle:
@@ -107,12 +147,6 @@ class NodeLoop(ABC):
     def wake(self) -> None:
         self.guarded(self.process_inboxes)
 
-    def handle(self, event: str, *arguments: Any, connection: int | None = None) -> bool:
-        """Call the handler for `event`, and return False if it defers the event."""
-        return self.apply(
-            self.node.handle(self.rng.choice, event, *arguments, connection=connection)
-        )
-
     def apply(self, effects: StepOutput | None, since: float | None = None) -> bool:
         """Send and log a handler's effects. Return False if there was no step.
 
@@ -120,6 +154,8 @@ class NodeLoop(ABC):
         """
         if effects is None:
             return False
+        if effects.line is not None:  # first, so that no peer sees the effect of an unlogged step
+            self.record(effects.line)
         for to, messages in effects.sends.items():
             for message in messages:
                 self.send(to, message)
@@ -128,8 +164,6 @@ class NodeLoop(ABC):
             self.requests = enqueue(self.requests, effects.link_requests)
         elif effects.link_requests:
             self.notify_driver(wish=self.control_codec.encode(tuple(effects.link_requests)))
-        if effects.line is not None:
-            self.log.append(json_line(effects.line))
         self.steps += 1
         self.timers.idle.clear()
         if self.timers.running:
@@ -149,10 +183,17 @@ class NodeLoop(ABC):
         ):  # here, since the sender must learn of it
             self.lost += 1
             self.undelivered.append((to, message))
-        elif to == self.name:
-            self.link(to).inbox.append(message)
+            return
+        link = self.link(to)
+        if to != self.name:
+            link.send(message, self.codec)
+            if len(link.unacknowledged) > self.max_queued:
+                link.drop_oldest()
+                self.report_overflow(link)
+        elif len(link.inbox) < self.max_queued:
+            link.inbox.append(message)
         else:
-            self.link(to).send(message, self.codec)
+            self.report_overflow(link)
 
     def draws_loss(self) -> bool:
         return bool(self.loss_rate) and self.rng.random() < self.loss_rate
@@ -164,7 +205,8 @@ class NodeLoop(ABC):
             if self.is_paused:
                 return
             if self.undelivered:
-                self.handle("returned", *self.undelivered.popleft())
+                returned = self.undelivered.popleft()
+                self.apply(self.node.handle(self.rng.choice, "returned", *returned))
                 continue
             has_progressed = self.poll_links()
             if self.timers.due and (name := self.timers.next_due()) is not None:
@@ -187,6 +229,8 @@ class NodeLoop(ABC):
 
         On an unordered channel, messages behind a deferred one are tried too.
         """
+        if not link.inbox:
+            return False
         other, is_blocked = link.peer, link.peer in self.blocked
         available = (
             len(link.inbox)
@@ -198,7 +242,7 @@ class NodeLoop(ABC):
             if link.delivered < link.stale_count:
                 message = self.layout.after_graceful_close(message)
             lost = not (is_blocked or self.layout.policy.reports_losses) and self.draws_loss()
-            if lost or is_blocked or self.handle("receive", other, message, connection=link.number):
+            if lost or is_blocked or self.receive(link, message):
                 if not is_blocked:
                     self.reset_peer_timer(other)
                 self.lost += lost
@@ -206,6 +250,27 @@ class NodeLoop(ABC):
                 del link.inbox[position]
                 return True
         return False
+
+    def receive(self, link: Link, message: Any) -> bool:
+        """Call `receive`, and return False if it defers the message.
+
+        Without a driver, a message on which it raises is discarded, or it would block the node.
+        """
+        try:
+            return self.apply(
+                self.node.handle(
+                    self.rng.choice, "receive", link.peer, message, connection=link.number
+                )
+            )
+        except Exception as error:
+            if self.driver is not None:
+                raise
+            self.report_error(error)
+            if link.wire is not None:
+                cause = error.error if isinstance(error, HandlerError) else error
+                reason = f"message {link.delivered + 1} was discarded: {type(cause).__name__}"
+                link.wire.send_line(json_line({"$error": reason}))
+            return True
 
     # ---- Timers ----------------------------------------------------------------------------------
 
@@ -236,8 +301,34 @@ class NodeLoop(ABC):
         if self.driver is not None:
             self.driver.send_line(json_line(fields))
 
+    def warn(self, text: str, key: str = "x-warning") -> None:
+        """Report a problem on standard error and as a comment in the log, unless it repeats."""
+        text = printable(text[: 2 * MAX_REASON_LENGTH])
+        if text != self.last_warning:
+            self.last_warning = text
+            self.record({key: text})
+            logging.getLogger(__name__).warning("%s: %s", self.name, text)
+
+    def report_overflow(self, link: Link) -> None:
+        """Count a dropped message, and report the first, tenth, hundredth and so on."""
+        link.dropped += 1
+        if str(link.dropped).rstrip("0") == "1":
+            text = f"queue overflow: more than {self.max_queued:,} messages wait for {link.peer}"
+            if self.driver is None:
+                self.warn(f"{text}; {link.dropped:,} dropped so far")
+            else:
+                self.notify_driver(failed=f"{self.name}: {text}")
+
+    def report_error(self, error: Exception) -> None:
+        # A scenario's handlers are called directly, so their exceptions are not wrapped.
+        is_direct = isinstance(self.layout, World) and not isinstance(error, ModelError)
+        if isinstance(error, HandlerError) or is_direct:
+            self.report_exception(self.config.format_error(error))
+        else:
+            self.report_failure(error)
+
     def report_exception(self, text: str) -> None:
-        self.log.append(json_line({RAISED: text}))
+        self.record({RAISED: text})
         self.has_raised = self.driver is not None
         self.notify_driver(raised=True)
         if self.driver is None:

@@ -10,7 +10,7 @@ from .wire import Connection, Link
 
 class LinkNode(Node):
     def poll_links(self) -> bool:
-        return sum(map(self.deliver_next, self.all_links())) > 0
+        return sum(map(self.deliver_next, [*self.links.values()])) > 0
 
     def attach(self, wire: Connection) -> bool:
         if (old := self.link(wire.peer).wire) is not None:

@@ -10,16 +10,23 @@ from typing import Any
 
 from roamcheck.model.network import Change
 from roamcheck.model.runtime.faults import has_faults
+from roamcheck.spec.quoting import show
 
+from .auth import dial
 from .event_loop import NodeLoop
-from .wire import Connection, Link, json_line
+from .wire import ERROR_PREFIX, Connection, Link, error_text, json_line
 
 MAX_JITTER = 0.01  # seconds; the added latency that lets faults catch messages in flight
 DRIVER = "(driver)"  # the name in the driver's greeting
+MAX_BACKLOG = 10_000  # messages of one peer, above which a busy node stops reading from it
+ACK_PREFIX, WELCOME_PREFIX = b'{"took":', b'{"welcome":'
+CONTROL_PREFIXES = ACK_PREFIX, WELCOME_PREFIX, ERROR_PREFIX
 
 
 class Node(NodeLoop):
     """Subclasses decide what happens when a socket opens or closes."""
+
+    secret: bytes | None = None
 
     @abstractmethod
     def attach(self, wire: Connection) -> bool:
@@ -51,65 +58,92 @@ class Node(NodeLoop):
 
     # ---- Sockets ---------------------------------------------------------------------------------
 
+    def new_connection(self) -> Connection:
+        return Connection(self.receive_lines, self.connection_lost, self.report_rejection)
+
     def receive_lines(self, wire: Connection, lines: list[bytes]) -> None:
-        try:
-            if self.parse_lines(wire, lines):
-                self.wake()
-        except Exception as error:
-            self.report_failure(error)
-
-    def parse_lines(self, wire: Connection, lines: list[bytes]) -> bool:
-        """Queue messages or execute commands; return whether the lines came from a peer.
-
-        Malformed input closes the connection.
-        """
+        """Queue messages or execute commands. Malformed input closes only its own connection."""
         try:
             if not wire.peer:
-                self.accept_greeting(wire, **json.loads(lines.pop(0)))
-            if wire.peer != DRIVER:
-                link = self.link_of(wire)
+                self.accept_greeting(wire, json.loads(lines.pop(0)))
+            if wire.peer == DRIVER:
                 for line in lines:
-                    if line.startswith(b'{"took":'):
-                        link.on_ack(json.loads(line)["took"])
-                    elif not line.startswith(b'{"welcome":'):
-                        link.inbox.append(self.codec.from_line(line))
-                return True
-        except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
-            reason = " ".join(str(error).split())
-            self.log.append(json_line({"x-closed": f"{wire.peer or 'unknown peer'}: {reason}"}))
-            wire.on_lines = lambda *_: None
-            wire.transport.close()
-            return False
-        for line in lines:
-            self.execute_command(**json.loads(line))
-        return False
+                    self.execute_command(wire, json.loads(line))
+            elif wire.peer:
+                self.receive_messages(wire, lines)
+        except json.JSONDecodeError as error:
+            wire.reject(f"invalid JSON at column {error.colno}: {error.msg}")
+        except Exception as error:  # decoding runs the model's constructors
+            wire.reject(" ".join(str(error).split()) or type(error).__name__)
 
-    def accept_greeting(self, wire: Connection, hello: str, run: str = "", **_: Any) -> None:
+    def receive_messages(self, wire: Connection, lines: list[bytes]) -> None:
+        link = self.link_of(wire)
+        try:
+            for line in lines:
+                if not line.startswith(CONTROL_PREFIXES):
+                    link.inbox.append(self.codec.from_line(line))
+                elif line.startswith(ACK_PREFIX):
+                    if type(count := json.loads(line)["took"]) not in (int, float):
+                        raise ValueError(f"took: expected a number, got {show(count)}")
+                    link.on_ack(count)
+                elif line.startswith(ERROR_PREFIX) and self.driver is None:
+                    self.warn(f"{wire.peer} reports: {error_text(line)}")
+        finally:  # the lines before a malformed one count
+            self.wake()
+        self.limit_inbox(wire, link)
+
+    def limit_inbox(self, wire: Connection, link: Link) -> None:
+        """Slow a fast sender down, and reject one whose messages pile up although there is time."""
+        if self.has_backlog and not self.has_raised and len(link.inbox) > MAX_BACKLOG:
+            wire.transport.pause_reading()
+            asyncio.get_running_loop().call_soon(self.limit_inbox, wire, link)
+            return
+        wire.transport.resume_reading()
+        if len(link.inbox) > self.max_queued:
+            wire.reject(f"queue overflow: more than {self.max_queued:,} messages are deferred")
+            link.inbox.clear()
+
+    def report_rejection(self, wire: Connection, reason: str) -> None:
+        """Report a closed connection. Losing one between the nodes of a run ends the command."""
+        if self.driver is not None and wire.peer in self.layout.nodes:
+            self.notify_driver(failed=f"{self.name} disconnected {wire.peer}: {reason}")
+        elif wire is not self.driver:
+            self.warn(f"disconnected {wire.peer or 'a client'}: {reason}", "x-closed")
+
+    def accept_greeting(self, wire: Connection, greeting: Any) -> None:
         """Register an incoming connection. Raises ValueError for an unknown node or another run."""
-        wire.peer = other = hello
+        if not isinstance(greeting, dict) or not isinstance(other := greeting.get("hello"), str):
+            raise ValueError('expected {"hello": NAME} as the first line')
         if other == DRIVER:
-            self.driver = wire
+            wire.peer, wire.on_close = other, self.driver_lost
             return
         if other == self.name or other not in self.layout.nodes:
-            raise ValueError(f"expected the name of another node, got {other!r}")
-        if run != self.run:
+            raise ValueError(f"expected the name of another node, got {show(other)}")
+        if greeting.get("redial") and (self.run or other in self.closed_peers):
+            wire.ignore_input()
+            wire.transport.close()
+            return
+        if greeting.get("run", "") != self.run:
             raise ValueError("the peer belongs to another run")
+        wire.peer = other
+        self.closed_peers.discard(other)
         wire.send_line(json_line({"welcome": self.name}))
         # In a driven run, the driver's `part` command opens the link.
         if self.attach(wire) and not self.run:
             self.guarded(self.apply_move, Change(opens=((other, self.name, None),)))
 
     async def connect(self, host: str, port: int) -> Connection:
-        """Open a socket. Raises OSError."""
-        _, wire = await asyncio.get_running_loop().create_connection(
-            lambda: Connection(self.receive_lines, self.connection_lost), host, port
-        )
+        """Open an authenticated socket. Raises OSError."""
+        wire = Connection(self.receive_lines, self.connection_lost)
+        await dial(wire, (host, port), self.secret)
+        wire.on_reject = self.report_rejection
         return wire
 
     def greet(self, wire: Connection, other: str) -> None:
         """Make a socket that this node has opened its link to `other`."""
         wire.peer = other
         wire.send_line(json_line({"hello": self.name, "run": self.run}))
+        self.closed_peers.discard(other)
         self.attach(wire)
 
     def apply_move(self, change: Any, moves: str = "") -> bool:
@@ -119,6 +153,7 @@ class Node(NodeLoop):
         effects = self.node.apply_move(change, in_flight, moves, self.rng.choice)
         if isinstance(change, Change) and change.forgets and self.node.state.up:
             self.undelivered.clear()
+        self.closed_peers.update(closed)
         for other in closed:
             self.unlink(other)
         self.is_paused = False
@@ -128,8 +163,27 @@ class Node(NodeLoop):
 
     # ---- Commands of the driver ------------------------------------------------------------------
 
-    def execute_command(self, do: str, **arguments: Any) -> None:
+    def driver_lost(self, wire: Connection) -> None:
+        self.is_paused |= wire is self.driver  # nobody would collect its growing log
+
+    def adopt_driver(self, wire: Connection, do: str, arguments: dict[str, Any]) -> None:
+        """Hand the node to a driver. Raises ValueError unless its first command begins a run."""
+        types = {"initial": int, "seed": str, "loses": int | float, "delay": int | float}
+        is_typed = all(isinstance(value, types.get(key, ())) for key, value in arguments.items())
+        is_known = arguments.get("initial") in range(len(self.config.initial))
+        if not (do == "begin" and is_typed and is_known):
+            raise ValueError("expected `begin` with an initial state of this model")
+        if self.driver is not None:
+            self.driver.reject("another driver has taken over")
+        self.driver, self.collects_log = wire, True
+
+    def execute_command(self, wire: Connection, arguments: Any) -> None:
         """Call `on_<do>` and send its result. Parameter names are keys of the control protocol."""
+        do = arguments.pop("do", "") if isinstance(arguments, dict) else ""
+        if not hasattr(self, f"on_{do}"):
+            raise ValueError(f"unknown command {show(do)}")
+        if wire is not self.driver:
+            self.adopt_driver(wire, do, arguments)
         reply = getattr(self, f"on_{do}")(**arguments)
         if asyncio.iscoroutine(reply):
             task = asyncio.ensure_future(reply)
@@ -149,6 +203,8 @@ class Node(NodeLoop):
                 link.wire.ignore_input()
                 link.wire.transport.close()
         self.timers.update({})
+        if self.journal is not None:
+            self.journal.begin_run()
         self.reset(initial, seed, loses, delay)
         self.is_paused = True
 
@@ -203,4 +259,6 @@ class Node(NodeLoop):
     def on_end(self, is_complete: bool = True) -> str:
         """Pause the node and return its log. One without an `end` line counts as a prefix."""
         self.is_paused = True
-        return b"".join([*self.log, json_line({"do": "end"}) * is_complete]).decode()
+        if is_complete:
+            self.record({"do": "end"})
+        return b"".join(self.log).decode()

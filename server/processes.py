@@ -14,22 +14,24 @@ from typing import Any
 from roamcheck.model.runtime.faults import uses_tcp
 from roamcheck.model.runtime.log import NodeConfig
 
+from .auth import accept
 from .control import Address
 from .link_node import LinkNode
 from .node import Node
 from .tcp_node import TcpNode
-from .wire import Connection
 
 LOOPBACK = ("127.0.0.1", 0)
 TASKS = set[Any]()  # asyncio holds only weak references to tasks
 
 
-def make_node(name: str, config: NodeConfig) -> Node:
+def make_node(name: str, config: NodeConfig, secret: bytes | None = None) -> Node:
     """Return a node that uses the network's transport."""
-    return TcpNode(name, config) if uses_tcp(config.layout) else LinkNode(name, config)
+    node = TcpNode(name, config) if uses_tcp(config.layout) else LinkNode(name, config)
+    node.secret = secret
+    return node
 
 
-def start(configs: Mapping[str, NodeConfig]) -> dict[str, Address]:
+def start(configs: Mapping[str, NodeConfig], secret: bytes | None = None) -> dict[str, Address]:
     """Fork a process for each node, and return their listening addresses."""
     read_end, write_end = os.pipe()  # never written; the children wait for end of file
     addresses: dict[str, Address] = {}
@@ -37,25 +39,34 @@ def start(configs: Mapping[str, NodeConfig]) -> dict[str, Address]:
         listener = socket.create_server(LOOPBACK)
         fork: Any = get_context("fork")
         fork.Process(
-            target=run_child, args=(name, config, listener, read_end, write_end), daemon=True
+            target=run_child,
+            args=(name, config, secret, listener, read_end, write_end),
+            daemon=True,
         ).start()
         addresses[name] = listener.getsockname()
         listener.close()
     return addresses
 
 
-def start_tasks(configs: Mapping[str, NodeConfig]) -> dict[str, Address]:
+def start_tasks(
+    configs: Mapping[str, NodeConfig], secret: bytes | None = None
+) -> dict[str, Address]:
     """Start each node as a task in this process, and return their listening addresses."""
     addresses: dict[str, Address] = {}
     for name, config in configs.items():
         listener = socket.create_server(LOOPBACK)
         addresses[name] = listener.getsockname()
-        TASKS.add(asyncio.ensure_future(serve(make_node(name, config), listener)))
+        TASKS.add(asyncio.ensure_future(serve(make_node(name, config, secret), listener)))
     return addresses
 
 
 def run_child(
-    name: str, config: NodeConfig, listener: socket.socket, read_end: int, write_end: int
+    name: str,
+    config: NodeConfig,
+    secret: bytes | None,
+    listener: socket.socket,
+    read_end: int,
+    write_end: int,
 ) -> None:
     """Serve one node until the parent's end of the pipe closes."""
     for number in (signal.SIGINT, signal.SIGHUP):  # the parent handles them
@@ -63,7 +74,7 @@ def run_child(
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     os.close(write_end)
     Thread(target=lambda: os.read(read_end, 1) or os._exit(0), daemon=True).start()
-    asyncio.run(serve(make_node(name, config), listener))
+    asyncio.run(serve(make_node(name, config, secret), listener))
 
 
 async def serve(node: Node, listener: socket.socket) -> None:
@@ -73,6 +84,9 @@ async def serve(node: Node, listener: socket.socket) -> None:
         lambda _, context: node.report_failure(context.get("exception") or context["message"])
     )
     server = await loop.create_server(
-        lambda: Connection(node.receive_lines, node.connection_lost), sock=listener
+        lambda: accept(node.new_connection(), node.secret), sock=listener
     )
-    await server.serve_forever()
+    try:
+        await loop.create_future()
+    finally:
+        server.close()  # `serve_forever` would also wait for every client to leave

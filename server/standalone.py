@@ -4,34 +4,39 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 
 from roamcheck.model.compiler.dialling import serve
 from roamcheck.model.network import Change
 
+from .auth import AuthenticationError
 from .control import Address
-from .node import Node
-from .wire import Connection
+from .node import WELCOME_PREFIX, Node
+from .wire import ERROR_PREFIX, Connection, error_text, json_line
 
 CONNECT_TIMEOUT = 5  # seconds, as are the following
-RETRY_INTERVAL = 0.2
+RETRY_INTERVAL, MAX_RETRY_INTERVAL = 0.2, 1.0
 POLL_INTERVAL = 0.005
 
 
 async def manage_links(node: Node, addresses: Mapping[str, Address]) -> None:
-    """Dial the initial neighbours that are listed before the node, and serve its requests."""
+    """Keep up the initial links to nodes listed before this one, and serve its requests."""
     names = [*addresses]
     peers = filter(node.node.state.linked, names[: names.index(node.name)])
     await asyncio.gather(
-        *(dial_until_connected(node, peer, addresses[peer]) for peer in peers),
+        *(maintain_link(node, peer, addresses[peer]) for peer in peers),
         serve_requests(node, addresses),
     )
 
 
 async def try_connect(node: Node, address: Address) -> Connection | None:
     try:
-        return await asyncio.wait_for(node.connect(*address), CONNECT_TIMEOUT)
-    except OSError:
+        async with asyncio.timeout(CONNECT_TIMEOUT):  # `wait_for` can swallow a cancellation
+            return await node.connect(*address)
+    except OSError as error:
+        if isinstance(error, AuthenticationError):
+            node.warn(f"cannot connect to {address[0]}:{address[1]}: {error}")
         return None
 
 
@@ -41,14 +46,49 @@ def awaits_socket(node: Node, peer: str) -> bool:
     return node.driver is None and is_linked and node.link(peer).wire is None
 
 
-async def dial_until_connected(node: Node, peer: str, address: Address) -> None:
-    while awaits_socket(node, peer):
-        if (wire := await try_connect(node, address)) is None:
-            await asyncio.sleep(RETRY_INTERVAL)
-        elif awaits_socket(node, peer):
-            node.greet(wire, peer)
-        else:
-            wire.transport.close()
+def should_dial(node: Node, peer: str) -> bool:
+    """Return whether an initial link is missing, and the node neither wants nor handles that."""
+    is_lost = not (node.node.state.linked(peer) or peer in node.closed_peers or node.requests)
+    return awaits_socket(node, peer) or (node.driver is None and is_lost)
+
+
+async def maintain_link(node: Node, peer: str, address: Address) -> None:
+    """Dial a neighbour whenever its link is missing, with exponential back-off."""
+    pause = RETRY_INTERVAL
+    while node.driver is None:
+        if not should_dial(node, peer):
+            pause = RETRY_INTERVAL
+        elif wire := await try_connect(node, address):
+            await offer_link(node, peer, wire)
+        await asyncio.sleep(pause)
+        pause = min(1.25 * pause, MAX_RETRY_INTERVAL)
+
+
+async def offer_link(node: Node, peer: str, wire: Connection) -> None:
+    """Adopt a socket if the peer welcomes it. A peer that closed the link on purpose does not."""
+
+    def on_reply(wire: Connection, lines: list[bytes]) -> None:
+        if lines[0].startswith(ERROR_PREFIX):
+            node.warn(f"cannot connect to {peer}: {error_text(lines[0])}")
+        elif lines[0].startswith(WELCOME_PREFIX) and should_dial(node, peer):
+            wire.peer, wire.on_lines, wire.on_close = peer, node.receive_lines, node.connection_lost
+            if node.attach(wire):
+                node.guarded(node.apply_move, Change(opens=((node.name, peer, None),)), "relink")
+            node.receive_lines(wire, lines)
+        replied.set()
+
+    if awaits_socket(node, peer):  # the first connection of a link that is up
+        node.greet(wire, peer)
+        return
+    replied = asyncio.Event()
+    wire.on_lines, wire.on_close = on_reply, lambda _: replied.set()
+    if should_dial(node, peer):
+        wire.send_line(json_line({"hello": node.name, "redial": True}))
+        with suppress(TimeoutError):
+            async with asyncio.timeout(CONNECT_TIMEOUT):
+                await replied.wait()
+    if not wire.peer:
+        wire.transport.close()
 
 
 async def serve_requests(node: Node, addresses: Mapping[str, Address]) -> None:

@@ -13,10 +13,11 @@ from roamcheck.spec.quoting import printable
 
 MAX_LINE_BYTES = 1 << 26
 MAX_UNSENT_BYTES = 1 << 27  # per connection, when the peer does not read
+MAX_QUEUED_MESSAGES = 100_000  # per link and direction
 MAX_REASON_LENGTH = 300
 LINGER_SECONDS = 10  # for a rejected peer to read its error
 ERROR_PREFIX = b'{"$error":'  # no encoded message begins like this
-MAX_CACHED_LINES = 5_000
+MAX_CACHED_LINES, MAX_CACHED_LINE_BYTES = 5_000, 1 << 16
 
 
 class Connection(asyncio.Protocol):
@@ -147,7 +148,7 @@ class LineCodec:
         self.lines: dict[Any, bytes] = {}  # by the key of the message
 
     def from_line(self, line: bytes) -> Any:
-        message = self.decode(json.loads(line))
+        message = self.decode(json.loads(line.decode()))  # only UTF-8, since it is forwarded
         self.remember(message, line + b"\n")
         return message
 
@@ -160,7 +161,8 @@ class LineCodec:
         """Cache and return the line. A full cache is emptied."""
         if len(self.lines) > MAX_CACHED_LINES:
             self.lines.clear()
-        self.lines[self.key(message)] = line
+        if len(line) <= MAX_CACHED_LINE_BYTES:
+            self.lines[self.key(message)] = line
         return line
 
 
@@ -173,6 +175,7 @@ class Link:
         self.up = True  # False from a disconnect until the node detects it
         self.unacknowledged = deque[Any]()
         self.sent = self.acknowledged = self.delivered = self.last_ack_sent = 0
+        self.dropped = 0  # by overflow
         self.inbox = deque[Any]()
         self.stale_count = 0  # the peer's first messages, sent before the two last parted
 
@@ -187,6 +190,14 @@ class Link:
         self.unacknowledged.append(message)
         if self.wire is not None and self.up:
             self.wire.send_line(codec.to_line(message))
+
+    def drop_oldest(self) -> None:
+        """Forget an unacknowledged message. If it was transmitted, it can still arrive."""
+        self.unacknowledged.popleft()
+        if self.wire is None:
+            self.sent -= 1
+        else:
+            self.acknowledged += 1
 
     def on_ack(self, count: int) -> None:
         """Record that the peer has consumed the first `count` messages."""

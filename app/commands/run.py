@@ -34,9 +34,11 @@ from roamcheck.checker.logs.validation import Conformance, ValidationResult, val
 from roamcheck.checker.system import System
 from roamcheck.checker.verdict import ExitCode, Holds, Verdict, Violated
 from roamcheck.model.runtime.log import NodeConfig
+from roamcheck.server.auth import new_secret
 from roamcheck.server.control import Address
 from roamcheck.server.driver import Driver, RunRecord, RunTiming
 from roamcheck.server.processes import start, start_tasks
+from roamcheck.server.secret import read_secret
 from roamcheck.simulator.timing import Span
 from roamcheck.spec.errors import (
     HandlerError,
@@ -44,7 +46,7 @@ from roamcheck.spec.errors import (
     RoamcheckError,
 )
 
-from .serve import STUBS, read_peers, with_stubs
+from .serve import NO_SECRET, SECRET_FILE, STUBS, read_peers, with_stubs
 
 FAULTS = {"half-open": "200ms", "delay": "5ms", "loss": "0.05"}  # each with an example
 MAX_CHECKED_STATES = 100_000  # for the verdicts that are shown beside the runs
@@ -74,6 +76,7 @@ Runs = list[tuple[RunRecord, ValidationResult]]
     " loss=0.05: loss rate, if the model allows losses (repeatable).",
 )  # fmt: skip
 @click.option("--peers", metavar="FILE", help="Use nodes that `serve` runs elsewhere.")
+@SECRET_FILE
 @click.option("--tasks", is_flag=True, help="Use one process: starts faster, has fewer races.")
 @click.option(
     "--for", "most", type=click.FloatRange(min=0, min_open=True), default=30.0, show_default=True,
@@ -94,6 +97,7 @@ def run(
     spread: Span | None,
     faults: tuple[str, ...],
     peers: str | None,
+    secret_file: str | None,
     tasks: bool,
     most: float,
     logs: str | None,
@@ -127,14 +131,22 @@ def run(
             reject_options(
                 ["mutant", "stubs"], "does not reach the nodes of --peers: pass it to `serve`"
             )
-        addresses = {} if tasks else start(configs) if peers is None else read_peers(peers, configs)
+            addresses, secret = read_peers(peers, configs), read_secret(secret_file)
+        else:
+            reject_options(["secret_file"], "needs --peers: local nodes get a fresh secret")
+            secret = new_secret()
+            addresses = {} if tasks else start(configs, secret)
         with TemporaryDirectory() as scratch:
             folder = Path(logs or scratch)
             try:
-                for done in execute_runs(system, configs, addresses, timing, times, seed, folder):
+                for done in execute_runs(
+                    system, configs, addresses, timing, times, seed, folder, secret
+                ):
                     runs.append(done)
             except KeyboardInterrupt:
                 report.warn("interrupted; the results cover the finished runs")
+        if secret is None:
+            report.warn(NO_SECRET)
         system = system.allowing_losses(max((record.lost for record, _ in runs), default=0))
         with report.redirect_model_output(), report.progress(f"check {system.name}") as progress:
             verdicts = (
@@ -215,16 +227,17 @@ def execute_runs(
     times: int,
     seed: int,
     root: Path,
+    secret: bytes | None = None,
 ) -> Iterator[tuple[RunRecord, ValidationResult]]:
     """Execute the runs, write their logs below `root`, and yield each with its validation."""
 
     async def tasks() -> dict[str, Address]:
-        return start_tasks(configs)
+        return start_tasks(configs, secret)
 
     with asyncio.Runner() as runner, report.counting("runs", times) as count:
         addresses = addresses or runner.run(tasks())
         driver = Driver(next(iter(configs.values())), addresses, timing)
-        runner.run(driver.cluster.connect())
+        runner.run(driver.cluster.connect(secret))
         for number in range(times):
             record = runner.run(driver.run(f"{seed} {number}"))
             folder, lossy_system = root / f"{number:04}", system.allowing_losses(record.lost)

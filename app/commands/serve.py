@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import re
+import signal
 import socket
 import sys
 import tomllib
-from collections.abc import Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 
 import click
 
 from roamcheck.app import report
+from roamcheck.app.commands.serve_broker import serve_broker
 from roamcheck.app.options import (
     common_options,
     load_target,
@@ -24,19 +26,23 @@ from roamcheck.app.options import (
 )
 from roamcheck.checker.filenames import log_file_name
 from roamcheck.checker.files import FileError, read_text, require_writable_folder
-from roamcheck.checker.logs.marker import append_log, reject_newer_log
+from roamcheck.checker.logs.marker import reject_newer_log
+from roamcheck.checker.logs.writer import LogWriter
+from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.server.control import Address
 from roamcheck.server.node import Node
 from roamcheck.server.processes import make_node
 from roamcheck.server.processes import serve as listen
+from roamcheck.server.secret import read_secret
 from roamcheck.server.standalone import manage_links
 from roamcheck.server.wire import json_line
 from roamcheck.spec.errors import (
     ModelError,
     RoamcheckError,
 )
+from roamcheck.spec.readings import REPAIRED
 
 STUBS = click.option(
     "--stubs", is_flag=True, help="Apply the nodes' stubs (default: call the real functions)."
@@ -45,6 +51,10 @@ SECRET_FILE = click.option(
     "--secret-file", metavar="FILE",
     help="The file with the nodes' shared secret (default: the value of $ROAMCHECK_SECRET).",
 )  # fmt: skip
+NO_SECRET = (
+    "warning: no secret is set, so anyone who can connect controls a node;"
+    " use --secret-file or ROAMCHECK_SECRET"
+)
 
 
 @click.command(epilog="Example: roamcheck serve broker-migration b1 --peers peers.toml")
@@ -60,6 +70,7 @@ SECRET_FILE = click.option(
 @click.option("--mutant", metavar="NAME", help="Inject a bug (see `roamcheck list mutants`).")
 @set_option
 @STUBS
+@SECRET_FILE
 @click.option("--log", metavar="DIR", help="Write what the node does to DIR/NODE.ndjson.")
 @common_options
 def serve(
@@ -72,6 +83,7 @@ def serve(
     mutant: str | None,
     given: tuple[str, ...],
     stubs: bool,
+    secret_file: str | None,
     log: str | None,
     json_to: str | None,
 ) -> None:
@@ -80,9 +92,15 @@ def serve(
     Once all nodes are up, `roamcheck run MODEL --peers FILE` plays the moves and faults. A client
     in any language can connect, send {"hello": "s1"}, and then one JSON message per line.
 
+    With mft-pubsub-r as the MODEL, NODE is a broker for applications: its clients, filters and
+    events need no declaration (see roamcheck.server.broker.Client).
+
     Exit code: 0 interrupted, 2 bad input.
     """
     lines = report.JsonLines(json_to)
+    if name == REPAIRED:
+        serve_broker(node, peers, secret_file, lines, open_listener)
+        return
     try:
         options = {"protocol": protocol, "readings": readings, "reading": reading}
         system = load_target(name, options, given).on_sockets()
@@ -91,28 +109,31 @@ def serve(
         addresses = read_peers(peers, configs)
         if node not in configs:
             raise ModelError(f"{name} has no node {node!r}, only {', '.join(configs)}")
+        server = make_node(node, configs[node], read_secret(secret_file))
         path = None if log is None else Path(log) / log_file_name(node)
         if path is not None:
             reject_newer_log(path)
             require_writable_folder(path.parent)
             path.parent.mkdir(parents=True, exist_ok=True)
         listener = open_listener(addresses[node])
+        journal = None if path is None else RequiredLog(server, path)  # the port is its lock
+        server.log_to(journal)
         lines.add({"node": node, "at": list(addresses[node])})
         lines.close()
     except RoamcheckError as error:
         lines.add({"name": name, "error": str(error)})
         sys.exit(refuse(error))
-    if not lines.quiet:
-        report.say(
-            f"{node} listens at {addresses[node][0]}:{addresses[node][1]}; Ctrl-C stops it",
-            flush=True,
-        )
-    server = make_node(node, configs[node])
-    with suppress(KeyboardInterrupt):
-        asyncio.run(serve_forever(server, listener, addresses, path))
-    if path is not None:
-        flush_log(server, path)
-        append_log(path, json_line({"do": "end"}))
+    with suppress(KeyboardInterrupt, asyncio.CancelledError), asyncio.Runner() as runner:
+        task = runner.get_loop().create_task(serve_forever(server, listener, addresses))
+        with cancelled_by_signals(task):
+            if not lines.quiet:
+                host, port = addresses[node]
+                report.say(f"{node} listens at {host}:{port}; Ctrl-C stops it", flush=True)
+            if server.secret is None:
+                report.warn(NO_SECRET)
+            runner.get_loop().run_until_complete(task)
+    if journal is not None:
+        journal.close()
 
 
 def with_stubs(configs: Mapping[str, NodeConfig], uses_stubs: bool) -> dict[str, NodeConfig]:
@@ -140,28 +161,66 @@ def read_peers(path: str, nodes: Mapping[str, object]) -> dict[str, Address]:
 def open_listener(address: Address) -> socket.socket:
     """Return a listening socket. Raises FileError."""
     try:
-        return socket.create_server(address)
+        family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
+        return socket.create_server(address, family=family)
     except (OSError, OverflowError) as error:
         raise FileError(f"{address[0]}:{address[1]}: cannot listen there: {error}") from None
 
 
 async def serve_forever(
-    node: Node, listener: socket.socket, addresses: Mapping[str, Address], log: Path | None
+    node: Node, listener: socket.socket, addresses: Mapping[str, Address]
 ) -> None:
-    """Accept connections, dial the node's peers, and write the log."""
-
-    async def write_log() -> None:
-        while True:
-            await asyncio.sleep(0.2)
-            flush_log(node, log)
-
+    """Accept connections and dial the node's peers."""
     node.on_go()
-    await asyncio.gather(listen(node, listener), manage_links(node, addresses), write_log())
+    await asyncio.gather(listen(node, listener), manage_links(node, addresses))
 
 
-def flush_log(node: Node, path: Path | None) -> None:
-    """Write the node's new log lines, unless a driver collects them."""
-    if node.driver is None:
-        lines, node.log = node.log, []
-        if path is not None:
-            append_log(path, b"".join(lines))
+@contextmanager
+def cancelled_by_signals(task: asyncio.Task[None]) -> Iterator[None]:
+    """Let a signal stop the task between two steps. A second one interrupts a stuck handler."""
+    numbers = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
+    previous = {n: handler for n in numbers if (handler := signal.getsignal(n)) != signal.SIG_IGN}
+
+    def restore() -> None:
+        for number, handler in previous.items():
+            signal.signal(number, handler)
+
+    def cancel(*_: object) -> None:
+        restore()
+        task.get_loop().call_soon_threadsafe(task.cancel)
+
+    for number in previous:
+        signal.signal(number, cancel)
+    try:
+        yield
+    finally:
+        restore()
+
+
+class RequiredLog:
+    """A node's log. The command stops rather than take a step that it cannot write down."""
+
+    def __init__(self, node: Node, path: Path) -> None:
+        self.node, is_scenario = node, isinstance(node.layout, World)
+        restart = {"do": "crash", "memory": "volatile"} if is_scenario else {"do": "restart"}
+        try:
+            self.writer = LogWriter(path, json_line(restart))
+        except OSError as error:
+            raise FileError(f"{path}: cannot write the log: {error.strerror}") from None
+
+    def write(self, line: bytes) -> None:
+        self.require(lambda: self.writer.write(line))
+
+    def begin_run(self) -> None:
+        self.require(self.writer.begin_run)
+
+    def close(self) -> None:
+        self.require(self.writer.close)
+
+    def require(self, action: Callable[[], None]) -> None:
+        try:
+            action()
+        except OSError as error:
+            self.node.has_raised, self.node.journal = True, None  # no step while the loop closes
+            text = f"{self.writer.path}: cannot write the log: {error.strerror}"
+            sys.exit(refuse(FileError(text)))

@@ -39,7 +39,7 @@ VALUES = examples(f"""
     --latency 3-9s --finds-out 70-80s --loss 0.9 --log log --logs logs --out other --figures figures
     --protocols aodv --step 1 --interactive --to mermaid --model MODEL --of MODEL --trace run.jsonl
     --port 1 --no-browser --times 2 --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
-    --timeout 0.000001 --stubs
+    --timeout 0.000001 --stubs --secret-file SECRET
 """)
 PROTOCOL = "protocol readings reading mutant"
 ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"
@@ -220,7 +220,7 @@ FORMS = [
     # Runs over sockets are not reproducible, so their settings are compared.
     *forms_for_both_inputs(
         "run MODEL --times 1 --tasks",
-        refused="peers stubs",
+        refused="peers stubs secret-file",
         reaches={
             f"{COMMAND}.run.execute_runs": "set times seed spread fault for logs tasks",
             NODES: PROTOCOL,
@@ -231,7 +231,7 @@ FORMS = [
         "serve MODEL b1 --peers PEERS",
         required="peers",
         refused="stubs",
-        reaches={f"{COMMAND}.serve.make_node": "set", NODES: PROTOCOL},
+        reaches={f"{COMMAND}.serve.make_node": "set secret-file", NODES: PROTOCOL},
     ),
     Form(
         "validate LOGS",
@@ -318,11 +318,13 @@ def disable_blocking(monkeypatch):
         f"{COMMAND}.serve.serve_forever",
         AsyncMock(side_effect=lambda _, socket, *rest: socket.close()),
     )
-    monkeypatch.setattr(f"{COMMAND}.run.start", lambda nodes: dict.fromkeys(nodes, "a process"))
+    monkeypatch.setattr(f"{COMMAND}.run.start", lambda nodes, _: dict.fromkeys(nodes, "process"))
+    monkeypatch.setattr(f"{COMMAND}.run.new_secret", lambda: b"reproducible")
 
 
 def run(stored, kind, line):
     paths = {"MODEL": MODELS[kind], "NETWORK": MODELS["network"], "PEERS": FOLDER / "peers.toml"}
+    paths["SECRET"] = paths["PEERS"]  # any text will do
     paths |= {
         name: stored(name.lower(), kind) for name in ("TRACE", "LOGS", "SWEEP") if name in line
     }

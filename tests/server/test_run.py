@@ -191,13 +191,13 @@ def test_served_broker_accepts_plain_socket_clients(tmp_path: Path) -> None:
         assert json.loads(s1.makefile().readline())["event"] == "e1"
     with socket.create_connection(address) as stranger:
         stranger.sendall(b'{"hello": "nobody"}\n')
-        assert stranger.recv(100) == b""
+        assert "another node" in json.loads(stranger.makefile().read())["$error"]
     command.send_signal(signal.SIGINT)
     command.communicate(timeout=20)
     assert command.returncode == 0
     log = (tmp_path / "b1.ndjson").read_text()
     assert '"do":"take","from":"p1"' in log
-    assert "nobody: expected the name of another node" in log
+    assert "a client: expected the name of another node" in log
     assert log.endswith('{"do":"end"}\n')
 
 

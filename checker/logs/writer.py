@@ -1,0 +1,65 @@
+"""Write a served node's log one step at a time, so that it survives the process."""
+
+from __future__ import annotations
+
+import mmap
+from itertools import count
+from pathlib import Path
+
+from roamcheck.model import formats
+
+from .marker import append_log, required_format
+from .reader import find_last_event, is_cut_off
+
+END = b'{"do":"end"}\n'
+
+
+class LogWriter:
+    """Appends to a log, or to that of the current driven run. Its methods raise OSError."""
+
+    def __init__(self, path: Path, restart_line: bytes) -> None:
+        """Open the log. If an earlier process wrote it, continue it with `restart_line`."""
+        self.main_path, self.run_numbers = path, count()
+        if path.is_file() and path.stat().st_size:
+            remove_ending(path)
+            append_log(path, restart_line)
+        self.open(path)
+
+    def open(self, path: Path) -> None:
+        self.path, self.file = path, path.open("ab", buffering=0)
+        self.format: str | None = None  # that the marker is known to cover
+
+    def write(self, line: bytes) -> None:
+        """Hand a line to the operating system."""
+        if self.format != formats.LOG and (needed := required_format(line.decode())) != self.format:
+            self.format = needed
+            append_log(self.path, line)
+            return
+        while line:
+            line = line[self.file.write(line) :]
+
+    def begin_run(self) -> None:
+        """Switch to the first numbered subfolder that has no log of this node."""
+        paths = (self.main_path.parent / f"{n:04}" / self.main_path.name for n in self.run_numbers)
+        path = next(path for path in paths if not path.exists())
+        path.parent.mkdir(exist_ok=True)
+        self.file.close()
+        self.open(path)
+
+    def close(self) -> None:
+        self.file.close()
+        append_log(self.main_path, END)
+
+
+def remove_ending(path: Path) -> None:
+    """Remove a final `end` or a partly written line, since no event may follow either."""
+    with path.open("r+b") as file:
+        with mmap.mmap(file.fileno(), 0) as text:
+            offset, event = find_last_event(text)
+            last, newline, comments = text[offset:].partition(b"\n")
+        if event.get("do") == "end" or (not newline and is_cut_off(last)):
+            last = newline = b""
+        tail = last + newline + comments
+        file.seek(offset)
+        file.write(tail if not tail or tail.endswith(b"\n") else tail + b"\n")
+        file.truncate()

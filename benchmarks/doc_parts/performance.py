@@ -107,7 +107,11 @@ def tool_table() -> str:
         "runs.py speed": f"`validate` checks {runs['speed']['999999 lines']:,} lines per second"
         " in a million-line log of a three-node ring",
         "relay.py": f"a `phoenix` broker forwards {relay['broker']:,} events per second over TCP;"
-        f" a plain JSON relay, {relay['relay']:,}",
+        f" a plain JSON relay, {relay['relay']:,}. An [application broker](guides/brokers.md)"
+        f" delivers {relay['application']:,} from client to client, in batches:"
+        f" {relay['application_ratio']} times the relay (median of alternating runs). It occupies"
+        f" {relay['application_mib'][0]} MiB after 10,000 events and"
+        f" {relay['application_mib'][1]} MiB after 100,000",
     }
     rows = [[f"`python benchmarks/{script}`", result] for script, result in results.items()]
     return table(["command", "result"], rows)

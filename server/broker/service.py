@@ -36,7 +36,7 @@ class BrokerService:
         # For each link with unacknowledged input, the links on which that input caused output.
         self.downstream: dict[AcknowledgedLink, set[AcknowledgedLink]] = {}
         self.receivers = set[AcknowledgedLink]()  # of the current message
-        self.last_error = ""
+        self.last_error, self.is_stopped = "", False
 
     async def serve(self, listener: socket.socket) -> None:
         """Serve until cancelled."""
@@ -47,6 +47,7 @@ class BrokerService:
             await asyncio.Event().wait()
         finally:
             server.close()
+            self.is_stopped = True
             for link in list(self.links.values()):
                 link.close()
 
@@ -72,6 +73,9 @@ class BrokerService:
         self.receivers.add(link)
 
     def on_hello(self, link: AcknowledgedLink, hello: dict[str, Any]) -> None:
+        if self.is_stopped:  # accepted just before
+            link.close()
+            return
         self.validate_hello(link, hello)
         peer, link.session = link.peer, codec.text(hello.get("session", ""))
         # The protocol assumes that both ends detect a disconnect before they reconnect.

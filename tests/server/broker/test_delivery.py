@@ -1,0 +1,158 @@
+"""Delivery between clients, through moves, disconnects, restarts and full queues."""
+
+import asyncio
+from itertools import permutations
+from random import Random
+
+import pytest
+
+from roamcheck.server.broker import BrokerError, EventsLost, backlog, link
+from support.brokers import NAMES, in_event_loop, publish, take, until
+
+
+@in_event_loop
+async def test_overlapping_filters_deliver_once_also_to_the_publisher(brokers):
+    brokers.start()
+    both = await brokers.client("b1", {"n": {"ge": 2}}, {"n": {"in": [1, 2]}})
+    other = await brokers.client("b3", {"n": {"lt": 2}})
+    for n in range(4):
+        await both.publish({"n": n}, n)
+    await both.unsubscribe({"n": {"ge": 2.0}})
+    for n in (3, 1):
+        await both.publish({"n": n}, n)
+    assert await take(both, 4) == [1, 2, 3, 1]
+    assert await take(other, 3) == [0, 1, 1]
+
+
+@in_event_loop
+async def test_payloads_arrive_unchanged(brokers):
+    brokers.start()
+    payloads = [b"\0\xff\n", "é\n\ud800", None, {"a": [1.5, "lost"]}, '"' * 130_000]
+    subscriber = await brokers.client("b3", {})
+    await publish(await brokers.client("b1"), payloads)
+    assert await take(subscriber, 5) == payloads
+
+
+async def disturb(brokers, client, random):
+    """Move a client or break one link, at any point of the exchanges in progress."""
+    choice = random.randrange(4)
+    if choice == 0:
+        await client.migrate(random.choice(NAMES))
+    elif choice == 1:
+        client.disconnect()
+    elif choice == 2:
+        await client.subscribe({"unused": random.random()})
+    elif links := list(brokers.services[random.choice(NAMES)].links.values()):
+        random.choice(links).close()
+
+
+@pytest.mark.parametrize(
+    "seed", [0, *(pytest.param(n, marks=pytest.mark.integration) for n in range(1, 12))]
+)
+@pytest.mark.parametrize("crashes", [False, True])
+@in_event_loop
+async def test_random_faults_duplicate_nothing_and_only_crashes_lose_events(brokers, seed, crashes):
+    brokers.start()
+    random, moves = Random(seed), []
+    clients = [await brokers.client(name, {}) for name in NAMES]
+    for n in range(120):
+        await random.choice(clients).publish({}, n)
+        moves.append(asyncio.create_task(disturb(brokers, random.choice(clients), random)))
+        if crashes and n % 20 == 10:
+            await brokers.stop(name := random.choice(NAMES))
+            brokers.start(name)
+        for _ in range(random.randrange(1, 9)):
+            await asyncio.sleep(0)
+    await asyncio.gather(*moves)
+    for client in clients:
+        await client.resume()
+        await client.wait_for_brokers()
+    for n, client in enumerate(clients, 120):
+        await client.publish({}, n)
+    for client in clients:
+        received = []
+        while not set(received) >= set(range(120 if crashes else 0, 123)):
+            received += await take(client, 1)
+        await client.close()
+        received += [event.payload async for event in client]
+        assert len(received) == len(set(received))
+
+
+@pytest.mark.parametrize("order", list(permutations(NAMES)), ids="-".join)
+@in_event_loop
+async def test_brokers_start_in_any_order(brokers, order):
+    clients = []
+    for name in order:
+        brokers.start(name)
+        clients.append(await brokers.client(name, {}))
+    for client in clients:
+        await client.wait_for_brokers()
+    for client in clients:
+        await client.publish({}, client.broker)
+    for client in clients:
+        assert sorted(await take(client, 3)) == list(NAMES)
+
+
+@pytest.mark.parametrize("broker", ["b1", "b3"])
+@in_event_loop
+async def test_named_client_inherits_the_queue_and_displaces_its_namesake(brokers, broker):
+    brokers.start()
+    await (await brokers.client("b3", {}, name="phone")).close()
+    await publish(await brokers.client("b2"), ["missed"])
+    second = await brokers.client("b1", {}, name="phone")
+    assert await take(second, 1) == ["missed"]
+    await brokers.client(broker, {}, name="phone")
+    with pytest.raises(BrokerError, match="another client"):
+        await second.receive()
+
+
+@pytest.mark.parametrize("is_absent", [True, False], ids=["absent", "slow"])
+@in_event_loop
+async def test_overflow_is_reported_with_its_count(brokers, monkeypatch, is_absent):
+    monkeypatch.setattr(backlog, "MAX_QUEUED_EVENTS", 5)
+    brokers.start("b1")
+    subscriber = await brokers.client("b1", {})
+    if is_absent:
+        subscriber.disconnect()
+    await publish(await brokers.client("b1"), range(12))
+    await subscriber.resume()
+    with pytest.raises(EventsLost, match="7 events"):
+        await subscriber.receive()
+    assert await take(subscriber, 5) == [7, 8, 9, 10, 11]
+    assert not is_absent or "queue overflow" in brokers.warnings[0]
+
+
+@in_event_loop
+async def test_frozen_subscriber_slows_its_publisher_until_it_is_dropped(brokers, monkeypatch):
+    monkeypatch.setattr(link, "WINDOW", 2)
+    monkeypatch.setattr(link, "FRAME_MESSAGES", 2)
+    brokers.start()
+    subscriber, publisher = await brokers.client("b3", {}), await brokers.client("b1")
+    subscriber._session.link.wire.transport.pause_reading()
+    publishing = asyncio.create_task(publish(publisher, range(200)))
+    frozen = brokers.services["b3"].links[subscriber.name]
+    await until(lambda: frozen.is_congested)
+    for _ in range(1000):
+        await asyncio.sleep(0)
+    assert not publishing.done()
+    assert len(frozen.undelivered()) <= 12
+    while not frozen.closed.is_set():
+        frozen.on_heartbeat()
+    await publishing
+    await subscriber.resume()
+    assert sorted(await take(subscriber, 200)) == list(range(200))
+
+
+@in_event_loop
+async def test_delivered_events_and_departed_publishers_leave_no_state(brokers):
+    brokers.start("b1")
+    subscriber, service = await brokers.client("b1", {}), brokers.services["b1"]
+    before = service.router.state
+    publisher = await brokers.client("b1")
+    await publish(publisher, range(300))
+    await publisher.resume()
+    await publisher.close()
+    await take(subscriber, 300)
+    await until(lambda: [end.undelivered() for end in service.links.values()] == [[]])
+    assert service.router.state == before
+    assert service.router.backlogs == service.probes.waves == service.downstream == {}

@@ -116,7 +116,7 @@ FORMS = [
         warned="tell open",
         reaches={
             **ENUMERATOR,
-            "roamcheck.app.options.make_config": CONFIG,
+            f"{CHECKER}.pubsub.config.make_config": CONFIG,
             f"{CHECKER}.pubsub.enumeration.batch.BatchOptions": (
                 "no-reduction without fingerprint-bits"
             ),

@@ -54,9 +54,9 @@ def recording_calls(world: World) -> Iterator[list[str]]:
     called: list[str] = []
     react = World.react
 
-    def record(node: str, state: Any, event: str, *arguments: Any) -> Any:
+    def record(node: str, state: Any, event: str, *arguments: Any, **keywords: Any) -> Any:
         called.append(node)
-        return react(world, node, state, event, *arguments)
+        return react(world, node, state, event, *arguments, **keywords)
 
     world.react = record  # type: ignore[method-assign]
     yield called

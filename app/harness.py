@@ -65,7 +65,7 @@ class Harness(Generic[N]):
 
     @property
     def actions(self) -> list[Any]:
-        """What the node's application may do now."""
+        """The currently enabled application actions."""
         return [*map(unpack, self._subject.query("actions"))]
 
     def start(self, *, choices: Iterable[Any] = ()) -> list[Any]:

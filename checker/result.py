@@ -82,7 +82,7 @@ class PropertyResult:
 
     @property
     def capacity_note(self) -> str | None:
-        """What the verdict means, if a queue exceeded the network's `capacity`."""
+        """The scope of the verdict, if a queue exceeded the network's `capacity`."""
         if self.bounds is None or "capacity=" not in self.bounds:
             return None
         bounds = re.sub(r" \((exceeded on .*)\)(.*)", r"\2; \1", self.bounds)

@@ -29,7 +29,7 @@ STATE_BYTES, SLOT_BYTES, MAX_BYTES = 150, 8, 256 << 20
 
 
 class Work(NamedTuple):
-    """What a memoized search has done so far."""
+    """The work counters of a memoized search."""
 
     states: int = 0
     transitions: int = 0

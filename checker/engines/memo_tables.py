@@ -46,7 +46,7 @@ class ValueCache(dict[int, T]):
 
 
 class Precondition(NamedTuple):
-    """What a step requires of slots outside its footprint."""
+    """A step's conditions on slots outside its footprint."""
 
     may_be_busy: frozenset[Slot | None] | None  # if set, all other slots must be idle
     # Each guard, whether it applies by value id, and its predicate.

@@ -1,4 +1,4 @@
-"""What a search learns about a network besides its states: the basis of warnings and bounds.
+"""The events and exceeded bounds that a search records, from which its warnings are derived.
 
 Spark tasks report these observations and checkpoints store them, so that the result does not depend
 on which process ran a handler.

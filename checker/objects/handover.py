@@ -1,4 +1,4 @@
-"""What a search of class nodes shares with the processes that distribute or resume it."""
+"""Data about class nodes that a search passes to Spark executors and to a resumed search."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ MAX_NAME = 200  # characters; the path to a part of a constant can be arbitraril
 
 @dataclass(frozen=True, eq=False)
 class FunctionCode:
-    """What the closures made from one `def` or `lambda` have in common."""
+    """The parts shared by all closures of one `def` or `lambda`."""
 
     code: CodeType
     namespace: dict[str, Any]

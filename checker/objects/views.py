@@ -27,7 +27,7 @@ Fields = tuple[str, ...] | None  # None: the whole node
 
 
 class Projection(NamedTuple):
-    """What a property can see of a local state."""
+    """A local state restricted to the attributes that a property reads."""
 
     key: Hashable
     has_order: bool  # whether another variant may look different

@@ -35,7 +35,7 @@ def set_bits(mask: int) -> Iterator[int]:
 
 
 class Accesses(NamedTuple):
-    """What is known of a step's accesses before its handler runs."""
+    """The accesses of a step that are known before its handler runs."""
 
     inputs: int
     outputs: tuple[tuple[Slot, int], ...] = ()  # the access that a change of each slot implies

@@ -1,1 +1,1 @@
-"""What a sweep of TOML scenarios adds to `roamcheck.checker.sweeps`: its axes and columns."""
+"""The axes and columns of a sweep of TOML scenarios; see `roamcheck.checker.sweeps`."""

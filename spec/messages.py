@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import NamedTuple, NewType
 
+from .added_fields import ADDED
+
 BrokerId = NewType("BrokerId", str)
 SubscriberId = NewType("SubscriberId", str)
 PublisherId = NewType("PublisherId", str)
@@ -85,7 +87,7 @@ class Pub:
     # under matching = first-broker: the subscribers that the publisher's broker matched
     matched: tuple[SubscriberId, ...] = field(default=(), metadata={"omit_if_empty": True})
     # under replay = since-timestamp, on the link to a subscriber: its broker's clock
-    timestamp: int = field(default=0, metadata={"omit_if_empty": True})
+    timestamp: int = field(default=0, metadata=ADDED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +100,7 @@ class Mig:
     h: int = 0
     anew: bool = field(default=False, metadata={"omit_if_empty": True})
     # under replay = since-timestamp: the timestamp of the last event that s received
-    since: int = field(default=0, metadata={"omit_if_empty": True})
+    since: int = field(default=0, metadata=ADDED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,7 +109,7 @@ class Rep:
 
     event: EventId
     subscriber: SubscriberId
-    timestamp: int = field(default=0, metadata={"omit_if_empty": True})  # as in PUB
+    timestamp: int = field(default=0, metadata=ADDED)  # as in PUB
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple, Self
 
+from .added_fields import ADDED
 from .messages import (
     NOBODY,
     UNKNOWN,
@@ -66,9 +67,7 @@ class Broker:
     unreached: tuple[tuple[SubscriberId, tuple[Message, ...]], ...] = field(
         default=(), metadata={"omit_if_empty": True}
     )
-    histories: tuple[History, ...] = field(
-        default=(), kw_only=True, metadata={"omit_if_empty": True}
-    )
+    histories: tuple[History, ...] = field(default=(), kw_only=True, metadata=ADDED)
 
     @classmethod
     def fresh(
@@ -242,11 +241,9 @@ class Subscriber:
     # missed events whose replay it declined on reattaching
     unwanted: tuple[EventId, ...] = field(default=(), metadata={"omit_if_empty": True})
     # its own events in publication order, if it is also a publisher
-    published: tuple[EventId, ...] = field(
-        default=(), kw_only=True, metadata={"omit_if_empty": True}
-    )
+    published: tuple[EventId, ...] = field(default=(), kw_only=True, metadata=ADDED)
     # under replay = since-timestamp: the timestamp of the last event received
-    last_timestamp: int = field(default=0, kw_only=True, metadata={"omit_if_empty": True})
+    last_timestamp: int = field(default=0, kw_only=True, metadata=ADDED)
 
 
 @dataclass(frozen=True, slots=True)

@@ -32,3 +32,13 @@ def test_replay_of_an_old_network_trace_rejects_a_wrong_state_digest(name, tmp_p
     (tmp_path / "trace.jsonl").write_text(text.replace(digest, "0" * 16))
     with pytest.raises(ReplayMismatch, match="differs from the recorded one"):
         replay(tmp_path / "trace.jsonl", f"{SAMPLES / 'models.py'}:{name}")
+
+
+@pytest.mark.parametrize(("bug", "length"), [("keeps", 10), ("raises", 10), ("remembers", 11)])
+def test_aodv_counterexample_of_the_release_still_replays(bug, length):
+    example = Path(__file__).parents[2] / "examples" / "aodv.py"
+    assert replay(SAMPLES / f"aodv.{bug}.jsonl", str(example)).length == length
+
+
+def test_trace_with_library_values_replays_although_they_have_gained_fields():
+    assert replay(SAMPLES / "library.small.jsonl", str(SAMPLES / "library.py")).length == 3

@@ -1,11 +1,12 @@
-"""The core of AODV on-demand routing (RFC 3561), with a simplified route discovery.
+"""The core of AODV on-demand routing (RFC 3561).
 
 A node without a route floods a request, and any node with a fresh enough route replies. Sequence
 numbers order routes by freshness and are the only defence against loops. `Careful` injects three
 common implementation bugs.
 
 Hello messages, local repair and gratuitous replies are omitted. There are no precursor lists: a
-route error is broadcast to all neighbours. `aodv_rfc.RfcRouter` adds the RFC's discovery rules.
+route error is broadcast to all neighbours. `aodv_rfc.RfcRouter` adds previous-hop routes and a rate
+limit. docs/findings/evaluation.md lists the remaining deviations from the RFC.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
+from .added_fields import ADDED
 from .node import Answer, Sends
 
 
@@ -76,7 +78,7 @@ class Careful(NamedTuple):
 
 CAREFUL = Careful()
 LIFE = 3.0  # the lifetime of an unused route, in seconds
-ANSWER = 2.8  # the route reply timeout, in seconds
+ANSWER = 2.8  # the first route reply timeout, in seconds; it doubles with each retry
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,6 +95,8 @@ class Router:
     # pending route discoveries: (destination, buffered events, attempts)
     waiting: tuple[tuple[str, tuple[str, ...], int], ...] = ()
     got: tuple[str, ...] = ()
+    # for each origin, a bit set of the request IDs below its latest that have not arrived
+    missed: tuple[tuple[str, int], ...] = field(default=(), metadata=ADDED)
 
     # ---- routing table ---------------------------------------------------------------------------
 
@@ -176,6 +180,16 @@ class Router:
         after = replace(self, waiting=waiting, number=number, requests=request)
         return after, self.to_all(Rreq(self.me, number, request, to, old.number if old else 0, 0))
 
+    def flush(self, sends: Sends = ()) -> tuple[Router, Sends]:
+        """End each discovery that has a route, and send its packets after `sends` (section 6.2)."""
+        router, packets = self, []
+        for to, events, _ in self.waiting:
+            if hop := self.way(to):
+                waiting = tuple(item for item in router.waiting if item[0] != to)
+                router = replace(router.uses(to), waiting=waiting)
+                packets += [(hop, Packet(to, event)) for event in events]
+        return router, [*sends, *packets] if packets else sends
+
     # ---- handlers --------------------------------------------------------------------------------
 
     def receive(self, sender: str | None, message: Packet | Rreq | Rrep | Rerr) -> Answer[Router]:
@@ -212,12 +226,21 @@ class Router:
         return router, router.to_all(Rerr(tuple(unreachable))) if unreachable else ()
 
     def record_request(self, request: Rreq) -> Router | None:
-        """Record a request, or return None unless it is the latest of its origin."""
-        latest = dict(self.heard)
-        if latest.get(request.origin, 0) >= request.request:
+        """Record a request, or return None if its origin and ID were seen before (section 6.5)."""
+        heard, missed, bit = dict(self.heard), dict(self.missed), 1 << request.request
+        latest, gaps = heard.get(request.origin, 0), missed.pop(request.origin, 0)
+        if request.request > latest:
+            heard[request.origin] = request.request
+            gaps |= bit - (2 << latest)  # the IDs in between
+        elif gaps & bit:
+            gaps -= bit
+        else:
             return None
-        latest[request.origin] = request.request
-        return replace(self, heard=tuple(sorted(latest.items())))
+        if gaps:
+            missed[request.origin] = gaps
+        return replace(
+            self, heard=tuple(sorted(heard.items())), missed=tuple(sorted(missed.items()))
+        )
 
     def is_asked(self, sender: str, m: Rreq) -> Answer[Router]:
         """Handle a route request: reply if a fresh enough route is known, otherwise forward it."""
@@ -227,34 +250,29 @@ class Router:
         router = router.learns(m.origin, Route(sender, m.hops + 1, m.number))
         if m.target == self.me:
             router = replace(router, number=max(router.number, m.known))
-            return router, [(sender, Rrep(self.me, router.number, 0, m.origin))]
+            return router.flush([(sender, Rrep(self.me, router.number, 0, m.origin))])
         route = router.route(m.target)
         if route and route.valid and route.number >= m.known:
-            return router, [(sender, Rrep(m.target, route.number, route.hops, m.origin))]
+            return router.flush([(sender, Rrep(m.target, route.number, route.hops, m.origin))])
         known = max(m.known, route.number if route else 0)
-        return router, router.to_all(m._replace(known=known, hops=m.hops + 1), but=sender)
+        return router.flush(router.to_all(m._replace(known=known, hops=m.hops + 1), but=sender))
 
     def is_answered(self, sender: str, m: Rrep) -> Answer[Router]:
-        """Handle a route reply: forward it or, at the origin, send the buffered events."""
+        """Handle a route reply: adopt its route and, if that is new, forward it to the origin."""
         router = self.learns(m.target, Route(sender, m.hops + 1, m.number))
-        if m.origin != self.me:
-            hop = router.way(m.origin)
-            is_new = router is not self
-            return router, [
-                (hop, m._replace(hops=m.hops + 1))
-            ] if is_new and hop is not None else ()
-        hop = router.way(m.target)
-        events = [event for to, events, _ in router.waiting if to == m.target for event in events]
-        if hop is None or not events:
-            return router
-        waiting = tuple(item for item in router.waiting if item[0] != m.target)
-        router = replace(router.uses(m.target), waiting=waiting)
-        return router, [(hop, Packet(m.target, event)) for event in events]
+        if m.origin == self.me:
+            router, packets = router.flush()
+            return (router, packets) if packets else router
+        hop = None if router is self else router.way(m.origin)
+        return router.flush([(hop, m._replace(hops=m.hops + 1))] if hop else ())
 
     def timers(self) -> dict[str, float]:
         """Return a lifetime timer per valid route and a reply timer per pending discovery."""
         routes = {f"route to {to}": LIFE for to, route in self.routes if route.valid}
-        return routes | {f"answer about {to}": ANSWER for to, _, _ in self.waiting}
+        return routes | {
+            f"answer about {to}": ANSWER * 2 ** (tries - 1)  # the back-off of section 6.3
+            for to, _, tries in self.waiting
+        }
 
     def timeout(self, name: str) -> Answer[Router]:
         """Retry a route discovery, or expire a route that was not used."""
@@ -291,7 +309,12 @@ class Router:
             return fresh
         routes = self.without(lambda *_: True)[0].routes
         return replace(
-            fresh, number=self.number + 1, requests=self.requests, routes=routes, heard=self.heard
+            fresh,
+            number=self.number + 1,
+            requests=self.requests,
+            routes=routes,
+            heard=self.heard,
+            missed=self.missed,
         )
 
 

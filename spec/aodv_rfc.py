@@ -1,7 +1,7 @@
-"""AODV with the route discovery of RFC 3561, sections 6.3 and 6.5: the evaluation's baseline.
+"""AODV with previous-hop routes and a rate limit (RFC 3561, sections 6.5 and 6.3).
 
-`RfcRouter` extends `aodv.Router`, whose states must not change because stored traces hold their
-digests. docs/findings/evaluation.md lists the remaining deviations from the RFC.
+This is the baseline of the radio evaluation. Both rules add timers to every route discovery, which
+would multiply the states of `aodv.Router` and invalidate its stored traces.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, fields, replace
 from typing import Any
 
-from .aodv import ANSWER, LIFE, Packet, Rerr, Route, Router, Rrep, Rreq
+from .aodv import LIFE, Packet, Rerr, Route, Router, Rrep, Rreq
 from .node import Answer, Sends
 from .outcomes import parse_outcomes
 
@@ -20,10 +20,7 @@ NEIGHBOUR_TIMER = "neighbour "
 
 @dataclass(frozen=True)
 class RfcRouter(Router):
-    """An AODV node with back-off, a rate limit, exact duplicate detection and previous-hop routes.
-
-    `heard` holds a bit set of request IDs per origin.
-    """
+    """An AODV node that limits its requests and keeps a route to each previous hop."""
 
     # One-hop routes without a valid sequence number, as (neighbour, used). They are kept outside
     # the table because they carry packets but must never be advertised (section 6.6).
@@ -74,14 +71,6 @@ class RfcRouter(Router):
 
     # ---- route discovery -------------------------------------------------------------------------
 
-    def record_request(self, request: Rreq) -> Router | None:
-        """Record a request, or return None if one with this origin and ID was seen before."""
-        seen, bit = dict(self.heard), 1 << request.request
-        if seen.get(request.origin, 0) & bit:
-            return None
-        seen[request.origin] = seen.get(request.origin, 0) | bit
-        return replace(self, heard=tuple(sorted(seen.items())))
-
     def asks(self, to: str) -> tuple[Router, Sends]:
         """Make the next discovery attempt, or postpone it if the rate limit is reached."""
         if to in self.throttled:
@@ -101,41 +90,28 @@ class RfcRouter(Router):
             sends += requests
         return router, sends
 
-    def flush(self) -> tuple[Router, Sends]:
-        """End the discovery of every destination that has a route, and send its packets."""
-        if not self.waiting and not self.throttled:
-            return self, ()
-        router: Router = replace(
-            self,
-            waiting=tuple(item for item in self.waiting if not self.way(item[0])),
-            throttled=tuple(to for to in self.throttled if not self.way(to)),
-        )
-        sends = []
-        for to, events, _ in self.waiting:
-            if hop := self.way(to):
-                router = router.uses(to)
-                sends += [(hop, Packet(to, event)) for event in events]
-        return router, sends
+    def flush(self, sends: Sends = ()) -> tuple[Router, Sends]:
+        """Also cancel the postponed requests for destinations that have a route."""
+        throttled = tuple(to for to in self.throttled if not self.way(to))
+        router = self if throttled == self.throttled else replace(self, throttled=throttled)
+        return Router.flush(router, sends)
 
     # ---- handlers --------------------------------------------------------------------------------
 
     def receive(self, sender: str | None, message: Packet | Rreq | Rrep | Rerr) -> Answer[Router]:
-        """Handle a message. Any route that a request or reply reveals releases buffered packets."""
+        """Handle a message. A request or reply also reveals a route to its sender."""
         if sender is None or not isinstance(message, Rreq | Rrep):
             return super().receive(sender, message)
         ((router, sends),) = parse_outcomes(super().receive(sender, message), self, "receive")
         # The previous hop comes last, or a reply from its target would not count as an update.
-        router, packets = router.with_previous_hop(sender).flush()
-        return router, [*sends, *packets]
+        updated: Router = router.with_previous_hop(sender)
+        return updated.flush([*sends])
 
     def timers(self) -> dict[str, float]:
-        """Return the lifetime and rate-limit timers, and reply timers that double per attempt."""
+        """Add the neighbour and rate-limit timers. A postponed request has no reply timer."""
         timers = super().timers() | {NEIGHBOUR_TIMER + to: LIFE for to, _ in self.direct}
-        for to, _, tries in self.waiting:
-            if to in self.throttled:
-                del timers[f"answer about {to}"]
-            else:
-                timers[f"answer about {to}"] = ANSWER * 2 ** (tries - 1)
+        for to in self.throttled:
+            del timers[f"answer about {to}"]
         if self.recent_requests:
             timers[RATE_TIMER] = 1.0
         return timers

@@ -4,16 +4,18 @@ from random import Random
 
 import pytest
 
-from roamcheck.spec.aodv import Careful, Packet, Route, Rrep, Rreq, loop
+from roamcheck.spec.aodv import Careful, Packet, Route, Router, Rrep, Rreq, loop
 from roamcheck.spec.aodv_rfc import RfcRouter
 from roamcheck.spec.outcomes import parse_outcomes
 
 ROUTER = RfcRouter("a", ("b", "c"))
 REQUEST = Rreq(origin="o", number=3, request=2, target="x", known=0, hops=1)
+BOTH_ROUTERS = pytest.mark.parametrize("router", [Router("a", ("b", "c")), ROUTER])
 
 
-def test_reply_timeout_doubles_and_packets_are_dropped_after_two_retries():
-    router, sends = ROUTER.receive(None, Packet("x", "e"))
+@BOTH_ROUTERS
+def test_reply_timeout_doubles_and_packets_are_dropped_after_two_retries(router):
+    router, sends = router.receive(None, Packet("x", "e"))
     for request_id, seconds in enumerate((2.8, 5.6, 11.2), 1):
         assert sends[0][1].request == request_id
         assert router.timers()["answer about x"] == seconds
@@ -23,10 +25,16 @@ def test_reply_timeout_doubles_and_packets_are_dropped_after_two_retries():
 
 @pytest.mark.parametrize(
     ("to", "message"),
-    [("o", REQUEST), ("b", REQUEST), ("x", Rrep("x", 1, 1, "o")), ("x", Rrep("x", 1, 1, "a"))],
+    [
+        ("o", REQUEST),
+        ("o", REQUEST._replace(target="a")),
+        ("x", Rrep("x", 1, 1, "o")),
+        ("x", Rrep("x", 1, 1, "a")),
+    ],
 )
-def test_any_new_route_releases_buffered_packets_in_order(to, message):
-    router, packets = ROUTER, [Packet(to, "2"), Packet(to, "1")]
+@BOTH_ROUTERS
+def test_any_new_route_releases_buffered_packets_in_order(router, to, message):
+    packets = [Packet(to, "2"), Packet(to, "1")]
     for packet in packets:
         router, _ = router.receive(None, packet)
     router, sends = router.receive("b", message)
@@ -34,15 +42,22 @@ def test_any_new_route_releases_buffered_packets_in_order(to, message):
     assert f"answer about {to}" not in router.timers()
 
 
-def test_request_is_a_duplicate_only_with_the_same_origin_and_id():
-    router = ROUTER
-    requests = (REQUEST, REQUEST._replace(request=1), REQUEST._replace(origin="p"))
-    for request in requests:
-        router, sends = router.receive("b", request)
-        assert sends == [("c", request._replace(hops=2))]
-    for request in requests:
-        router, sends = router.receive("c", request)
-        assert (sends, router.way("c")) == ([], "c")
+@BOTH_ROUTERS
+def test_request_is_a_duplicate_only_with_the_same_origin_and_id(router):
+    rng, seen = Random(0), set()
+    for step in range(200):
+        request = REQUEST._replace(origin=rng.choice("op"), request=rng.randint(1, 20))
+        ((router, sends),) = parse_outcomes(router.receive("b", request), router, "receive")
+        assert [*sends] == ([] if request in seen else [("c", request._replace(hops=2))])
+        seen.add(request)
+        if step == 10:
+            router = router.restart()
+
+
+def test_duplicate_request_releases_the_packets_for_its_previous_hop():
+    router, _ = ROUTER.receive("b", REQUEST)
+    router, _ = router.receive(None, Packet("c", "e"))
+    assert router.receive("c", REQUEST)[1] == [("c", Packet("c", "e"))]
 
 
 def test_previous_hop_route_is_not_advertised_and_ends_like_any_route():
@@ -72,11 +87,11 @@ def test_eleventh_request_waits_for_the_next_second_unless_a_route_appears():
     assert router.timers()["answer about x"] == 2.8
 
 
-def has_loop(careful, seed):
+def has_loop(kind, careful, seed):
     """Run a line of four routers with random packets, message orders and timeouts."""
     rng, in_flight = Random(seed), []
     line = {"a": "b", "b": "ac", "c": "bd", "d": "c"}
-    routers = {name: RfcRouter(name, tuple(near), careful) for name, near in line.items()}
+    routers = {name: kind(name, tuple(near), careful) for name, near in line.items()}
     for _ in range(400):
         router = routers[rng.choice("abcd")]
         if in_flight and rng.random() < 0.5:
@@ -95,5 +110,6 @@ def has_loop(careful, seed):
 
 @pytest.mark.integration
 @pytest.mark.parametrize("raises", [True, False])
-def test_random_runs_loop_only_if_expiry_keeps_the_sequence_number(raises):
-    assert any(has_loop(Careful(raises=raises), seed) for seed in range(30)) != raises
+@pytest.mark.parametrize("kind", [Router, RfcRouter])
+def test_random_runs_loop_only_if_expiry_keeps_the_sequence_number(kind, raises):
+    assert any(has_loop(kind, Careful(raises=raises), seed) for seed in range(30)) != raises

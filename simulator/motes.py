@@ -117,7 +117,7 @@ class Mote:
     def enqueue(self, to: str, message: Any) -> None:
         """Queue a message for in-order delivery, with retransmission until it is acknowledged.
 
-        Replayed events and publishers' messages are transmitted only once.
+        Replayed events and, by default, publishers' messages are transmitted only once.
         """
         hops = self.hops.get(event_of(message), 0) + 1
         data = Data(message, next(self.sequence), self.link_epochs.get(to, 0.0), hops)
@@ -311,7 +311,7 @@ class ClientMote(Mote):
     def __init__(self, name: str, node: Party[Any], env: Environment) -> None:
         super().__init__(name, node, env)
         self.member = Member(name, name, None, 0)  # type: ignore[arg-type]
-        self.wants_acks = isinstance(node, SubscriberNode)
+        self.wants_acks = isinstance(node, SubscriberNode) or bool(env.world.publisher_acks)
         self.last_beacon = 0.0  # when it last accepted a heartbeat
         self.buffered: list[str] = []  # events published while detached
 
@@ -325,7 +325,7 @@ class ClientMote(Mote):
             return
         self.member = member.follows(beat, sender)  # type: ignore[arg-type]
         self.last_beacon = self.env.now
-        if self.wants_acks and self.is_dropped_by(sender, payload):
+        if isinstance(self.node, SubscriberNode) and self.is_dropped_by(sender, payload):
             self.disconnect(sender)
         if not self.node.linked(sender):
             previous = member.hop

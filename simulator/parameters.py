@@ -9,6 +9,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from math import inf
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,3 +60,18 @@ class RadioParameters:
     misses: int = 15  # missed heartbeats before a node changes its next hop; fitted
     tries: int = 10  # transmissions of a message before the link counts as down; fitted
     patience: float = 0.4  # s, the acknowledgement timeout; fitted
+    publisher_acks: int = 0  # 1: publishers retransmit until acknowledged, as AODV does; guessed
+
+
+POSITIVE = frozenset({"cell", "bits", "width", "period"})
+DECIBELS = frozenset({"near", "noise", "hears", "joins"})
+MAX_DECIBELS = 1_000
+
+
+def unmet_requirement(name: str, value: float) -> str | None:
+    """Describe the values that a parameter accepts, or return None if `value` is one of them."""
+    if name in DECIBELS:
+        return None if abs(value) <= MAX_DECIBELS else f"-{MAX_DECIBELS} to {MAX_DECIBELS} dB"
+    if name in POSITIVE:
+        return None if 0 < value < inf else "a finite number above 0"
+    return None if 0 <= value < inf else "a finite number of at least 0"

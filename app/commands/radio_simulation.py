@@ -15,7 +15,7 @@ from roamcheck.checker.pubsub.coverage.mutants import apply
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.simulator.experiment import Experiment
 from roamcheck.simulator.metrics import Metrics
-from roamcheck.simulator.parameters import CONFIGURATIONS, RadioParameters
+from roamcheck.simulator.parameters import CONFIGURATIONS, RadioParameters, unmet_requirement
 from roamcheck.simulator.published import AODV, EVENTS_PER_RUN, MFT_PUBSUB
 from roamcheck.spec.aodv import Careful
 from roamcheck.spec.errors import (
@@ -61,7 +61,10 @@ def parse_parameters(
         try:
             changes[name] = types[name](text)
         except ValueError:
-            raise UsageError(f"--set {name}={text}: expected a number") from None
+            expected = "a number" if types[name] is float else "an integer"
+            raise UsageError(f"--set {name}={text}: expected {expected}") from None
+        if requirement := unmet_requirement(name, changes[name]):
+            raise UsageError(f"{name}={text}: expected {requirement}")
     aodv_options = {name: changes.pop(name) for name in Careful._fields if name in changes}
     return replace(RadioParameters(), **changes), Careful(**aodv_options)
 

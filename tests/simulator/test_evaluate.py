@@ -73,6 +73,10 @@ def test_medians_of_an_earlier_release_omit_the_metrics_that_it_lacks() -> None:
 def test_evaluate_command_rejects_bad_input_before_simulating(tmp_path: Path) -> None:
     for args, message in (
         (("C2", "--protocols=phoenix", "--reading=replay=since-timestamp"), "static brokers"),
+        (("C2", "--set=period=0"), "above 0"),
+        (("C2", "--speeds=nan"), "finite"),
+        (("C2", "--set=noise=1e9"), "1000 dB"),
+        (("C2", "--set=tries=1.5"), "an integer"),
         (("C3",), "no configuration 'C3'"),
         (("C2", "--speeds", "fast"), "expected a number"),
         (("C2", "--protocols", "mft"), "no protocol is called 'mft'"),

@@ -145,3 +145,15 @@ def test_repaired_protocol_has_a_higher_delivery_rate_than_the_published_one() -
         for protocol in ("mft-pubsub", "mft-pubsub-r")
     )
     assert printed < 0.95 < repaired
+
+
+@pytest.mark.parametrize(("publisher_acks", "frames"), [(0, 1), (1, 10)])
+def test_publisher_retransmits_only_with_publisher_acks(publisher_acks, frames) -> None:
+    world = RadioParameters(publishes=0, shadow=0, publisher_acks=publisher_acks)
+    run = Experiment(CONFIGURATIONS["C2"], "mft-pubsub-r", PRINTED, world, 0)
+    run.advance(10)
+    for broker in ("b1", "b2"):
+        run.motes[broker].on_data = lambda *_: None  # the frame is lost
+    run.publish("p1", "p1-0")
+    run.advance(10)
+    assert run.radio.sent[run.index["p1"]] == frames

@@ -37,6 +37,7 @@ from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.server.auth import new_secret
 from roamcheck.server.control import Address
 from roamcheck.server.driver import Driver, RunRecord, RunTiming
+from roamcheck.server.peers_file import read_addresses
 from roamcheck.server.processes import start, start_tasks
 from roamcheck.server.secret import read_secret
 from roamcheck.simulator.timing import Span
@@ -46,7 +47,7 @@ from roamcheck.spec.errors import (
     RoamcheckError,
 )
 
-from .serve import NO_SECRET, SECRET_FILE, STUBS, read_peers, with_stubs
+from .serve import NO_SECRET, SECRET_FILE, STUBS, with_stubs
 
 FAULTS = {"half-open": "200ms", "delay": "5ms", "loss": "0.05"}  # each with an example
 MAX_CHECKED_STATES = 100_000  # for the verdicts that are shown beside the runs
@@ -131,7 +132,7 @@ def run(
             reject_options(
                 ["mutant", "stubs"], "does not reach the nodes of --peers: pass it to `serve`"
             )
-            addresses, secret = read_peers(peers, configs), read_secret(secret_file)
+            addresses, secret = read_addresses(peers, configs), read_secret(secret_file)
         else:
             reject_options(["secret_file"], "needs --peers: local nodes get a fresh secret")
             secret = new_secret()

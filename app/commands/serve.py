@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-import re
-import signal
 import socket
 import sys
-import tomllib
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
 import click
 
 from roamcheck.app import report
+from roamcheck.app.commands.listening import open_listener, serve_until_signal
 from roamcheck.app.commands.serve_broker import serve_broker
 from roamcheck.app.options import (
     common_options,
@@ -25,7 +22,7 @@ from roamcheck.app.options import (
     set_option,
 )
 from roamcheck.checker.filenames import log_file_name
-from roamcheck.checker.files import FileError, read_text, require_writable_folder
+from roamcheck.checker.files import FileError, require_writable_folder
 from roamcheck.checker.logs.marker import reject_newer_log
 from roamcheck.checker.logs.writer import LogWriter
 from roamcheck.model.pubsub.world import World
@@ -33,6 +30,7 @@ from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.server.control import Address
 from roamcheck.server.node import Node
+from roamcheck.server.peers_file import read_addresses
 from roamcheck.server.processes import make_node
 from roamcheck.server.processes import serve as listen
 from roamcheck.server.secret import read_secret
@@ -99,14 +97,14 @@ def serve(
     """
     lines = report.JsonLines(json_to)
     if name == REPAIRED:
-        serve_broker(node, peers, secret_file, lines, open_listener)
+        serve_broker(node, peers, secret_file, lines)
         return
     try:
         options = {"protocol": protocol, "readings": readings, "reading": reading}
         system = load_target(name, options, given).on_sockets()
         click.get_current_context().with_resource(system.imports())
         configs = with_stubs(system.node_configs(mutant), stubs)
-        addresses = read_peers(peers, configs)
+        addresses = read_addresses(peers, configs)
         if node not in configs:
             raise ModelError(f"{name} has no node {node!r}, only {', '.join(configs)}")
         server = make_node(node, configs[node], read_secret(secret_file))
@@ -123,15 +121,9 @@ def serve(
     except RoamcheckError as error:
         lines.add({"name": name, "error": str(error)})
         sys.exit(refuse(error))
-    with suppress(KeyboardInterrupt, asyncio.CancelledError), asyncio.Runner() as runner:
-        task = runner.get_loop().create_task(serve_forever(server, listener, addresses))
-        with cancelled_by_signals(task):
-            if not lines.quiet:
-                host, port = addresses[node]
-                report.say(f"{node} listens at {host}:{port}; Ctrl-C stops it", flush=True)
-            if server.secret is None:
-                report.warn(NO_SECRET)
-            runner.get_loop().run_until_complete(task)
+    serve_until_signal(
+        serve_forever(server, listener, addresses), node, addresses[node], lines.quiet
+    )
     if journal is not None:
         journal.close()
 
@@ -143,58 +135,14 @@ def with_stubs(configs: Mapping[str, NodeConfig], uses_stubs: bool) -> dict[str,
     return {name: replace(config, uses_stubs=uses_stubs) for name, config in configs.items()}
 
 
-def read_peers(path: str, nodes: Mapping[str, object]) -> dict[str, Address]:
-    """Return each node's address from a TOML file. Raises FileError."""
-    try:
-        table = tomllib.loads(read_text(path))
-    except tomllib.TOMLDecodeError as error:
-        raise FileError(f'{path}: {error}; write b1 = "127.0.0.1:7001"') from None
-    addresses = {}
-    for node in nodes:
-        address = re.fullmatch(r"(.+):(\d{1,5})", str(table.get(node, "")))
-        if address is None:
-            raise FileError(f'{path}: no valid address for {node}; add {node} = "127.0.0.1:7001"')
-        addresses[node] = address[1], int(address[2])
-    return addresses
-
-
-def open_listener(address: Address) -> socket.socket:
-    """Return a listening socket. Raises FileError."""
-    try:
-        family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
-        return socket.create_server(address, family=family)
-    except (OSError, OverflowError) as error:
-        raise FileError(f"{address[0]}:{address[1]}: cannot listen there: {error}") from None
-
-
 async def serve_forever(
     node: Node, listener: socket.socket, addresses: Mapping[str, Address]
 ) -> None:
     """Accept connections and dial the node's peers."""
+    if node.secret is None:
+        report.warn(NO_SECRET)
     node.on_go()
     await asyncio.gather(listen(node, listener), manage_links(node, addresses))
-
-
-@contextmanager
-def cancelled_by_signals(task: asyncio.Task[None]) -> Iterator[None]:
-    """Let a signal stop the task between two steps. A second one interrupts a stuck handler."""
-    numbers = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
-    previous = {n: handler for n in numbers if (handler := signal.getsignal(n)) != signal.SIG_IGN}
-
-    def restore() -> None:
-        for number, handler in previous.items():
-            signal.signal(number, handler)
-
-    def cancel(*_: object) -> None:
-        restore()
-        task.get_loop().call_soon_threadsafe(task.cancel)
-
-    for number in previous:
-        signal.signal(number, cancel)
-    try:
-        yield
-    finally:
-        restore()
 
 
 class RequiredLog:

@@ -1,24 +1,19 @@
-"""The peers file: the brokers' addresses and the tree that connects them."""
+"""The brokers' addresses and the tree that connects them."""
 
 from __future__ import annotations
 
 import hashlib
 import ipaddress
-import re
-import tomllib
 from dataclasses import dataclass
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import Any
 
 from roamcheck.server.control import Address
+from roamcheck.server.peers_file import EXAMPLE, parse_address, read_peers_file
 from roamcheck.spec.errors import UsageError
 from roamcheck.spec.filters import NAME, NAME_RULE
-from roamcheck.spec.quoting import printable, show
-
-MAX_FILE_BYTES = 1 << 20
-EXAMPLE = 'b1 = "127.0.0.1:7001"'
-ADDRESS = re.compile(r"(\[[0-9a-fA-F:.]+\]|[\w-]{1,63}(?:\.[\w-]{1,63})*\.?):(\d{1,5})", re.ASCII)
+from roamcheck.spec.quoting import show
 
 
 @dataclass(frozen=True)
@@ -42,24 +37,13 @@ class Peers:
 
 def read_peers(path: str | Path) -> Peers:
     """Read and validate a peers file. Raises UsageError."""
-    try:
-        with Path(path).open("rb") as file:
-            data = file.read(MAX_FILE_BYTES + 1)
-        if len(data) > MAX_FILE_BYTES:
-            raise ValueError(f"a peers file may have {MAX_FILE_BYTES:,} bytes")
-        table = tomllib.loads(data.decode("utf-8-sig"))
-        parents = table.pop("parents", {})
-        addresses = parse_addresses(table)
-        return Peers(addresses, parse_parents(parents, list(addresses)))
-    except OSError as error:
-        problem = f"cannot read the peers file: {error.strerror}"
-    except UnicodeDecodeError:
-        problem = "expected UTF-8 text"
-    except (tomllib.TOMLDecodeError, RecursionError) as error:
-        problem = f"{error}; write {EXAMPLE}"
-    except ValueError as error:
-        problem = str(error)
-    raise UsageError(printable(f"{path}: {problem}"))
+    return read_peers_file(path, parse_tree)
+
+
+def parse_tree(table: dict[str, Any]) -> Peers:
+    parents = table.pop("parents", {})
+    addresses = parse_addresses(table)
+    return Peers(addresses, parse_parents(parents, list(addresses)))
 
 
 def parse_addresses(table: dict[str, Any]) -> dict[str, Address]:
@@ -69,10 +53,9 @@ def parse_addresses(table: dict[str, Any]) -> dict[str, Address]:
     for broker, value in table.items():
         if not NAME.fullmatch(broker):
             raise ValueError(f"{show(broker)}: {NAME_RULE}")
-        parts = ADDRESS.fullmatch(value) if isinstance(value, str) else None
-        if parts is None or not 0 < int(parts[2]) < 1 << 16:
-            raise ValueError(f'{broker}: expected "HOST:PORT" (port 1 to 65535), got {show(value)}')
-        address = parts[1].strip("[]").lower(), int(parts[2])
+        address = parse_address(broker, value)
+        if not address[1]:
+            raise ValueError(f"{broker}: expected a port that others can dial, got 0")
         if owners.setdefault(address, broker) != broker:
             raise ValueError(f"{owners[address]} and {broker} have the same address")
     return {broker: address for address, broker in owners.items()}

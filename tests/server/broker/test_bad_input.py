@@ -102,6 +102,7 @@ PEERS = 'b1 = "127.0.0.1:1"\nb2 = "localhost:2"\nb3 = "[::1]:3"\n'
     [
         ("", "", "no brokers"),
         ("b1 = 127.0.0.1:1", "", "line 1"),
+        ('b1 = "127.0.0.1:0"', "", "got 0"),
         ("b1 = 7001", "", "HOST:PORT"),
         ('b1 = "127.0.0.1:70000"', "", "HOST:PORT"),
         ('"b\\n1" = "127.0.0.1:1"', "", "a name is"),
@@ -120,7 +121,7 @@ PEERS = 'b1 = "127.0.0.1:1"\nb2 = "localhost:2"\nb3 = "[::1]:3"\n'
 )
 def test_serve_refuses_bad_input_before_it_listens(brokers, monkeypatch, text, options, error):
     listen = Mock(side_effect=AssertionError("must not listen"))
-    monkeypatch.setattr("roamcheck.app.commands.serve.open_listener", listen)
+    monkeypatch.setattr("roamcheck.app.commands.serve_broker.open_listener", listen)
     brokers.path.write_text(text)
     result = roamcheck("serve", "mft-pubsub-r", "b1", "--peers", brokers.path, *options.split())
     assert result.returncode == 2

@@ -1,0 +1,78 @@
+"""Read a peers file: a TOML table of the address at which each node listens."""
+
+from __future__ import annotations
+
+import codecs
+import re
+import tomllib
+from collections.abc import Callable, Iterable
+from ipaddress import IPv6Address
+from pathlib import Path
+from typing import Any, TypeVar
+
+from roamcheck.spec.errors import UsageError
+from roamcheck.spec.quoting import printable, show
+
+from .control import Address
+
+MAX_FILE_BYTES = 1 << 20
+EXAMPLE = 'b1 = "127.0.0.1:7001"'
+HOST_NAME = re.compile(r"[\w.-]+")
+
+Parsed = TypeVar("Parsed")
+
+
+def read_addresses(path: str | Path, nodes: Iterable[str]) -> dict[str, Address]:
+    """Return the addresses of `nodes`. The file may list others too. Raises UsageError."""
+    return read_peers_file(
+        path, lambda table: {node: parse_address(node, table.get(node)) for node in nodes}
+    )
+
+
+def read_peers_file(path: str | Path, parse: Callable[[dict[str, Any]], Parsed]) -> Parsed:
+    """Return `parse` of the file's table. Raises UsageError, also if `parse` raises ValueError."""
+    try:
+        with Path(path).open("rb") as file:
+            data = file.read(MAX_FILE_BYTES + 1)
+        if len(data) > MAX_FILE_BYTES:
+            raise ValueError(f"a peers file may have {MAX_FILE_BYTES:,} bytes")
+        is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+        text = data.decode("utf-16" if is_utf16 else "utf-8-sig")
+        return parse(tomllib.loads(re.sub(r"\r\n?", "\n", text)))
+    except OSError as error:
+        problem = f"cannot read the peers file: {error.strerror}"
+    except UnicodeDecodeError:
+        problem = "expected UTF-8 text"
+    except (tomllib.TOMLDecodeError, RecursionError) as error:
+        problem = f"{error}; write {EXAMPLE}"
+    except ValueError as error:
+        problem = str(error)
+    raise UsageError(printable(f"{path}: {problem}"))
+
+
+def parse_address(node: str, value: object) -> Address:
+    """Parse HOST:PORT, with optional brackets around an IPv6 address. Raises ValueError."""
+    if value is None:
+        raise ValueError(f'no address for {node}; add {node} = "127.0.0.1:7001"')
+    text = value.strip() if isinstance(value, str) else ""
+    if parts := re.fullmatch(r"(?:\[(.+)\]|(.+)):(\d{1,5})", text):
+        host, port = normalize_host(parts[1] or parts[2]), int(parts[3])
+        if host and port < 1 << 16:
+            return host, port
+    raise ValueError(f'{node}: expected "HOST:PORT" (port 1 to 65535), got {show(value)}')
+
+
+def normalize_host(host: str) -> str | None:
+    """Return the canonical spelling of a host name or IP address, or None if it is invalid."""
+    try:
+        if HOST_NAME.fullmatch(host):
+            return host.encode("idna").decode().lower()
+        return str(IPv6Address(host))
+    except ValueError:
+        return None
+
+
+def format_address(address: Address) -> str:
+    """Return an address as a peers file spells it."""
+    host, port = address
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

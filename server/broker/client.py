@@ -10,6 +10,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Self
 
+from roamcheck.server.peers_file import format_address
 from roamcheck.server.secret import read_secret
 from roamcheck.spec.algorithms import clients
 from roamcheck.spec.errors import RoamcheckError, UsageError
@@ -106,17 +107,25 @@ class Client:
             raise EventsLost(event.payload)
         return event
 
-    async def migrate(self, broker: str) -> None:
-        """Drop the connection and attach to `broker`, which delivers the missed events."""
+    async def migrate(self, broker: str, replay: bool = True) -> None:
+        """Drop the connection and attach to `broker`, which delivers the missed events.
+
+        With `replay=False`, discard them, and any other event that arrives during this call.
+        """
         self._peers.address(broker)
         self.disconnect()
         self.broker, self._error, self._is_closed = broker, "", False
-        self._dialler = asyncio.create_task(self._stay_connected())
-        await self._synchronize()
+        dialler = self._dialler = asyncio.create_task(self._stay_connected())
+        self._session.is_discarding = not replay
+        try:
+            await self._synchronize()  # links are FIFO, so the missed events precede the echo
+        finally:
+            if self._dialler is dialler:  # else a later call has taken over
+                self._session.is_discarding = False
 
-    async def resume(self) -> None:
-        """Attach to the most recent broker, which delivers the missed events."""
-        await self.migrate(self.broker)
+    async def resume(self, replay: bool = True) -> None:
+        """Attach to the most recent broker, as `migrate` does."""
+        await self.migrate(self.broker, replay)
 
     def disconnect(self) -> None:
         """Drop the connection without notice, and stay offline until `resume` or `migrate`."""
@@ -224,6 +233,6 @@ class Client:
             async with asyncio.timeout(self.timeout):
                 yield
         except TimeoutError:
-            host, port = self._peers.address(self.broker)
-            message = f"{self.broker} at {host}:{port}: {problem} after {self.timeout} s"
+            address = format_address(self._peers.address(self.broker))
+            message = f"{self.broker} at {address}: {problem} after {self.timeout} s"
             raise BrokerError(message) from None

@@ -32,6 +32,7 @@ class ClientSession:
         self.link: AcknowledgedLink | None = None  # once greeted
         self.broker_count = 0
         self.inbox, self.outbox = Backlog(), deque[Pub]()
+        self.is_discarding = False  # while it attaches without replay
         self.seen, self.seen_order = set[str](), deque[str]()
         self.echoes: dict[str, tuple[int, ...]] = {}  # by token; empty while awaited
         self.changed = asyncio.Event()
@@ -76,7 +77,8 @@ class ClientSession:
     def on_event(self, event: EventId) -> None:
         identifier = decode_event(event).id
         if identifier not in self.seen:
-            self.inbox.append(event)
+            if not self.is_discarding:
+                self.inbox.append(event)
             self.seen.add(identifier)
             self.seen_order.append(identifier)
             if len(self.seen_order) > REMEMBERED_IDS:

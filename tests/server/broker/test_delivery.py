@@ -33,6 +33,26 @@ async def test_payloads_arrive_unchanged(brokers):
     assert await take(subscriber, 5) == payloads
 
 
+@pytest.mark.parametrize("broker", NAMES)
+@pytest.mark.parametrize("missed", [3, pytest.param(6_000, marks=pytest.mark.integration)])
+@in_event_loop
+async def test_attaching_without_replay_skips_only_the_missed_events(brokers, broker, missed):
+    brokers.start()
+    subscriber, publisher = await brokers.client("b3", {}), await brokers.client("b1")
+    await publish(publisher, ["unread"])
+    await subscriber.wait_for_brokers()
+    subscriber.disconnect()
+    await publish(publisher, range(missed))
+    await subscriber.migrate(broker, replay=False)
+    await publish(publisher, ["new"])
+    assert await take(subscriber, 2) == ["unread", "new"]
+    for replay in (False, True):
+        subscriber.disconnect()
+        await publish(publisher, [replay])
+        await subscriber.resume(replay)
+    assert await take(subscriber, 1) == [True]
+
+
 async def disturb(brokers, client, random):
     """Move a client or break one link, at any point of the exchanges in progress."""
     choice = random.randrange(4)

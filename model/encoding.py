@@ -21,7 +21,7 @@ from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.spec.filters import NAME, NAME_RULE
 from roamcheck.spec.identity import SERIALIZATION_TAGS
 from roamcheck.spec.messages import INFINITE, KINDS, Message
-from roamcheck.spec.quoting import show
+from roamcheck.spec.quoting import printable, show
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker
 
@@ -49,6 +49,11 @@ class InvalidMessage(ValueError):
     def __init__(self, path: tuple[str, ...], found: str | None, problem: str, hint: str) -> None:
         super().__init__(path, found, problem, hint)
         self.path, self.found, self.problem, self.hint = path, found, problem, hint
+
+    def __str__(self) -> str:
+        where = ".".join(self.path) or "message"
+        found = "" if self.found is None else f", got {self.found}"
+        return printable(f"{where}: {self.problem}{found}; {self.hint}")
 
 
 # ---- readable data -------------------------------------------------------------------------------
@@ -167,7 +172,8 @@ def message_from_data(data: object) -> Message:
     for cls, required, allowed in candidates:
         if required <= keys <= allowed:
             return typing.cast(Message, _build_record(cls, (), fields))
-    return typing.cast(Message, _parse_record(candidates[-1][0], (), fields))  # names the bad key
+    closest = max(reversed(candidates), key=lambda candidate: len(keys & candidate[2]))[0]
+    return typing.cast(Message, _parse_record(closest, (), fields))  # names the bad key
 
 
 def _parse_record(cls: Any, path: tuple[str, ...], data: object) -> object:

@@ -23,6 +23,7 @@ from .auth import dial
 from .control import Address, ControlConnection
 from .event_loop import control_codec
 from .node import DRIVER
+from .peers_file import format_address
 from .wire import json_line
 
 DETECTION_DELAY = 0.005  # seconds; the default maximum
@@ -64,12 +65,12 @@ class Cluster:
     async def connect(self, secret: bytes | None) -> None:
         """Open a control connection to every node. Raises UsageError."""
         for name, control in self.nodes.items():
-            host, port = self.addresses[name]
             try:
-                await dial(control.wire, (host, port), secret)
+                await dial(control.wire, self.addresses[name], secret)
             except OSError as error:
                 reason = os.strerror(error.errno) if error.errno and error.errno > 0 else error
-                raise UsageError(f"cannot connect to {name} at {host}:{port}: {reason}") from None
+                address = format_address(self.addresses[name])
+                raise UsageError(f"cannot connect to {name} at {address}: {reason}") from None
             control.wire.send_line(json_line({"hello": DRIVER}))
 
     async def broadcast(

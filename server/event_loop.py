@@ -54,7 +54,10 @@ def line_codec(config: NodeConfig) -> LineCodec:
         while "message" in data:  # a frame
             data = data["message"]
         if "event" in data and data["event"] not in events:
-            raise ValueError(f"the scenario declares no event {show(data['event'])}")
+            raise ValueError(
+                f"the scenario declares no event {show(data['event'])};"
+                " `serve mft-pubsub-r` carries undeclared events"
+            )
         return message
 
     return LineCodec(config.codec.encode, decode, lambda message: message)

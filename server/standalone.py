@@ -13,6 +13,7 @@ from roamcheck.model.network import Change
 from .auth import AuthenticationError
 from .control import Address
 from .node import WELCOME_PREFIX, Node
+from .peers_file import format_address
 from .wire import ERROR_PREFIX, Connection, error_text, json_line
 
 CONNECT_TIMEOUT = 5  # seconds, as are the following
@@ -36,7 +37,7 @@ async def try_connect(node: Node, address: Address) -> Connection | None:
             return await node.connect(*address)
     except OSError as error:
         if isinstance(error, AuthenticationError):
-            node.warn(f"cannot connect to {address[0]}:{address[1]}: {error}")
+            node.warn(f"cannot connect to {format_address(address)}: {error}")
         return None
 
 

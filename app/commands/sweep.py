@@ -336,7 +336,8 @@ def print_outcomes(out: str, counts: Outcomes, configurations: int, seconds: flo
     names = [*dict.fromkeys([*counts.explored, *counts.searched])]
     names.sort(key=["violated", "undecided", "holds", "not-applicable", "error"].index)
     report.say(
-        f"{configurations:,} configurations, {counts.explored.total():,} explored,"
+        f"{configurations:,} configuration{'s' * (configurations != 1)},"
+        f" {counts.explored.total():,} explored,"
         f" {counts.searched.total():,} random searches; {seconds:.1f} s"
     )
     report.table(

@@ -207,6 +207,13 @@ def test_decoding_an_invalid_message_reports_the_json_path_and_problem(
     assert (refused.value.path, refused.value.problem) == (path, problem)
 
 
+def test_error_text_names_the_unknown_key_of_the_closest_message_type() -> None:
+    with pytest.raises(
+        InvalidMessage, match=r"^size: unknown key, got 4; keys are event, sent_for"
+    ):
+        message_from_data({"kind": "PUB", "event": "e1", "sent_for": [], "size": 4})
+
+
 JUNK: st.SearchStrategy[Any] = st.recursive(
     st.one_of(
         st.none(),

@@ -11,7 +11,7 @@ from __future__ import annotations
 import logging
 import sys
 from collections import Counter, deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum, Flag
@@ -21,10 +21,11 @@ from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
 from typing import Any
 
 from roamcheck.checker.definitions import is_roamcheck, is_user_code, module_name, reachable
-from roamcheck.spec.identity import SCALARS, canonical, is_standard
+from roamcheck.spec.identity import SCALARS, canonical
 
 from .class_layout import ClassLayout, class_layout, is_native
 from .forms import ENUM, MAPPING, OPAQUE, REFERENCE, SEQUENCE, SET, Term, UnsupportedState, digest
+from .sentinels import bare_sentinels, singletons
 
 DEFINITIONS = (type, FunctionType, _lru_cache_wrapper)
 LOGGER, MODULE = "logger ", "module "
@@ -54,6 +55,7 @@ class References:
         self._aliases: dict[str, str] = {}  # by the name of a module of the user
         self._namespaces: dict[int, dict[str, Any]] = {}  # the globals of the user's functions
         self._indexed: set[str] = set()
+        self._sentinel_modules: set[str] = set()
         for root in roots:
             self._add_root(root)
 
@@ -82,10 +84,15 @@ class References:
         if kind not in self.classes:
             layout = class_layout(kind)
             self.classes[kind] = layout, self.term(layout.kind)[1]
-            for name, instance in singletons(layout):
-                self.objects[name] = instance
-                self.constants.setdefault(id(instance), (REFERENCE, name))
+            self._add_importable(singletons(layout))
         return self.classes[kind]
+
+    def add_sentinels(self) -> None:
+        """Hold by reference the `object()` sentinels of the standard modules imported so far."""
+        if len(sys.modules) != len(self._sentinel_modules):
+            previous, self._sentinel_modules = self._sentinel_modules, set(sys.modules)
+            for module in sorted(self._sentinel_modules - previous):
+                self._add_importable(bare_sentinels(module))
 
     def term(self, item: Any) -> Term:
         """Return the term for a part of the program, or None for a closure or bound method."""
@@ -130,6 +137,11 @@ class References:
         if name not in self.objects:
             raise UnsupportedState(f"a reference to {name}, which this process has not defined")
         return self.objects[name]
+
+    def _add_importable(self, constants: Iterable[tuple[str, object]]) -> None:
+        for name, instance in constants:
+            self.objects[name] = instance
+            self.constants.setdefault(id(instance), (REFERENCE, name))
 
     def _add_root(self, root: object) -> None:
         walk = reachable(root)
@@ -254,16 +266,6 @@ def hidden_type(module: str, name: str) -> type | None:
             if kind.__name__ == name and kind.__module__ == module and is_native(kind):
                 return kind
     return None
-
-
-def singletons(layout: ClassLayout) -> Iterator[tuple[str, Any]]:
-    """Yield a standard class's well-known instances, such as `dataclasses.MISSING`."""
-    kind, module = layout.kind, str(layout.kind.__module__)
-    is_special = (layout.has_identity and module != "builtins") or kind.__name__ == "timezone"
-    if is_special and not layout.is_program and (is_standard(kind) or is_roamcheck(kind)):
-        for name, item in sorted(getattr(sys.modules.get(module), "__dict__", {}).items()):
-            if type(item) is kind:
-                yield f"{module}:{name}", item
 
 
 def labelled_parts(value: Any, layout: ClassLayout) -> list[tuple[str, Any]]:

@@ -117,6 +117,8 @@ class Freezer:
         layout, name = references.classes.get(kind) or references.describe(kind)
         if layout.is_program and (known := references.term(value)):
             return known
+        if kind is object and address not in references.constants:
+            references.add_sentinels()
         if layout.is_node:
             self.holds_node = True
         if not layout.has_identity:

@@ -1,9 +1,12 @@
 """Names in forms are distinct, and independent of the process and of how a model is loaded."""
 
+import configparser
 import os
 import subprocess
 import sys
+from collections.abc import MutableMapping
 
+import numpy as np
 import pytest
 
 import roamcheck
@@ -86,3 +89,34 @@ def test_digest_ignores_hash_seed_and_module_name(tmp_path):
             roamcheck.load(path).with_model(lambda model: model.initial_states[0][0].node.digest),
         ]
     assert len(set(digests)) == 1
+
+
+@pytest.mark.parametrize(
+    "sentinel",
+    [configparser._UNSET, MutableMapping._MutableMapping__marker, np._NoValue],
+    ids=["global", "class attribute", "singleton"],
+)
+def test_library_sentinel_keeps_its_identity_and_other_objects_are_copied(sentinel):
+    token = object()
+    restored = thaw(freeze([token, sentinel], References()).form, References())
+    assert restored[0] is not token
+    assert restored[1] is sentinel
+
+
+class Configured(roamcheck.Node):
+    def __init__(self):
+        self.fallback, self.has_failed = configparser._UNSET, False
+
+    def receive(self, sender, message):
+        try:
+            configparser.ConfigParser().get("section", "key", fallback=self.fallback)
+        except configparser.Error:
+            self.has_failed = True
+
+
+def test_violation_that_depends_on_a_standard_library_sentinel_is_found():
+    def works(a):
+        return not a.has_failed
+
+    net = roamcheck.Network({"a": Configured()}, [], [roamcheck.Tell("a", 1)], always=[works])
+    assert roamcheck.check(net)[works].trace.length == 1

@@ -161,16 +161,14 @@ class Broker:
 
     def queue(self, s: SubscriberId) -> tuple[EventId, ...]:
         """Return Q_i(s), the events queued for s, oldest first."""
-        for subscriber, events in self.queues:
-            if subscriber == s:
-                return events
-        return ()
+        k = bisect(self.queues, (s,))
+        return self.queues[k][1] if k < len(self.queues) and self.queues[k][0] == s else ()
 
     def with_queue(self, s: SubscriberId, events: Iterable[EventId]) -> Self:
         """Replace the queue of s: Q_i(s) ← events."""
-        queue = tuple(events)
-        others = tuple(item for item in self.queues if item[0] != s)
-        return replace(self, queues=tuple(sorted((*others, (s, queue)))) if queue else others)
+        queue, k = tuple(events), bisect(self.queues, (s,))
+        before, after = self.queues[:k], self.queues[k + bool(self.queue(s)) :]
+        return replace(self, queues=(*before, (s, queue), *after) if queue else before + after)
 
     def enqueued(self, e: EventId, s: SubscriberId) -> Self:
         """Append event e to the queue of s."""

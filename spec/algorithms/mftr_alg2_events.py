@@ -63,7 +63,7 @@ def on_pub_of_publisher(i: ArrowBroker, z: Interface, m: Pub, rules: Rules) -> R
 
 def matched(i: ArrowBroker, e: EventId, rules: Rules) -> list[SubscriberId]:
     """Return the sorted subscribers with a filter that matches e."""
-    return [s for s in i.known() if any(rules.matches(f, e) for f in i.filters(s))]
+    return sorted({s for f, _, s in i.routing if rules.matches(f, e)})
 
 
 def on_pub(i: ArrowBroker, z: Interface, m: PubFor, rules: Rules) -> Reaction:  # l.29

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple, Self
@@ -69,10 +70,8 @@ class ArrowBroker(Broker):
 
     def direction(self, s: SubscriberId) -> Interface | None:
         """Return the next hop towards subscriber s, or None if s is unknown."""
-        for subscriber, z in self.directions:
-            if subscriber == s:
-                return z
-        return None
+        hops, k = self.directions, bisect(self.directions, (s,))
+        return hops[k][1] if k < len(hops) and hops[k][0] == s else None
 
     def with_direction(self, s: SubscriberId, z: Interface, t: int = 1) -> Self:
         """Make z the next hop for subscriber s. If z is s, it attached with sequence number t."""

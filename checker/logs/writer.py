@@ -20,8 +20,9 @@ class LogWriter:
     def __init__(self, path: Path, restart_line: bytes) -> None:
         """Open the log. If an earlier process wrote it, continue it with `restart_line`."""
         self.main_path, self.run_numbers = path, count()
-        if path.is_file() and path.stat().st_size:
-            remove_ending(path)
+        if path.is_file():
+            if path.stat().st_size:  # else that process was killed before its first step
+                remove_ending(path)
             append_log(path, restart_line)
         self.open(path)
 

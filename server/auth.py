@@ -18,6 +18,7 @@ import re
 import secrets
 from contextlib import suppress
 
+from .secret import VARIABLE
 from .wire import ERROR_PREFIX, Connection, error_text, json_line
 
 HANDSHAKE_TIMEOUT = 10  # seconds
@@ -43,7 +44,9 @@ def read_token(line: bytes, key: str) -> str:
     with suppress(ValueError, TypeError, KeyError, RecursionError):
         if token := TOKEN.fullmatch(json.loads(line)[key]):
             return token[0]
-    raise AuthenticationError(f'a secret is required (--secret-file): expected {{"{key}": HEX}}')
+    raise AuthenticationError(
+        f'a secret is required (from a file or {VARIABLE}): expected {{"{key}": HEX}}'
+    )
 
 
 def verify(line: bytes, expected: str) -> None:

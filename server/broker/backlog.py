@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Iterator
 
 from roamcheck.spec.messages import EventId
 
@@ -37,3 +38,8 @@ class Backlog:
             return content.loss_report(count)
         self.size -= len(self.events[0])
         return self.events.popleft()
+
+    def drain(self) -> Iterator[EventId]:
+        """Remove and yield everything, in the order of `pop`."""
+        while self:
+            yield self.pop()

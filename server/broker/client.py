@@ -116,7 +116,7 @@ class Client:
         self.disconnect()
         self.broker, self._error, self._is_closed = broker, "", False
         dialler = self._dialler = asyncio.create_task(self._stay_connected())
-        self._session.is_discarding = not replay
+        self._session.is_discarding, self._session.is_leaving = not replay, False
         try:
             await self._synchronize()  # links are FIFO, so the missed events precede the echo
         finally:
@@ -143,13 +143,15 @@ class Client:
                 await asyncio.sleep(PROBE_SECONDS)
 
     async def close(self) -> None:
-        """Flush, remove the filters of an unnamed client, and disconnect."""
+        """Flush and disconnect. A named client requeues its unread events; others unsubscribe."""
         session = self._session
         try:
             if self._dialler is None and session.has_unconfirmed_events():
                 await self.resume()
             await self.flush()
-            if session.link and session.state.wants and not self._is_durable:
+            if self._is_durable:
+                await self._requeue()
+            elif session.link and session.state.wants:
                 for text in session.state.wants:
                     session.apply(clients.unsubscribe(session.state, text, RULES))
                 async with self._deadline("the filters were not removed"):
@@ -196,6 +198,23 @@ class Client:
             self._session.changed.set()
             await asyncio.sleep(REDIAL_SECONDS)
 
+    async def _requeue(self) -> None:
+        """Hand the unread events back to the broker, for the next client with this name."""
+        session = self._session
+        if not session.inbox or self._error or self._is_closed:
+            return
+        if self._dialler is None:
+            await self.resume()
+        async with self._deadline("unread events were not requeued"):
+            # The broker may withhold earlier acknowledgements until this client sends its own.
+            await self._until(lambda: session.link and not session.link.undelivered())
+            link = session.link
+            assert link is not None
+            with session.requeueing(link):
+                await self._until(lambda: not (link.unsent or link.line.unacknowledged))
+                if link.closed.is_set():
+                    raise BrokerError(f"{self.broker}: disconnected while requeueing unread events")
+
     async def _synchronize(self) -> None:
         self._require_usable()
         async with self._deadline("no answer"):
@@ -235,4 +254,5 @@ class Client:
         except TimeoutError:
             address = format_address(self._peers.address(self.broker))
             message = f"{self.broker} at {address}: {problem} after {self.timeout} s"
-            raise BrokerError(message) from None
+            hint = "" if self._dialler else "; the client is disconnected, so call resume()"
+            raise BrokerError(message + hint) from None

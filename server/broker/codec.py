@@ -10,7 +10,7 @@ from roamcheck.spec import messages as m
 from roamcheck.spec.filters import NAME, NAME_RULE
 from roamcheck.spec.quoting import show
 
-from .content import decode_filter
+from .content import MAX_EVENT_BYTES, decode_event, decode_filter, require_size
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +28,13 @@ class Echo:
     subscriber: m.SubscriberId
     token: str
     versions: tuple[int, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Requeue:
+    """An unread event of a closing client, which counts as undelivered when its link ends."""
+
+    event: m.EventId
 
 
 Parser = Callable[[Any], Any]
@@ -60,6 +67,12 @@ def filter_text(value: Any) -> Any:
     return value
 
 
+def event_text(value: Any) -> Any:
+    require_size("an event", text(value), MAX_EVENT_BYTES)
+    decode_event(value)
+    return value
+
+
 def numbered(value: Any) -> m.Numbered:
     subscriber, number = array(value)
     return m.Numbered(name(subscriber), integer(number))
@@ -79,14 +92,15 @@ PARSERS: dict[type, tuple[Parser, ...]] = {
     m.BmigOnce: (tuple_of(numbered), tuple_of(numbered)),
     m.BsubClaim: (name, tuple_of(filter_text), integer, exactly(bool)),
     m.BqueryNumber: (name, integer),
+    Requeue: (event_text,),
     Probe: (name, name),
     Echo: (name, name, tuple_of(integer)),
 }
 TYPES = {kind.__name__: kind for kind in PARSERS}
 FIELDS = {kind: [field.name for field in fields(kind)][: len(PARSERS[kind])] for kind in PARSERS}
-FROM_CLIENT = frozenset[type]({m.Pub, m.Sub, m.Uns, m.Mig, Probe})
+FROM_CLIENT = frozenset[type]({m.Pub, m.Sub, m.Uns, m.Mig, Probe, Requeue})
 TO_CLIENT = frozenset[type]({m.Pub, m.Filters, Echo})
-BETWEEN_BROKERS = frozenset(PARSERS) - {m.Pub, m.Sub, m.Uns, m.Mig, m.Filters}
+BETWEEN_BROKERS = frozenset(PARSERS) - {m.Pub, m.Sub, m.Uns, m.Mig, m.Filters, Requeue}
 
 
 def encode(message: Any) -> list[Any]:

@@ -9,6 +9,9 @@ from __future__ import annotations
 import asyncio
 import json
 from collections import deque
+from collections.abc import Iterator
+from contextlib import contextmanager
+from time import monotonic
 from typing import Any, Protocol
 
 from roamcheck.server import auth
@@ -18,12 +21,14 @@ from roamcheck.spec.messages import Ack, Frame
 from roamcheck.spec.repaired import frames
 
 from . import codec
+from .backlog import Backlog
 
 FORMAT = "roamcheck-broker/1"
 WINDOW = 16  # unacknowledged frames
 FRAME_MESSAGES, FRAME_BYTES = 128, 1 << 18  # a frame ends when it reaches either
 HEARTBEAT_SECONDS, MAX_MISSED_HEARTBEATS = 1.0, 15
 REDIAL_SECONDS = 0.2
+SLICE_SECONDS = 0.01  # a broker handles one link's input this long before it serves the others
 
 
 class Endpoint(Protocol):
@@ -44,6 +49,9 @@ class AcknowledgedLink:
         self.peer = self.session = self.error = ""
         self.allowed = frozenset[type]()  # the owner sets this when it accepts the greeting
         self.line, self.unsent = frames.FRESH, deque[Any]()
+        self.unhandled = deque[deque[Any]]()  # the remaining messages of each received frame
+        self.requeued = Backlog()  # events that the client has handed back unread
+        self.next_slice: asyncio.Handle | None = None
         self.last_ack, self.missed_heartbeats = 1, 0
         self.is_flush_scheduled = False
         self.closed = asyncio.Event()
@@ -96,8 +104,9 @@ class AcknowledgedLink:
         self.owner.on_progress()
 
     def acknowledge(self) -> None:
-        if self.last_ack < self.line.expected:
-            self.last_ack = self.line.expected
+        """Acknowledge the frames that have been handled in full."""
+        if self.last_ack < (number := self.line.expected - len(self.unhandled)):
+            self.last_ack = number
             self.wire.send_line(json_line({"ack": self.last_ack}))
 
     def undelivered(self) -> list[Any]:
@@ -112,16 +121,22 @@ class AcknowledgedLink:
                 self.close()
             if self.closed.is_set():
                 return
-            try:
+            with self.rejecting_bad_input():
                 self.on_record(json.loads(line))
-            except (json.JSONDecodeError, UnicodeDecodeError, RecursionError) as error:
-                self.reject(f"invalid JSON: {error}")
-            except ValueError as error:
-                self.reject(str(error))
         # A client that talks but acknowledges nothing would stall its publishers for ever.
         if not (self.is_to_client and self.line.unacknowledged):
             self.missed_heartbeats = 0
-        self.schedule_flush()
+        if self.next_slice is None:
+            self.handle_messages()
+
+    @contextmanager
+    def rejecting_bad_input(self) -> Iterator[None]:
+        try:
+            yield
+        except (json.JSONDecodeError, UnicodeDecodeError, RecursionError) as error:
+            self.reject(f"invalid JSON: {error}")
+        except ValueError as error:
+            self.reject(str(error))
 
     def on_record(self, record: Any) -> None:
         match record:
@@ -146,9 +161,25 @@ class AcknowledgedLink:
             raise ValueError(f"expected frame {self.line.expected}, got {number}")
         if number - self.last_ack >= WINDOW or len(batch) > FRAME_MESSAGES:
             raise ValueError(f"the window is {WINDOW} frames of {FRAME_MESSAGES} messages")
-        for data in batch:
-            if not self.closed.is_set():
-                self.owner.on_message(self, codec.decode(data, self.allowed))
+        self.unhandled.append(deque(batch))
+
+    def handle_messages(self) -> None:
+        """Pass received messages to the owner; a broker gets one time slice of them.
+
+        A broker that handled a whole window at once could miss its heartbeats. Its peers would
+        then reconnect and send the same window again, for ever.
+        """
+        self.next_slice, deadline = None, monotonic() + SLICE_SECONDS
+        self.schedule_flush()
+        with self.rejecting_bad_input():
+            while self.unhandled and not self.closed.is_set():
+                if batch := self.unhandled[0]:
+                    self.owner.on_message(self, codec.decode(batch.popleft(), self.allowed))
+                if not batch:
+                    self.unhandled.popleft()
+                if monotonic() >= deadline and self.allowed is not codec.TO_CLIENT:
+                    self.next_slice = self.loop.call_soon(self.handle_messages)
+                    return
 
     def on_heartbeat(self) -> None:
         """Repeat the last acknowledgement, or give up on an unresponsive peer."""
@@ -161,6 +192,8 @@ class AcknowledgedLink:
 
     def on_reject(self, wire: Connection, reason: str) -> None:
         self.error = reason
+        if not self.dialled:  # during authentication, nothing else tells this link
+            self.loop.call_soon(self.close)
 
     def reject(self, reason: str) -> None:
         """Send the peer an error, and close the link."""

@@ -56,9 +56,8 @@ class Router:
         for to, message in sends:
             if getattr(message, "event", None) is BACKLOG:
                 subscriber = message.targets[0] if isinstance(message, PubFor) else to
-                backlog = self.backlogs.pop(subscriber)
-                while backlog:
-                    self.send(to, replace(message, event=backlog.pop()))
+                for event in self.backlogs.pop(subscriber).drain():
+                    self.send(to, replace(message, event=event))
             else:
                 self.send(to, message)
         if has_changed and self.state.queues:

@@ -117,6 +117,8 @@ class BrokerService:
             if link.is_to_client:
                 validated_attributes(message.event)
             self.router.receive(link.peer, message)
+        elif isinstance(message, codec.Requeue):
+            link.requeued.append(message.event)
         elif link.is_to_client and message.subscriber != link.peer:
             raise ValueError(f"expected the subscriber {link.peer}, got {message.subscriber}")
         elif isinstance(message, codec.Probe):
@@ -168,7 +170,9 @@ class BrokerService:
             self.warn(error)
         if self.links.get(link.peer) is link:
             del self.links[link.peer]
-            self.router.link_down(link.peer, link.undelivered())
+            self.router.link_down(
+                link.peer, [*map(Pub, link.requeued.drain()), *link.undelivered()]
+            )
             self.probes.link_down(link.peer)
             self.downstream.pop(link, None)
             link.schedule_flush()  # releases the senders that waited for this link

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import deque
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
@@ -33,6 +35,7 @@ class ClientSession:
         self.broker_count = 0
         self.inbox, self.outbox = Backlog(), deque[Pub]()
         self.is_discarding = False  # while it attaches without replay
+        self.is_leaving = False  # if so, new events stay unacknowledged, for the broker to keep
         self.seen, self.seen_order = set[str](), deque[str]()
         self.echoes: dict[str, tuple[int, ...]] = {}  # by token; empty while awaited
         self.changed = asyncio.Event()
@@ -76,16 +79,31 @@ class ClientSession:
 
     def on_event(self, event: EventId) -> None:
         identifier = decode_event(event).id
-        if identifier not in self.seen:
+        if identifier not in self.seen and not self.is_leaving:
             if not self.is_discarding:
                 self.inbox.append(event)
             self.seen.add(identifier)
             self.seen_order.append(identifier)
             if len(self.seen_order) > REMEMBERED_IDS:
-                self.seen.remove(self.seen_order.popleft())
+                self.seen.discard(self.seen_order.popleft())
+
+    @contextmanager
+    def requeueing(self, link: AcknowledgedLink) -> Iterator[None]:
+        """Send the unread events back. If the block fails, they are readable again."""
+        link.acknowledge()
+        self.is_leaving, events = True, [*self.inbox.drain()]
+        for event in events:
+            link.send(codec.Requeue(event))
+        try:
+            yield
+        except BaseException:
+            for event in events:
+                self.inbox.append(event)
+            raise
+        self.seen.difference_update(decode_event(event).id for event in events)
 
     def on_progress(self) -> None:
-        if self.link:
+        if self.link and not self.is_leaving:
             self.link.acknowledge()
             self.link.wire.flush()
         self.changed.set()

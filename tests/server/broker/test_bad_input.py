@@ -83,6 +83,7 @@ async def test_only_clients_with_the_secret_connect(brokers, monkeypatch, tmp_pa
         await brokers.client("b1")
     (tmp_path / "secret").write_text("a" * 16)
     await brokers.client("b3", secret_file=tmp_path / "secret")
+    assert "a new connection: the secrets differ" in brokers.warnings
 
 
 @in_event_loop

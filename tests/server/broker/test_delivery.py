@@ -1,6 +1,7 @@
 """Delivery between clients, through moves, disconnects, restarts and full queues."""
 
 import asyncio
+import socket
 from itertools import permutations
 from random import Random
 
@@ -53,6 +54,57 @@ async def test_attaching_without_replay_skips_only_the_missed_events(brokers, br
     assert await take(subscriber, 1) == [True]
 
 
+@pytest.mark.parametrize("broker", ["b1", "b3"])
+@pytest.mark.parametrize("count", [5, pytest.param(5_000, marks=pytest.mark.integration)])
+@in_event_loop
+async def test_named_client_leaves_its_unread_events_to_its_successor(brokers, broker, count):
+    brokers.start()
+    first, publisher = await brokers.client("b3", {}, name="w"), await brokers.client("b1")
+    await publish(publisher, range(count))
+    assert await take(first, 1) == [0]
+    await asyncio.gather(first.close(), publish(publisher, range(count, 2 * count)))
+    assert [event async for event in first] == []
+    second = await brokers.client(broker, {}, name="w")
+    second.disconnect()
+    await second.close()
+    await second.resume()
+    assert sorted(await take(second, 2 * count - 1)) == [*range(1, 2 * count)]
+
+
+@in_event_loop
+async def test_events_stay_readable_if_requeueing_fails(brokers):
+    brokers.start()
+    client = await brokers.client("b1", {}, name="w")
+    await publish(client, [1, 2])
+    await client.wait_for_brokers()
+    brokers.services["b1"].on_message = lambda connection, _: connection.close()
+    with pytest.raises(BrokerError, match="requeueing"):
+        await client.close()
+    assert await take(client, 2) == [1, 2]
+
+
+@in_event_loop
+async def test_busy_broker_delivers_before_it_has_handled_a_whole_burst(brokers, monkeypatch):
+    monkeypatch.setattr(link, "SLICE_SECONDS", 0)
+    brokers.start("b1")
+    subscriber, publisher = await brokers.client("b1", {}), await brokers.client("b1")
+    burst = asyncio.create_task(publish(publisher, range(100)))
+    assert await take(subscriber, 1) == [0]
+    connection = brokers.services["b1"].links[publisher.name]
+    assert connection.unhandled
+    connection.close()  # the rest of the frame must not count as acknowledged
+    await burst
+    assert await take(subscriber, 99) == [*range(1, 100)]
+
+
+@in_event_loop
+async def test_accepted_connection_has_no_nagle_delay(brokers):
+    brokers.start("b1")
+    client = await brokers.client("b1")
+    accepted = brokers.services["b1"].links[client.name].wire.transport.get_extra_info("socket")
+    assert accepted.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)
+
+
 async def disturb(brokers, client, random):
     """Move a client or break one link, at any point of the exchanges in progress."""
     choice = random.randrange(4)
@@ -71,7 +123,10 @@ async def disturb(brokers, client, random):
 )
 @pytest.mark.parametrize("crashes", [False, True])
 @in_event_loop
-async def test_random_faults_duplicate_nothing_and_only_crashes_lose_events(brokers, seed, crashes):
+async def test_random_faults_duplicate_nothing_and_only_crashes_lose_events(
+    brokers, seed, crashes, monkeypatch
+):
+    monkeypatch.setattr(link, "SLICE_SECONDS", 0 if seed % 2 else 1)
     brokers.start()
     random, moves = Random(seed), []
     clients = [await brokers.client(name, {}) for name in NAMES]

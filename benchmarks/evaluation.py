@@ -1,10 +1,11 @@
 """Summarize the output of `roamcheck evaluate` for the findings.
 
     roamcheck evaluate --set shadow=0 --out evaluation.d
-    python benchmarks/evaluation.py evaluation.d [DIR…]
+    roamcheck evaluate --set shadow=0 --set publisher_acks=1 --out acks.d
+    python benchmarks/evaluation.py evaluation.d acks.d [DIR…]
 
-Writes medians to benchmarks/results/evaluation.json, and figures of the speeds at which every
-configuration was run to docs/pictures/.
+Writes medians to benchmarks/results/evaluation.json and evaluation-publisher-acks.json, and
+figures to docs/pictures/.
 """
 
 from __future__ import annotations
@@ -12,15 +13,17 @@ from __future__ import annotations
 import json
 import sys
 import tempfile
+from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 from roamcheck.app.commands.evaluate import group_by_cell, save_figures
 from roamcheck.app.commands.radio_simulation import medians
 from roamcheck.checker.sweeps.report.migration import read_grid_lines
-from roamcheck.simulator.parameters import CONFIGURATIONS
 
 ROOT = Path(__file__).parent.parent
-RESULTS = ROOT / "benchmarks" / "results" / "evaluation.json"
+RESULTS = ROOT / "benchmarks" / "results"
+SHOWN_SPEEDS = ("2", "10")  # m/s
 SHOWN = (
     "figure-5-delivery-rate",
     "overall-delivery-rate",
@@ -29,9 +32,11 @@ SHOWN = (
 )
 
 
-def main() -> None:
-    records = [record for folder in sys.argv[1:] for _, record in read_grid_lines(Path(folder))]
-    groups = group_by_cell(records)
+def write_medians(file_name: str, records: Sequence[Mapping[str, Any]]) -> None:
+    """Write a row per cell. Without records, the file is kept."""
+    if not records:
+        return
+    groups = group_by_cell(sorted(records, key=lambda record: record["seed"]))
     rows = [
         {
             "configuration": name,
@@ -44,16 +49,19 @@ def main() -> None:
         for (name, speed, protocol), runs in groups.items()
     ]
     text = ",\n".join(json.dumps(row) for row in rows)
-    RESULTS.write_text(f"[\n{text}\n]\n", encoding="utf-8")
-    complete_speeds = {
-        speed
-        for _, speed, _ in groups
-        if CONFIGURATIONS.keys() <= {name for name, other, _ in groups if other == speed}
-    }
+    (RESULTS / file_name).write_text(f"[\n{text}\n]\n", encoding="utf-8")
+
+
+def main() -> None:
+    runs = [record for folder in sys.argv[1:] for _, record in read_grid_lines(Path(folder))]
+    with_acks = [run for run in runs if run["world"].get("publisher_acks")]
+    records = [run for run in runs if not run["world"].get("publisher_acks")]
+    write_medians("evaluation.json", records)
+    write_medians("evaluation-publisher-acks.json", with_acks)
     with tempfile.TemporaryDirectory() as folder:
         save_figures(
             Path(folder),
-            [record for record in records if record["set"]["speed"] in complete_speeds],
+            [record for record in records if record["set"]["speed"] in SHOWN_SPEEDS],
         )
         for path in Path(folder).glob("*.svg"):
             if path.stem in SHOWN:

@@ -6,12 +6,13 @@ from .tables import Record, code, load_results, table
 
 PUBLISHED_PROTOCOLS = ("mft-pubsub", "aodv")  # those that the papers measured
 SPEEDS = ("2", "10")  # m/s
+WINS = "seeds with `aodv` above `mft-pubsub-r`"
 
 
-def results_by_setting() -> dict[str, dict[str, Record]]:
+def results_by_setting(name: str = "evaluation") -> dict[str, dict[str, Record]]:
     """Return the simulation medians by a label such as "C4, 2 m/s", then by protocol."""
     settings: dict[str, dict[str, Record]] = {}
-    for row in load_results("evaluation"):
+    for row in load_results(name):
         if row["speed"] in SPEEDS:
             label = f"{row['configuration']}, {row['speed']} m/s"
             settings.setdefault(label, {})[row["protocol"]] = row
@@ -24,6 +25,12 @@ def format_rate(row: Record, key: str = "rate") -> str:
         row["configuration"], row["speed"], row["protocol"]
     )
     return (f"{published[key]:.0%} → " if published else "") + f"{row[key]:.1%}"
+
+
+def format_wins(first: Record, second: Record) -> str:
+    """Count the seeds with which `first` has the higher overall rate."""
+    pairs = zip(first["overall_rates"], second["overall_rates"], strict=True)
+    return f"{sum(a > b for a, b in pairs)} of {first['runs']}"
 
 
 def delivery_rate_table() -> str:
@@ -46,11 +53,21 @@ def overall_rate_table() -> str:
     protocols = list(next(iter(settings.values())))
     rows = []
     for label, results in settings.items():
-        aodv, repaired = (results[name]["overall_rates"] for name in ("aodv", "mft-pubsub-r"))
-        wins = sum(first > second for first, second in zip(aodv, repaired, strict=True))
         rates = (format_rate(results[protocol], "overall_rate") for protocol in protocols)
-        rows.append([label, *rates, f"{wins} of {len(aodv)}"])
-    return table(["", *code(protocols), "seeds with `aodv` above `mft-pubsub-r`"], rows, 1)
+        rows.append([label, *rates, format_wins(results["aodv"], results["mft-pubsub-r"])])
+    return table(["", *code(protocols), WINS], rows, 1)
+
+
+def publisher_acks_table() -> str:
+    """Return the overall rates when publishers retransmit, and their distance from AODV's."""
+    baseline, protocols = results_by_setting(), ("mft-pubsub", "mft-pubsub-r")
+    rows = []
+    for label, results in results_by_setting("evaluation-publisher-acks").items():
+        aodv = baseline[label]["aodv"]
+        rates = (results[protocol]["overall_rate"] for protocol in protocols)
+        cells = (f"{rate:.1%} ({100 * (rate - aodv['overall_rate']):+.1f})" for rate in rates)
+        rows.append([label, *cells, format_wins(aodv, results["mft-pubsub-r"])])
+    return table(["", *code(protocols), WINS], rows, 1)
 
 
 def cost_table() -> str:

@@ -63,6 +63,7 @@ class RadioParameters:
     publisher_acks: int = 0  # 1: publishers retransmit until acknowledged, as AODV does; guessed
 
 
+PUBSUB_ONLY = frozenset({"period", "spreads", "joins", "misses", "publisher_acks"})
 POSITIVE = frozenset({"cell", "bits", "width", "period"})
 DECIBELS = frozenset({"near", "noise", "hears", "joins"})
 MAX_DECIBELS = 1_000

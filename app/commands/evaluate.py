@@ -23,7 +23,13 @@ from roamcheck.spec.errors import (
     UsageError,
 )
 
-from .radio_simulation import MetricsRow, medians, print_metrics, published_metrics
+from .radio_simulation import (
+    MetricsRow,
+    medians,
+    print_metrics,
+    published_metrics,
+    warn_unused_by_aodv,
+)
 from .sweep import SPARK_OPTIONS, add_options, require_pyarrow
 from .sweep_report import local_folder, spark_properties
 
@@ -106,6 +112,7 @@ def evaluate(
             raise UsageError("--set speed would override the speed of every row; use --speeds")
         if all(point["protocol"] == "aodv" for point in points):
             warn_unused(["reading"], "on aodv, which has no readings")
+            warn_unused_by_aodv(evaluation.params)
         jobs, figure_folder = [*evaluation.jobs(points)], local_folder("--figures", figures)
         with sweep_session(master, spark_properties(master, conf)) as session:
             store = open_store(out, session, SCHEMA)

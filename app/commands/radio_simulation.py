@@ -15,7 +15,12 @@ from roamcheck.checker.pubsub.coverage.mutants import apply
 from roamcheck.checker.verdict import ExitCode
 from roamcheck.simulator.experiment import Experiment
 from roamcheck.simulator.metrics import Metrics
-from roamcheck.simulator.parameters import CONFIGURATIONS, RadioParameters, unmet_requirement
+from roamcheck.simulator.parameters import (
+    CONFIGURATIONS,
+    PUBSUB_ONLY,
+    RadioParameters,
+    unmet_requirement,
+)
 from roamcheck.simulator.published import AODV, EVENTS_PER_RUN, MFT_PUBSUB
 from roamcheck.spec.aodv import Careful
 from roamcheck.spec.errors import (
@@ -67,6 +72,12 @@ def parse_parameters(
             raise UsageError(f"{name}={text}: expected {requirement}")
     aodv_options = {name: changes.pop(name) for name in Careful._fields if name in changes}
     return replace(RadioParameters(), **changes), Careful(**aodv_options)
+
+
+def warn_unused_by_aodv(overrides: Mapping[str, str]) -> None:
+    """Warn about each `--set` parameter that only the publish/subscribe protocols read."""
+    for name in sorted(PUBSUB_ONLY.intersection(overrides)):
+        report.warn(f"warning: --set {name} has no effect on aodv")
 
 
 def parse_readings(protocol: str, label: str, overrides: Mapping[str, str]) -> Readings:

@@ -33,7 +33,7 @@ from roamcheck.spec.errors import (
     RoamcheckError,
 )
 
-from .radio_simulation import DEFAULT_RADIO_RUNS, parse_config, simulate_radio
+from .radio_simulation import DEFAULT_RADIO_RUNS, parse_config, simulate_radio, warn_unused_by_aodv
 
 DEFAULT_TIMING = Timing()
 DEFAULT_RUNS = 200
@@ -168,6 +168,8 @@ def simulate(
                 warn_unused(["speed"], "with --set speed")
             speed_text = params.get("speed", f"{2.0 if speed is None else speed:g}")
             config = parse_config(name, speed_text, protocol, label, readings, params, mutant)
+            if protocol == "aodv":
+                warn_unused_by_aodv(params)
             sys.exit(
                 simulate_radio(config, runs or DEFAULT_RADIO_RUNS, seed, lines, speed_text, log)
             )

@@ -85,3 +85,14 @@ def test_evaluate_command_rejects_bad_input_before_simulating(tmp_path: Path) ->
         assert result.returncode == 2
         assert message in result.stderr
     assert not (tmp_path / "kept").exists()
+
+
+@pytest.mark.parametrize("protocol", ["aodv", "mft-pubsub"])
+@pytest.mark.parametrize(
+    "command", ["simulate C2 --protocol", "evaluate C2 --master=none --out=kept --protocols"]
+)
+def test_pubsub_parameter_gets_a_warning_only_with_aodv(command, protocol, tmp_path) -> None:
+    options = "--runs=1", "--set=lasts=5", "--set=publisher_acks=1"
+    result = roamcheck(*command.split(), protocol, *options, cwd=tmp_path)
+    assert result.returncode == 0
+    assert ("publisher_acks has no effect" in result.stderr) == (protocol == "aodv")

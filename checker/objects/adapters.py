@@ -20,14 +20,14 @@ from array import array
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from enum import Enum
 from functools import partial
 from itertools import chain
 from operator import attrgetter
 from struct import Struct, calcsize
 from typing import Any
 
-from .forms import ATOMS, MAPPING, NATIVE, OBJECT, OPAQUE, SEQUENCE, SET, UnsupportedState
+from .forms import MAPPING, NATIVE, OBJECT, OPAQUE, SEQUENCE, SET, UnsupportedState
+from .hash_tables import has_current_hashes
 
 JSON_OPTIONS = (
     "strict",
@@ -62,12 +62,7 @@ class Adapter:
 
 def require_current_hashes(base: Any, table: Any) -> None:
     """Refuse a dict or set that cannot find one of its keys, since a copy would hide that bug."""
-    if ATOMS.issuperset(map(type, base.__iter__(table))):
-        return
-    keys = [key for key in base.__iter__(table) if not isinstance(key, (type, Enum))]
-    if type(table) is dict and keys:  # a set takes over the stored hashes, and always compares them
-        base, table = set, set(table)
-    if not all(base.__contains__(table, key) for key in keys):
+    if not has_current_hashes(base, table):
         raise UnsupportedState("a dict or set with a key whose hash has changed since it was added")
 
 

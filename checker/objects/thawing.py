@@ -31,9 +31,11 @@ from .forms import (
     UnsupportedState,
     links,
 )
+from .hash_tables import has_current_hashes
 from .references import References
 
 UNBUILT, BUILDING = object(), object()
+HashTable = tuple[Any, ClassLayout, list[Any]]  # a dict or set, with its intended content
 
 
 def thaw(
@@ -58,7 +60,7 @@ class Thawer:
         self.references, self.sets = references, sets
         self.is_first_pass = True
         self.gaps = 0  # how often the first pass has left something out
-        self.tables: list[tuple[Any, ClassLayout, list[Any]]] = []  # filled in the second pass
+        self.tables: list[HashTable] = []  # filled in the second pass
         self.layouts = [*map(self.layout, self.records)]
         self.objects = [
             UNBUILT
@@ -80,8 +82,8 @@ class Thawer:
                 if number in postponed:
                     self.complete(number)
         (root,) = self.values([self.root])
-        for table in self.tables:
-            rehash(*table)
+        if self.tables:
+            rehash(self.tables)
         return root
 
     def layout(self, record: Record) -> ClassLayout:
@@ -197,16 +199,21 @@ def set_attributes(value: Any, layout: ClassLayout, parts: Iterable[tuple[str, A
             object.__getattribute__(value, "__dict__")[name] = part
 
 
-def rehash(table: Any, layout: ClassLayout, content: list[Any]) -> None:
-    """Refill a dict or set if it cannot find its keys now that they are complete."""
-    base, keys = layout.base, content if layout.adapter.style == SET else content[1::2]
+def rehash(tables: list[HashTable]) -> None:
+    """Refill the dicts and sets whose keys were incomplete when they were inserted.
 
-    def is_intact() -> bool:
-        return base.__len__(table) == len(keys) and all(base.__contains__(table, k) for k in keys)
+    Repeats, because the hash of a key may depend on another table that needed a refill.
+    """
+    for _ in range(len(tables) + 1):
+        stale = [entry for entry in tables if not is_intact(*entry)]
+        if not stale:
+            return
+        for table, layout, content in stale:
+            if layout.adapter.fill:
+                layout.adapter.fill(table, content)
+    raise UnsupportedState(f"a {layout.base.__name__} whose keys changed after they were inserted")
 
-    if is_intact():
-        return
-    if layout.adapter.fill:
-        layout.adapter.fill(table, content)
-    if not is_intact():
-        raise UnsupportedState(f"a {base.__name__} whose keys changed after they were inserted")
+
+def is_intact(table: Any, layout: ClassLayout, content: list[Any]) -> bool:
+    size = len(content) if layout.adapter.style == SET else len(content) // 2
+    return layout.base.__len__(table) == size and has_current_hashes(layout.base, table)

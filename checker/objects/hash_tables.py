@@ -1,0 +1,41 @@
+"""Detects keys whose hash has changed since they were added to a dict or set.
+
+`key in table` cannot decide this for a dict. CPython accepts an identical key without comparing
+hashes, so the lookup succeeds whenever the new hash happens to lead to the old slot.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import Any
+
+from .forms import ATOMS
+
+
+class KeyProbe:
+    """Matches one key, but is not identical to it, which forces a dict to compare hashes."""
+
+    __slots__ = ("key",)
+
+    def __init__(self, key: object) -> None:
+        self.key = key
+
+    def __hash__(self) -> int:
+        return hash(self.key)
+
+    def __eq__(self, other: object) -> bool:
+        return other is self.key
+
+
+def has_current_hashes(base: Any, table: Any) -> bool:
+    """Return whether every key is stored under its present hash. `base` is the table's C type."""
+    is_dict = issubclass(base, dict)
+    keys = [*(dict if is_dict else base).__iter__(table)]
+    if ATOMS.issuperset(map(type, keys)) or all(isinstance(key, (type, Enum)) for key in keys):
+        return True
+    if not is_dict:
+        return not base.difference(table, {*keys})
+    if type(table).__iter__ is dict.__iter__:  # then both copies take over the stored hashes
+        return set(dict.copy(table)) == {*keys}
+    # The comparison looks up each entry of `table` among the probes, by its stored hash.
+    return dict.__eq__(table, {KeyProbe(key): item for key, item in dict.items(table)})

@@ -27,7 +27,7 @@ from struct import Struct, calcsize
 from typing import Any
 
 from .forms import MAPPING, NATIVE, OBJECT, OPAQUE, SEQUENCE, SET, UnsupportedState
-from .hash_tables import has_current_hashes
+from .hash_tables import CHANGED_KEY, has_current_hashes
 
 JSON_OPTIONS = (
     "strict",
@@ -63,7 +63,7 @@ class Adapter:
 def require_current_hashes(base: Any, table: Any) -> None:
     """Refuse a dict or set that cannot find one of its keys, since a copy would hide that bug."""
     if not has_current_hashes(base, table):
-        raise UnsupportedState("a dict or set with a key whose hash has changed since it was added")
+        raise UnsupportedState(CHANGED_KEY)
 
 
 def read_set(base: Any, value: Any) -> Iterable[Any]:

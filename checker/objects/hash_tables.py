@@ -11,6 +11,8 @@ from typing import Any
 
 from .forms import ATOMS
 
+CHANGED_KEY = "a dict or set with a key whose hash has changed since it was added"
+
 
 class KeyProbe:
     """Matches one key, but is not identical to it, which forces a dict to compare hashes."""

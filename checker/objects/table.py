@@ -21,6 +21,7 @@ from roamcheck.spec.set_order import order_error
 
 from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, all_choices
 from .freezing import Frozen, UnsupportedState, digest, freeze
+from .hash_tables import CHANGED_KEY
 from .sets import CHOICE_SETS
 from .text import paths
 from .thawing import thaw
@@ -245,9 +246,13 @@ def freeze_node(
     try:
         return freeze(node, definition.references, unordered=unordered, ignore=ignore)
     except UnsupportedState as error:
+        hint = (
+            "remove the key before changing it"
+            if str(error) == CHANGED_KEY
+            else "keep it out of the node, or name the attribute in ignore"
+        )
         raise ModelError(
-            f"{f'{call}: ' if call else ''}{definition.name}{error.path} is {error}: keep it out of"
-            " the node, or name the attribute in ignore"
+            f"{f'{call}: ' if call else ''}{definition.name}{error.path} is {error}: {hint}"
         ) from None
 
 

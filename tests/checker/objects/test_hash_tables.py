@@ -87,7 +87,7 @@ def test_check_does_not_repair_a_changed_key(table, tmp_path):
         "assert self.k in self.x",
         module="class Key:\n    id = 0\n    def __hash__(self): return self.id",
     )
-    with pytest.raises(ModelError, match="hash has changed"):
+    with pytest.raises(ModelError, match=r"hash has changed.*: remove the key"):
         program.check(tmp_path)
 
 

@@ -9,6 +9,7 @@ from roamcheck.model.compiler.dialling import enqueue
 from roamcheck.model.compiler.moves import MOVE_SUFFIX
 from roamcheck.model.interface import State, Step, step_input
 
+from .aodv_corrections import CORRECTION, former_aodv_state
 from .recording import RecordedStep
 from .trace import TraceStep
 
@@ -58,3 +59,5 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
         budget, _ = step.cost
         state[budget] = executed.before[budget]
         yield tuple(state), "a function move counts against `moves` and `at_most`"
+    if (former := former_aodv_state(executed)) is not None:
+        yield former, CORRECTION

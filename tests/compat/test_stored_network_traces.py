@@ -42,3 +42,25 @@ def test_aodv_counterexample_of_the_release_still_replays(bug, length):
 
 def test_trace_with_library_values_replays_although_they_have_gained_fields():
     assert replay(SAMPLES / "library.small.jsonl", str(SAMPLES / "library.py")).length == 3
+
+
+@pytest.mark.parametrize(("name", "length"), [("crossing", 4), ("subclass", 4), ("skipped", 3)])
+def test_aodv_trace_replays_past_a_corrected_step(name, length):
+    trace = replay(SAMPLES / f"routers.{name}.jsonl", str(SAMPLES / "routers.py"))
+    assert trace.length == length
+    (warning,) = trace.warnings
+    assert "step 3" in warning
+    assert "AODV router" in warning
+
+
+def test_trace_of_the_corrected_aodv_bug_names_the_correction():
+    with pytest.raises(ReplayMismatch, match=r"never_stalls holds.*AODV router"):
+        replay(SAMPLES / "routers.stalled.jsonl", str(SAMPLES / "routers.py"))
+
+
+def test_aodv_correction_does_not_excuse_a_wrong_digest(tmp_path):
+    text = (SAMPLES / "routers.crossing.jsonl").read_text()
+    digest = json.loads(text.splitlines()[3])["digest"]
+    (tmp_path / "trace.jsonl").write_text(text.replace(digest, "0" * 16))
+    with pytest.raises(ReplayMismatch, match=r"step 3: .* differs from the recorded one"):
+        replay(tmp_path / "trace.jsonl", str(SAMPLES / "routers.py"))

@@ -1,0 +1,66 @@
+"""Re-execute a step with the AODV router of c5a61bd, to recognize that release's traces."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import fields, replace
+from functools import cache
+from typing import Any
+
+from roamcheck.model.interface import Disabled, State, fire
+from roamcheck.spec.aodv import Router, Rreq
+from roamcheck.spec.node import NodeState, Sends
+
+from .trace import TraceStep
+
+CORRECTION = (
+    "an AODV router sends buffered packets as soon as it has a route, and accepts an overtaken"
+    " request"
+)
+
+
+class FormerRouter(Router):
+    """The former behaviour, in the first step of an execution where it makes a difference."""
+
+    def flush(self, sends: Sends = ()) -> tuple[Router, Sends]:
+        return self, sends
+
+    def record_request(self, request: Rreq) -> Router | None:
+        router = super().record_request(request)
+        return router and replace(router, missed=())
+
+
+@cache
+def former_class(kind: type) -> type:
+    """Return `kind`, which may be a user's subclass, with the former behaviour mixed in."""
+    return type(kind.__name__, (FormerRouter, kind), {"current_class": kind})
+
+
+def is_router(value: Any) -> bool:
+    return isinstance(value, NodeState) and isinstance(value.node, Router)
+
+
+def convert_routers(state: State, new_class: Callable[[Any], type]) -> State:
+    """Return the state with each router copied to the class that `new_class` gives for its own."""
+
+    def convert(value: Any) -> NodeState:
+        router: Any = object.__new__(new_class(type(value.node)))
+        for item in fields(value.node):
+            object.__setattr__(router, item.name, getattr(value.node, item.name))
+        converted: NodeState = replace(value, node=router)
+        return converted
+
+    return tuple(convert(value) if is_router(value) else value for value in state)
+
+
+def former_aodv_state(executed: TraceStep) -> State | None:
+    """Return the state that the step used to reach, or None if the correction cannot apply."""
+    if not any(map(is_router, executed.before)):
+        return None
+    try:
+        after = fire(executed.model, executed.step, convert_routers(executed.before, former_class))
+    except Exception:  # a user's subclass may depend on the corrected behaviour
+        return None
+    if isinstance(after, Disabled):
+        return None
+    return convert_routers(after, lambda kind: getattr(kind, "current_class", kind))

@@ -16,10 +16,11 @@ from roamcheck.spec.pubsub import BrokerNode, PublisherNode, SubscriberNode, fam
 from roamcheck.spec.readings import Readings
 from roamcheck.spec.state import Publisher, Subscriber
 
+from .frames import frame_size
 from .history import Attachment, DeliveryFailure
 from .metrics import Metrics
 from .mobility import RandomWaypoint
-from .motes import BrokerMote, ClientMote, Mote, frame_size
+from .motes import BrokerMote, ClientMote, Mote
 from .parameters import Configuration, RadioParameters
 from .radio import Frame, RadioChannel
 from .routers import RouterMote

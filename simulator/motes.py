@@ -10,47 +10,22 @@ from __future__ import annotations
 
 from collections import deque
 from dataclasses import replace
-from functools import lru_cache
 from itertools import count
 from random import Random
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Protocol
 
-from roamcheck.model.encoding import is_omitted
-from roamcheck.spec.aodv import Packet
 from roamcheck.spec.heartbeats import Heartbeat, Member, Station
-from roamcheck.spec.messages import Pub, Rep
+from roamcheck.spec.messages import Rep
 from roamcheck.spec.node import LATER, Close, Note, Open
 from roamcheck.spec.outcomes import parse_outcomes
-from roamcheck.spec.pubsub import BrokerNode, Party, SubscriberNode
+from roamcheck.spec.pubsub import ANEW, BrokerNode, Party, SubscriberNode
 from roamcheck.spec.readings import Readings
 from roamcheck.spec.state import Owed
 
+from .frames import EVENT_CARRIERS, Ack, Beacon, Data, after_hop
 from .parameters import RadioParameters
 
 BROADCAST = "*"
-
-
-class Beacon(NamedTuple):
-    """A broadcast heartbeat, with its sender's next hop and neighbours."""
-
-    beat: Heartbeat
-    hop: str | None
-    neighbours: tuple[str, ...]
-
-
-class Data(NamedTuple):
-    """A protocol message with its link-layer header."""
-
-    message: Any
-    sequence: int  # increases with each message of the sender
-    link_epoch: float  # when the link was opened
-    hops: int  # travelled so far by the event in the message
-
-
-class Ack(NamedTuple):
-    """The acknowledgement of a `Data` frame."""
-
-    sequence: int
 
 
 class Environment(Protocol):
@@ -90,7 +65,6 @@ class Mote:
         self.unacknowledged: dict[str, deque[Data]] = {}  # by receiver
         self.attempts: dict[str, int] = {}
         self.sequence, self.last_received = count(1), dict[str, int]()
-        self.hops: dict[Any, int] = {}  # by event
         self.link_epochs: dict[str, float] = {}  # when its links were opened
         self.migrations = 0
         self.silence_timeout = env.world.misses * env.world.period
@@ -117,16 +91,19 @@ class Mote:
     def enqueue(self, to: str, message: Any) -> None:
         """Queue a message for in-order delivery, with retransmission until it is acknowledged.
 
-        Replayed events and, by default, publishers' messages are transmitted only once.
+        By default, REP and publishers' messages are transmitted only once.
         """
-        hops = self.hops.get(event_of(message), 0) + 1
-        data = Data(message, next(self.sequence), self.link_epochs.get(to, 0.0), hops)
+        data = Data(message, next(self.sequence), self.link_epochs.get(to, 0.0))
         queue = self.unacknowledged.setdefault(to, deque())
         queue.append(data)
         if len(queue) == 1:
             self.send_first(to)
 
     wants_acks = True
+
+    def is_acknowledged(self, message: Any) -> bool:
+        """Return whether the receiver of `message` acknowledges it."""
+        return bool(self.env.world.replay_acks) or not isinstance(message, Rep)
 
     def send_first(self, to: str) -> None:
         """Transmit or retransmit the first queued message."""
@@ -140,7 +117,7 @@ class Mote:
             and self.unacknowledged.get(to)
             and self.unacknowledged[to][0] is payload
         ):
-            if isinstance(payload.message, Rep) or not self.wants_acks:
+            if not (self.wants_acks and self.is_acknowledged(payload.message)):
                 self.send_next(to)
             else:
                 timeout = self.env.rng.uniform(0.5, 1.5) * self.env.world.patience
@@ -185,18 +162,19 @@ class Mote:
         """Acknowledge a data frame and deliver its message, unless it is stale or a duplicate."""
         if not self.accept_link(sender, data.link_epoch):
             return
-        if not isinstance(data.message, Rep):
+        if self.is_acknowledged(data.message):
             self.env.send(self.name, sender, Ack(data.sequence))
         if data.sequence <= self.last_received.get(sender, 0):
             return
         self.last_received[sender] = data.sequence
-        event, to = event_of(data.message)
-        if event is not None:
-            self.hops[event, to] = data.hops
-            self.env.record_hops(event, data.hops)
-            if to == self.name or isinstance(self.node, SubscriberNode):
-                self.env.record_delivery(self.name, event, data.hops)
-        self.handle("receive", sender, data.message)
+        message = data.message
+        if isinstance(message, EVENT_CARRIERS):
+            message = after_hop(message)
+            event, hops = str(message.event), message.event.hops
+            self.env.record_hops(event, hops)
+            if getattr(message, "to", None) == self.name or isinstance(self.node, SubscriberNode):
+                self.env.record_delivery(self.name, event, hops)
+        self.handle("receive", sender, message)
 
     def is_dropped_by(self, other: str, payload: Beacon) -> bool:
         """Return whether a linked neighbour's beacon no longer lists this node."""
@@ -334,7 +312,8 @@ class ClientMote(Mote):
             self.migrations += sender != previous
             self.joined_at = self.last_heard = self.link_epochs[sender] = self.env.now
             self.env.record_attachment(self.name, sender)
-            self.handle("opened", sender, previous)
+            declines_replay = self.node.family.rules.readings.replay == "unwanted"
+            self.handle("opened", sender, ANEW if declines_replay else previous)
             buffered, self.buffered = self.buffered, []
             for event in buffered:
                 self.publish(event)
@@ -345,28 +324,3 @@ class ClientMote(Mote):
             self.handle("receive", None, event)
         else:
             self.buffered.append(event)
-
-
-def event_of(message: Any) -> tuple[str | None, str | None]:
-    """Return the message's event and its single recipient, each None if absent."""
-    return getattr(message, "event", None), getattr(message, "to", None)
-
-
-def frame_size(payload: Any, world: RadioParameters) -> int:
-    """Return the size in bytes of the frame that carries `payload`."""
-    if isinstance(payload, Data):
-        if isinstance(payload.message, Pub | Rep | Packet):
-            return world.payload + world.overhead
-        return (count_fields(payload.message) + 2) * world.field + world.overhead
-    return count_fields(payload) * world.field + world.overhead
-
-
-@lru_cache(10_000)
-def count_fields(payload: Any) -> int:
-    """Return the number of scalar values in `payload`, recursively."""
-    if isinstance(payload, tuple | frozenset):
-        return sum(map(count_fields, payload))
-    if hasattr(payload, "__slots__") and not isinstance(payload, str):
-        names = [name for name in payload.__slots__ if not is_omitted(payload, name)]
-        return sum(count_fields(getattr(payload, name)) for name in names)
-    return 1

@@ -61,9 +61,12 @@ class RadioParameters:
     tries: int = 10  # transmissions of a message before the link counts as down; fitted
     patience: float = 0.4  # s, the acknowledgement timeout; fitted
     publisher_acks: int = 0  # 1: publishers retransmit until acknowledged, as AODV does; guessed
+    replay_acks: int = 0  # 1: REP is acknowledged, and returned on failure, like PUB; fitted
 
 
-PUBSUB_ONLY = frozenset({"period", "spreads", "joins", "misses", "publisher_acks"})
+PUBSUB_ONLY = frozenset({"period", "spreads", "joins", "misses", "publisher_acks", "replay_acks"})
+# These readings concern a scenario's moves and links, which the radio's link layer replaces.
+SCENARIO_READINGS = frozenset({"reroot", "merges", "losses-left", "old-link", "short-break"})
 POSITIVE = frozenset({"cell", "bits", "width", "period"})
 DECIBELS = frozenset({"near", "noise", "hears", "joins"})
 MAX_DECIBELS = 1_000

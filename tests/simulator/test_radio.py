@@ -11,12 +11,13 @@ from typing import Any
 import pytest
 
 from roamcheck.simulator.experiment import Experiment
+from roamcheck.simulator.frames import Ack, Data, after_hop, frame_size
 from roamcheck.simulator.metrics import Metrics
 from roamcheck.simulator.mobility import RandomWaypoint
-from roamcheck.simulator.motes import Ack
 from roamcheck.simulator.parameters import CONFIGURATIONS, RadioParameters
 from roamcheck.simulator.radio import Frame, RadioChannel, bit_error_rate
 from roamcheck.spec.aodv import Packet
+from roamcheck.spec.messages import Mig, Pub, PubFor, Rep
 from roamcheck.spec.readings import PRINTED
 
 WORLD = RadioParameters(shadow=0.0)
@@ -157,3 +158,54 @@ def test_publisher_retransmits_only_with_publisher_acks(publisher_acks, frames) 
     run.publish("p1", "p1-0")
     run.advance(10)
     assert run.radio.sent[run.index["p1"]] == frames
+
+
+def settled(protocol, readings=PRINTED, **changes):
+    """Return a run of C2 whose clients have attached, and the mote of s1's broker."""
+    world = RadioParameters(publishes=1, shadow=0, **changes)
+    run = Experiment(CONFIGURATIONS["C2"], protocol, readings, world, 0)
+    run.advance(10)
+    run.deliveries["s1"].clear()
+    return run, run.motes[run.motes["s1"].node.own.broker]
+
+
+@pytest.mark.parametrize("replay_acks", [0, 1])
+def test_lost_replay_is_retransmitted_only_with_replay_acks(replay_acks) -> None:
+    run, broker = settled("mft-pubsub", replay_acks=replay_acks)
+    run.motes["s1"].on_data = lambda *_: delattr(run.motes["s1"], "on_data")  # loses one frame
+    broker.enqueue("s1", Rep("p1-0", "s1"))
+    run.advance(5)
+    assert len(run.deliveries["s1"]) == replay_acks
+
+
+def test_queued_event_keeps_its_hop_count_when_another_copy_passes() -> None:
+    run, broker = settled("mft-pubsub-r")
+    run.motes["s1"].disconnect(broker.name)
+    broker.disconnect("s1")
+    other = "b1" if broker.name == "b2" else "b2"
+    near, far = PubFor("p1-0", ("s1",)), PubFor("p1-0", ())
+    for _ in range(40):
+        far = after_hop(far)
+    for sequence, message in enumerate([near, far], 1_000):
+        broker.on_data(other, Data(message, sequence, broker.link_epochs[other]))
+    broker.last_received[other] = 0
+    run.advance(30)
+    hops, _ = run.deliveries["s1"]["p1-0"]
+    assert hops in (2, 3)  # s1 may return to either broker
+    assert run.looping_events == {"p1-0"}
+
+
+def test_every_frame_with_an_event_pays_for_the_payload_and_its_list_of_subscribers() -> None:
+    messages = Pub("e"), Rep("e", "s1"), Packet("s1", "e"), PubFor("e", ("s1", "s2"))
+    sizes = [frame_size(Data(message, 1, 0.0), WORLD) for message in messages]
+    assert sizes == [SIZE, SIZE, SIZE, SIZE + 2 * WORLD.field]
+
+
+@pytest.mark.parametrize("replay", ["wanted", "unwanted"])
+def test_subscriber_declines_the_replay_under_that_reading(replay) -> None:
+    run, broker = settled("mft-pubsub", PRINTED.with_values({"replay": replay}))
+    sent = []
+    run.motes["s1"].enqueue = lambda _, message: sent.append(message)
+    run.motes["s1"].disconnect(broker.name)
+    run.advance(5)
+    assert {m.anew for m in sent if isinstance(m, Mig)} == {replay == "unwanted"}

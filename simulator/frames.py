@@ -1,0 +1,78 @@
+"""What a mote transmits: the link layer's frames, their sizes, and the hop counts of events."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+from roamcheck.model.encoding import is_omitted
+from roamcheck.spec.aodv import Packet
+from roamcheck.spec.heartbeats import Heartbeat
+from roamcheck.spec.messages import Pub, PubFor, Rep
+
+from .parameters import RadioParameters
+
+EVENT_CARRIERS = Pub, PubFor, Rep, Packet
+
+
+class Beacon(NamedTuple):
+    """A broadcast heartbeat, with its sender's next hop and neighbours."""
+
+    beat: Heartbeat
+    hop: str | None
+    neighbours: tuple[str, ...]
+
+
+class Data(NamedTuple):
+    """A protocol message with its link-layer header."""
+
+    message: Any
+    sequence: int  # increases with each message of the sender
+    link_epoch: float  # when the link was opened
+
+
+class Ack(NamedTuple):
+    """The acknowledgement of a `Data` frame."""
+
+    sequence: int
+
+
+class EventCopy(str):
+    """An event's name, with the number of hops that this copy has travelled.
+
+    It equals the plain name, so the count passes through a protocol's handlers and queues unseen.
+    """
+
+    hops = 0
+
+
+def after_hop(message: Any) -> Any:
+    """Return a message of `EVENT_CARRIERS` as it arrives: its event has made one more hop."""
+    event = EventCopy(message.event)
+    event.hops = getattr(message.event, "hops", 0) + 1
+    if isinstance(message, Packet):
+        return message._replace(event=event)
+    return replace(message, event=event)
+
+
+def frame_size(payload: Any, world: RadioParameters) -> int:
+    """Return the size in bytes of the frame that carries `payload`."""
+    if not isinstance(payload, Data):
+        return count_fields(payload) * world.field + world.overhead
+    message = payload.message
+    if not isinstance(message, EVENT_CARRIERS):
+        return (count_fields(message) + 2) * world.field + world.overhead
+    names = message.targets if isinstance(message, PubFor) else getattr(message, "matched", ())
+    return world.payload + len(names) * world.field + world.overhead
+
+
+@lru_cache(10_000)
+def count_fields(payload: Any) -> int:
+    """Return the number of scalar values in `payload`, recursively."""
+    if isinstance(payload, tuple | frozenset):
+        return sum(map(count_fields, payload))
+    if hasattr(payload, "__slots__") and not isinstance(payload, str):
+        names = [name for name in payload.__slots__ if not is_omitted(payload, name)]
+        return sum(count_fields(getattr(payload, name)) for name in names)
+    return 1

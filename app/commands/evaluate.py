@@ -29,6 +29,7 @@ from .radio_simulation import (
     print_metrics,
     published_metrics,
     warn_unused_by_aodv,
+    warn_unused_readings,
 )
 from .sweep import SPARK_OPTIONS, add_options, require_pyarrow
 from .sweep_report import local_folder, spark_properties
@@ -114,6 +115,7 @@ def evaluate(
             warn_unused(["reading"], "on aodv, which has no readings")
             warn_unused_by_aodv(evaluation.params)
         jobs, figure_folder = [*evaluation.jobs(points)], local_folder("--figures", figures)
+        warn_unused_readings((p["protocol"].partition(" ")[0] for p in points), evaluation.reading)
         with sweep_session(master, spark_properties(master, conf)) as session:
             store = open_store(out, session, SCHEMA)
             code = run_evaluation(evaluation, jobs, store, resume)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, fields, replace
 from math import isnan
 from pathlib import Path
@@ -18,6 +18,7 @@ from roamcheck.simulator.metrics import Metrics
 from roamcheck.simulator.parameters import (
     CONFIGURATIONS,
     PUBSUB_ONLY,
+    SCENARIO_READINGS,
     RadioParameters,
     unmet_requirement,
 )
@@ -27,7 +28,14 @@ from roamcheck.spec.errors import (
     UsageError,
 )
 from roamcheck.spec.protocols import PROTOCOLS
-from roamcheck.spec.readings import NAMED_SETS, PRINTED, SINCE_TIMESTAMP, Readings, named_set
+from roamcheck.spec.readings import (
+    NAMED_SETS,
+    PRINTED,
+    READINGS,
+    SINCE_TIMESTAMP,
+    Readings,
+    named_set,
+)
 
 from .loss_diagnosis import Diagnosis, diagnose
 
@@ -80,6 +88,20 @@ def warn_unused_by_aodv(overrides: Mapping[str, str]) -> None:
         report.warn(f"warning: --set {name} has no effect on aodv")
 
 
+def inapplicable_readings(protocol: str) -> dict[str, str]:
+    """Return the printed value of each reading that does not apply to `protocol`."""
+    return {r.name: r.printed for r in READINGS if not r.applies_to(protocol, by_messages=True)}
+
+
+def warn_unused_readings(protocols: Iterable[str], overrides: Mapping[str, str]) -> None:
+    """Warn about each `--reading` that the radio or one of the protocols does not read."""
+    for name in sorted(SCENARIO_READINGS.intersection(overrides)):
+        report.warn(f"warning: --reading {name} has no effect on the radio simulation")
+    for protocol in sorted(set(protocols) - {"aodv"}):
+        for name in sorted(inapplicable_readings(protocol).keys() & overrides.keys()):
+            report.warn(f"warning: --reading {name} has no effect on {protocol}")
+
+
 def parse_readings(protocol: str, label: str, overrides: Mapping[str, str]) -> Readings:
     """Return the named set of readings with `overrides` applied. Raises ValueError."""
     if protocol not in PROTOCOLS:
@@ -95,6 +117,9 @@ def parse_readings(protocol: str, label: str, overrides: Mapping[str, str]) -> R
         raise UsageError(f"reading {min(readings.removed)} is deprecated; use --mutant here")
     if readings.replay == SINCE_TIMESTAMP:
         raise UsageError("reading replay=since-timestamp needs static brokers; use a scenario")
+    readings = readings.with_values(inapplicable_readings(protocol))
+    if readings.acknowledged_links == "on":
+        raise UsageError("the radio acknowledges frames itself; omit acknowledged-links=on")
     return readings
 
 

@@ -33,7 +33,13 @@ from roamcheck.spec.errors import (
     RoamcheckError,
 )
 
-from .radio_simulation import DEFAULT_RADIO_RUNS, parse_config, simulate_radio, warn_unused_by_aodv
+from .radio_simulation import (
+    DEFAULT_RADIO_RUNS,
+    parse_config,
+    simulate_radio,
+    warn_unused_by_aodv,
+    warn_unused_readings,
+)
 
 DEFAULT_TIMING = Timing()
 DEFAULT_RUNS = 200
@@ -170,6 +176,7 @@ def simulate(
             config = parse_config(name, speed_text, protocol, label, readings, params, mutant)
             if protocol == "aodv":
                 warn_unused_by_aodv(params)
+            warn_unused_readings([protocol], readings)
             sys.exit(
                 simulate_radio(config, runs or DEFAULT_RADIO_RUNS, seed, lines, speed_text, log)
             )

@@ -73,6 +73,7 @@ def test_medians_of_an_earlier_release_omit_the_metrics_that_it_lacks() -> None:
 def test_evaluate_command_rejects_bad_input_before_simulating(tmp_path: Path) -> None:
     for args, message in (
         (("C2", "--protocols=phoenix", "--reading=replay=since-timestamp"), "static brokers"),
+        (("C2", "--reading=acknowledged-links=on"), "acknowledges frames itself"),
         (("C2", "--set=period=0"), "above 0"),
         (("C2", "--speeds=nan"), "finite"),
         (("C2", "--set=noise=1e9"), "1000 dB"),
@@ -96,3 +97,19 @@ def test_pubsub_parameter_gets_a_warning_only_with_aodv(command, protocol, tmp_p
     result = roamcheck(*command.split(), protocol, *options, cwd=tmp_path)
     assert result.returncode == 0
     assert ("publisher_acks has no effect" in result.stderr) == (protocol == "aodv")
+
+
+@pytest.mark.parametrize(
+    ("command", "reading", "subject"),
+    [
+        ("simulate C2", "custody=on", "mft-pubsub"),
+        ("simulate C2", "old-link=drains", "the radio simulation"),
+        ("evaluate C2 --master=none --out=kept --speeds=2", "replay=unwanted", "mft-pubsub-r"),
+    ],
+)
+def test_unused_reading_gets_a_warning(command, reading, subject, tmp_path) -> None:
+    options = "--runs=1", "--set=lasts=5", f"--reading={reading}"
+    result = roamcheck(*command.split(), *options, cwd=tmp_path)
+    assert result.returncode == 0
+    assert result.stderr.count("has no effect") == 1
+    assert f"has no effect on {subject}\n" in result.stderr

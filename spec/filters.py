@@ -65,6 +65,7 @@ _OPERAND_KINDS: Mapping[Operator, tuple[str, str]] = {
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,63}")
 NAME_RULE = "a name is 1 to 64 letters, digits, '_', '.' or '-', the first a letter or a digit"
+_SURROGATE = re.compile("[\ud800-\udfff]")
 _VALUE_RULE = "a value is a string, a 64-bit integer, a finite float, true or false"
 
 
@@ -95,7 +96,7 @@ def _parse_value(path: tuple[str, ...], value: object) -> Value:
         return int(value) if value.is_integer() and abs(value) < 2**63 else value
     if isinstance(value, bool) or (isinstance(value, int) and -(2**63) <= value < 2**63):
         return value
-    if isinstance(value, str) and not any("\ud800" <= c <= "\udfff" for c in value):
+    if isinstance(value, str) and not _SURROGATE.search(value):
         return value
     raise FilterError(path, show(value), "not a value", _VALUE_RULE)
 
@@ -158,14 +159,11 @@ class Filter:
 def matches(f: Filter, attributes: Attributes) -> bool:
     """Return whether the filter matches an event with these attributes."""
     values = dict(attributes)
-    return all(
-        (
-            _holds(c, _kind(values[c.attribute]), values[c.attribute])
-            if c.attribute in values
-            else _holds_absent(c)
-        )
-        for c in f.constraints
-    )
+    for c in f.constraints:
+        value = values.get(c.attribute)
+        if not (_holds_absent(c) if value is None else _holds(c, _kind(value), value)):
+            return False
+    return True
 
 
 def _code_points(value: Value) -> Any:
@@ -177,7 +175,7 @@ def _holds_absent(c: Constraint) -> bool:
 
 
 def _holds(
-    c: Constraint, kind: str, value: Any, embed: Callable[[Value], Any] = lambda constant: constant
+    c: Constraint, kind: str, value: Any, embed: Callable[[Any], Any] = lambda constant: constant
 ) -> bool:
     """Return whether the value of a present attribute satisfies the constraint.
 
@@ -187,10 +185,9 @@ def _holds(
         return bool(c.value)
     if c.operator == "in":
         return any(k == kind and embed(v) == value for k, v in c.constants())
-    ((k, constant),) = c.constants()
     if c.operator == "!=":
-        return k != kind or bool(embed(constant) != value)
-    return k == kind and _COMPARE[c.operator](value, embed(constant))
+        return c.kinds != kind or bool(embed(c.value) != value)
+    return c.kinds == kind and _COMPARE[c.operator](value, embed(c.value))
 
 
 def satisfiable(f: Filter) -> bool:
@@ -263,16 +260,11 @@ def parse_filter(table: object) -> Filter:
 def parse_attributes(table: object) -> Attributes:
     """Parse an event's attributes from a TOML or JSON table. Raises FilterError."""
     items = _items(table, 'attributes are a table, such as { topic = "t6", value = 31 }')
-    return tuple(
-        sorted(
-            ((name, _parse_value((name,), value)) for name, value in items),
-            key=lambda item: item[0],
-        )
-    )
+    return tuple(sorted([(name, _parse_value((name,), value)) for name, value in items]))
 
 
 def _items(table: object, rule: str) -> Iterator[tuple[str, Any]]:
-    if not isinstance(table, Mapping):
+    if not isinstance(table, (dict, Mapping)):  # dict is the fast check
         raise FilterError((), show(table), "not a table", rule)
     for name, value in table.items():
         if not isinstance(name, str) or not NAME.fullmatch(name):

@@ -29,6 +29,7 @@ MAX_ID_LENGTH = 64
 LOSS_SUFFIX = ',"lost"]'
 
 to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
+parse_prefix = json.JSONDecoder().raw_decode
 
 
 class Event(NamedTuple):
@@ -56,13 +57,19 @@ def encode_event(identifier: str, attributes: Mapping[str, Any], payload: Any) -
 def decode_event(text: str) -> Event:
     """Parse an event or a loss report. Raises ValueError."""
     match json.loads(text):
-        case [str(identifier), dict(attributes), payload, "json"]:
-            return Event(identifier, attributes, payload)
-        case [str(identifier), dict(attributes), str(payload), "base64"]:
-            return Event(identifier, attributes, b64decode(payload, validate=True))
-        case [str(identifier), {}, int(count), "lost"] if is_loss_report(text):
-            return Event(identifier, {}, count)
+        case [name, attributes, payload, kind] if type(name) is str and type(attributes) is dict:
+            if kind == "json":
+                return Event(name, attributes, payload)
+            if kind == "base64" and type(payload) is str:
+                return Event(name, attributes, b64decode(payload, validate=True))
+            if is_loss_report(text) and type(payload) is int:
+                return Event(name, {}, payload)
     raise UsageError('expected an event: [ID, ATTRIBUTES, PAYLOAD, "json" or "base64"]')
+
+
+def event_id(text: str) -> str:
+    """Return the ID of an event that a broker has validated, without parsing its payload."""
+    return str(parse_prefix(text, text.index('"'))[0])
 
 
 @lru_cache(maxsize=1)  # an event is validated, then matched against each filter in turn

@@ -16,7 +16,7 @@ from roamcheck.spec.state import Subscriber
 
 from . import codec
 from .backlog import Backlog
-from .content import RULES, decode_event
+from .content import RULES, event_id
 from .link import AcknowledgedLink
 
 REMEMBERED_IDS = 200_000  # to discard duplicates
@@ -78,7 +78,7 @@ class ClientSession:
             self.echoes[message.token] = message.versions
 
     def on_event(self, event: EventId) -> None:
-        identifier = decode_event(event).id
+        identifier = event_id(event)
         if identifier not in self.seen and not self.is_leaving:
             if not self.is_discarding:
                 self.inbox.append(event)
@@ -100,7 +100,7 @@ class ClientSession:
             for event in events:
                 self.inbox.append(event)
             raise
-        self.seen.difference_update(decode_event(event).id for event in events)
+        self.seen.difference_update(map(event_id, events))
 
     def on_progress(self) -> None:
         if self.link and not self.is_leaving:

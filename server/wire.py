@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import socket
 from collections import deque
 from collections.abc import Callable
@@ -140,6 +141,13 @@ def error_text(line: bytes) -> str:
         return printable(str(json.loads(line)["$error"])[:MAX_REASON_LENGTH])
     except (ValueError, RecursionError):
         return "an unreadable error"
+
+
+def socket_error_text(error: OSError) -> str:
+    """Return why a socket call failed, without the address that Python adds."""
+    if error.errno and not isinstance(error, socket.gaierror):
+        return os.strerror(error.errno)
+    return error.strerror or str(error) or "timed out"
 
 
 class LineCodec:

@@ -13,6 +13,7 @@ from roamcheck.app import report
 from roamcheck.checker.files import FileError
 from roamcheck.server.control import Address
 from roamcheck.server.peers_file import format_address
+from roamcheck.server.wire import socket_error_text
 
 
 def open_listener(address: Address) -> socket.socket:
@@ -21,7 +22,8 @@ def open_listener(address: Address) -> socket.socket:
         family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
         return socket.create_server(address, family=family)
     except OSError as error:
-        raise FileError(f"{format_address(address)}: cannot listen there: {error}") from None
+        reason = socket_error_text(error)
+        raise FileError(f"{format_address(address)}: cannot listen there: {reason}") from None
 
 
 def serve_until_signal(

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import secrets
 from collections.abc import AsyncIterator, Callable, Mapping
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from itertools import count
+from os import PathLike
 from pathlib import Path
 from typing import Any, Self
 
@@ -25,7 +27,9 @@ from .link import FRAME_MESSAGES, REDIAL_SECONDS, AcknowledgedLink
 from .peers import read_peers
 from .session import ClientSession
 
+LOGGER = logging.getLogger(__name__)
 PROBE_SECONDS = 0.02
+GRACE_SECONDS = 1.0  # for a client that leaves on an exception to reconnect
 
 
 class BrokerError(RoamcheckError, ConnectionError):
@@ -56,16 +60,24 @@ class Client:
         secret_file: str | Path | None = None,
         timeout: float | None = 60,
     ) -> None:
+        for path in (peers,) if secret_file is None else (peers, secret_file):
+            if not isinstance(path, str | PathLike):
+                raise UsageError(f"expected the path of a file, got {type(path).__name__}")
+        if timeout is not None and not (isinstance(timeout, int | float) and timeout > 0):
+            raise UsageError(f"timeout: expected seconds above 0, or None, got {show(timeout)}")
         self._peers, self._secret = read_peers(peers), read_secret(secret_file)
         self._peers.address(broker)
         if name is not None and not (isinstance(name, str) and NAME.fullmatch(name)):
             raise UsageError(f"{show(name)}: {NAME_RULE}")
+        if name in self._peers.addresses:
+            raise UsageError(f"{name} is the name of a broker; choose another for the client")
         self._id, self._numbers = secrets.token_hex(8), count()
         self.name, self.broker, self.timeout = name or f"client-{self._id}", broker, timeout
         self._is_durable, self._is_closed, self._error = name is not None, False, ""
         self._session = ClientSession(self.name, self._is_durable)
         self._dialler: asyncio.Task[None] | None = None
         self._attempt: AcknowledgedLink | None = None
+        self._dial_failure, self._closing = "", asyncio.Lock()
 
     async def publish(self, attributes: Mapping[str, Any], payload: Any = None) -> None:
         """Send an event with bytes or JSON data. Waits only while the send buffer is full."""
@@ -113,6 +125,8 @@ class Client:
         With `replay=False`, discard them, and any other event that arrives during this call.
         """
         self._peers.address(broker)
+        if not isinstance(replay, bool):
+            raise UsageError(f"replay: expected True or False, got {show(replay)}")
         self.disconnect()
         self.broker, self._error, self._is_closed = broker, "", False
         dialler = self._dialler = asyncio.create_task(self._stay_connected())
@@ -133,32 +147,30 @@ class Client:
             self._dialler.cancel()
         if self._attempt:
             self._attempt.close()
-        self._dialler = self._attempt = None
+        self._dialler, self._attempt, self._dial_failure = None, None, ""
         self._session.changed.set()
 
     async def wait_for_brokers(self) -> None:
         """Wait until all brokers are connected and apply this client's filters."""
         async with self._deadline("some brokers are unreachable"):
             while await self._probe() < max(1, self._session.broker_count):
+                self._require_usable()
                 await asyncio.sleep(PROBE_SECONDS)
 
     async def close(self) -> None:
-        """Flush and disconnect. A named client requeues its unread events; others unsubscribe."""
-        session = self._session
-        try:
-            if self._dialler is None and session.has_unconfirmed_events():
-                await self.resume()
-            await self.flush()
-            if self._is_durable:
-                await self._requeue()
-            elif session.link and session.state.wants:
-                for text in session.state.wants:
-                    session.apply(clients.unsubscribe(session.state, text, RULES))
-                async with self._deadline("the filters were not removed"):
-                    await self._probe()
-        finally:
-            self._is_closed = True
-            self.disconnect()
+        """Flush and disconnect. A named client requeues its unread events; others unsubscribe.
+
+        After a BrokerError, the unread events can still be read, and `close` can be called again.
+        """
+        async with self._closing:
+            try:
+                if self._dialler is None and self._session.has_unconfirmed_events():
+                    await self.resume()
+                await self.flush()
+                await (self._requeue() if self._is_durable else self._unsubscribe_all())
+            finally:
+                self._is_closed = True
+                self.disconnect()
 
     async def __aenter__(self) -> Self:
         try:
@@ -172,8 +184,19 @@ class Client:
         if error_type is None:
             await self.close()
             return
-        with suppress(BrokerError, TimeoutError):  # neither hide the exception nor delay Ctrl-C
-            await asyncio.wait_for(self.close(), 1)
+        # Neither hide the exception, nor delay Ctrl-C for a broker that is down.
+        session, closing = self._session, asyncio.create_task(self.close())
+        try:
+            await asyncio.wait([closing], timeout=GRACE_SECONDS)
+            while session.link and not closing.done():
+                await asyncio.wait([closing], timeout=GRACE_SECONDS)
+        finally:
+            closing.cancel()
+            await asyncio.gather(closing, return_exceptions=True)
+            if session.has_unconfirmed_events():
+                LOGGER.warning("%s: closed with published events unconfirmed", self.name)
+            if self._is_durable and session.inbox:
+                LOGGER.warning("%s: closed without requeueing its unread events", self.name)
 
     def __aiter__(self) -> Self:
         return self
@@ -193,16 +216,27 @@ class Client:
         while not self._error:
             link = self._attempt = AcknowledgedLink(self._session, self.broker)
             await link.dial(address, self._secret, hello=self.name, session=self._id)
+            self._dial_failure = link.dial_failure
             await link.closed.wait()
             self._error = link.error
             self._session.changed.set()
             await asyncio.sleep(REDIAL_SECONDS)
 
+    async def _unsubscribe_all(self) -> None:
+        session = self._session
+        if session.link and session.state.wants:
+            for text in session.state.wants:
+                session.apply(clients.unsubscribe(session.state, text, RULES))
+            async with self._deadline("the filters were not removed"):
+                await self._probe()
+
     async def _requeue(self) -> None:
         """Hand the unread events back to the broker, for the next client with this name."""
         session = self._session
-        if not session.inbox or self._error or self._is_closed:
+        if not session.inbox:
             return
+        if self._error:
+            raise BrokerError(f"{self.broker}: unread events were not requeued: {self._error}")
         if self._dialler is None:
             await self.resume()
         async with self._deadline("unread events were not requeued"):
@@ -254,5 +288,5 @@ class Client:
         except TimeoutError:
             address = format_address(self._peers.address(self.broker))
             message = f"{self.broker} at {address}: {problem} after {self.timeout} s"
-            hint = "" if self._dialler else "; the client is disconnected, so call resume()"
-            raise BrokerError(message + hint) from None
+            hint = self._dial_failure if self._dialler else "disconnected, so call resume()"
+            raise BrokerError(f"{message}; {hint}" if hint else message) from None

@@ -16,7 +16,7 @@ from typing import Any, Protocol
 
 from roamcheck.server import auth
 from roamcheck.server.control import Address
-from roamcheck.server.wire import ERROR_PREFIX, Connection, error_text, json_line
+from roamcheck.server.wire import ERROR_PREFIX, Connection, error_text, json_line, socket_error_text
 from roamcheck.spec.messages import Ack, Frame
 from roamcheck.spec.repaired import frames
 
@@ -46,7 +46,7 @@ class AcknowledgedLink:
     def __init__(self, owner: Endpoint, dialled: str = "") -> None:
         self.owner, self.dialled = owner, dialled
         self.wire = Connection(self.on_lines, lambda _: self.close(), self.on_reject)
-        self.peer = self.session = self.error = ""
+        self.peer = self.session = self.error = self.dial_failure = ""
         self.allowed = frozenset[type]()  # the owner sets this when it accepts the greeting
         self.line, self.unsent = frames.FRESH, deque[Any]()
         self.unhandled = deque[deque[Any]]()  # the remaining messages of each received frame
@@ -67,13 +67,19 @@ class AcknowledgedLink:
         return self.allowed is codec.FROM_CLIENT
 
     async def dial(self, address: Address, secret: bytes | None, **hello: Any) -> None:
-        """Connect, authenticate and greet. A failure closes the link; a refusal sets `error`."""
+        """Connect, authenticate and greet. A failure closes the link and sets `dial_failure`.
+
+        A refusal by the peer sets `error` instead.
+        """
         try:
             async with asyncio.timeout(auth.HANDSHAKE_TIMEOUT):
                 await auth.dial(self.wire, address, secret)
             self.greet(to=self.dialled, **hello)
+        except auth.AuthenticationError as error:
+            self.error = str(error)
+            self.close()
         except OSError as error:
-            self.error = str(error) if isinstance(error, auth.AuthenticationError) else ""
+            self.error, self.dial_failure = "", socket_error_text(error)
             self.close()
 
     def greet(self, **hello: Any) -> None:

@@ -25,7 +25,7 @@ class Peers:
 
     def address(self, broker: str) -> Address:
         """Return where `broker` listens. Raises UsageError."""
-        if broker not in self.addresses:
+        if not isinstance(broker, str) or broker not in self.addresses:
             known = ", ".join(self.addresses)
             raise UsageError(f"the peers file has no broker {show(broker)}, only {known}")
         return self.addresses[broker]

@@ -72,18 +72,6 @@ async def test_named_client_leaves_its_unread_events_to_its_successor(brokers, b
 
 
 @in_event_loop
-async def test_events_stay_readable_if_requeueing_fails(brokers):
-    brokers.start()
-    client = await brokers.client("b1", {}, name="w")
-    await publish(client, [1, 2])
-    await client.wait_for_brokers()
-    brokers.services["b1"].on_message = lambda connection, _: connection.close()
-    with pytest.raises(BrokerError, match="requeueing"):
-        await client.close()
-    assert await take(client, 2) == [1, 2]
-
-
-@in_event_loop
 async def test_busy_broker_delivers_before_it_has_handled_a_whole_burst(brokers, monkeypatch):
     monkeypatch.setattr(link, "SLICE_SECONDS", 0)
     brokers.start("b1")

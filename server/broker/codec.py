@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, fields
 from typing import Any
 
@@ -10,7 +10,7 @@ from roamcheck.spec import messages as m
 from roamcheck.spec.filters import NAME, NAME_RULE
 from roamcheck.spec.quoting import show
 
-from .content import MAX_EVENT_BYTES, decode_event, decode_filter, require_size
+from .content import MAX_INTEGER, decode_filter, validate_event
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +49,13 @@ def exactly(kind: type) -> Parser:
     return parse
 
 
-text, integer, array = exactly(str), exactly(int), exactly(list)
+text, array = exactly(str), exactly(list)
+
+
+def integer(value: Any) -> Any:
+    if type(value) is not int or not 0 <= value <= MAX_INTEGER:
+        raise ValueError(f"expected an integer from 0 to 2**63 - 1, got {show(value)}")
+    return value
 
 
 def tuple_of(parse: Parser) -> Parser:
@@ -68,8 +74,7 @@ def filter_text(value: Any) -> Any:
 
 
 def event_text(value: Any) -> Any:
-    require_size("an event", text(value), MAX_EVENT_BYTES)
-    decode_event(value)
+    validate_event(text(value))
     return value
 
 
@@ -80,8 +85,8 @@ def numbered(value: Any) -> m.Numbered:
 
 # A parser for each leading field. mft-pubsub-r leaves the other fields at their defaults.
 PARSERS: dict[type, tuple[Parser, ...]] = {
-    m.Pub: (text,),
-    m.PubFor: (text, tuple_of(name)),
+    m.Pub: (text,),  # validated by the broker that matches it
+    m.PubFor: (event_text, tuple_of(name)),
     m.Sub: (filter_text, name, integer),
     m.Uns: (filter_text, name, integer),
     m.Mig: (name, name, integer),
@@ -101,6 +106,17 @@ FIELDS = {kind: [field.name for field in fields(kind)][: len(PARSERS[kind])] for
 FROM_CLIENT = frozenset[type]({m.Pub, m.Sub, m.Uns, m.Mig, Probe, Requeue})
 TO_CLIENT = frozenset[type]({m.Pub, m.Filters, Echo})
 BETWEEN_BROKERS = frozenset(PARSERS) - {m.Pub, m.Sub, m.Uns, m.Mig, m.Filters, Requeue}
+
+
+def subscribers(message: Any) -> Sequence[str]:
+    """Return the subscribers that a message of `BETWEEN_BROKERS` names."""
+    if isinstance(message, m.PubFor):
+        return message.targets
+    if isinstance(message, m.Turn):
+        return [subscriber for subscriber, _ in message.turned]
+    if isinstance(message, m.BmigOnce):
+        return [subscriber for subscriber, _ in (*message.children, *message.others)]
+    return [message.subscriber]
 
 
 def encode(message: Any) -> list[Any]:

@@ -12,12 +12,14 @@ from base64 import b64decode, b64encode
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import lru_cache
+from math import isfinite
 from typing import Any, NamedTuple
 
 from roamcheck.spec import filters
 from roamcheck.spec.errors import UsageError
 from roamcheck.spec.messages import EventId, FilterId
 from roamcheck.spec.pubsub import family
+from roamcheck.spec.quoting import show
 from roamcheck.spec.readings import PRINTED, REPAIRED
 from roamcheck.spec.rules import Rules
 
@@ -26,6 +28,7 @@ MAX_FILTER_BYTES = 1 << 12
 MAX_FILTERS = 1_000  # per client
 MAX_PAYLOAD_DEPTH = 32
 MAX_ID_LENGTH = 64
+MAX_INTEGER = 2**63 - 1  # of a count or a sequence number
 LOSS_SUFFIX = ',"lost"]'
 
 to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
@@ -45,7 +48,7 @@ def encode_event(identifier: str, attributes: Mapping[str, Any], payload: Any) -
     table, encoding = dict(filters.parse_attributes(attributes)), "json"
     if isinstance(payload, bytes | bytearray):
         payload, encoding = b64encode(payload).decode(), "base64"
-    require_depth(payload, MAX_PAYLOAD_DEPTH)
+    require_json(payload, MAX_PAYLOAD_DEPTH)
     try:
         text = to_json([identifier, table, payload, encoding])
     except (TypeError, ValueError) as error:
@@ -62,7 +65,7 @@ def decode_event(text: str) -> Event:
                 return Event(name, attributes, payload)
             if kind == "base64" and type(payload) is str:
                 return Event(name, attributes, b64decode(payload, validate=True))
-            if is_loss_report(text) and type(payload) is int:
+            if is_loss_report(text) and type(payload) is int and 0 < payload <= MAX_INTEGER:
                 return Event(name, {}, payload)
     raise UsageError('expected an event: [ID, ATTRIBUTES, PAYLOAD, "json" or "base64"]')
 
@@ -72,21 +75,26 @@ def event_id(text: str) -> str:
     return str(parse_prefix(text, text.index('"'))[0])
 
 
+def validate_event(text: str) -> filters.Attributes:
+    """Return the attributes of an event or a loss report. Raises ValueError if it is invalid."""
+    require_size("an event", text, MAX_EVENT_BYTES)
+    event = decode_event(text)
+    require_size("an event ID", event.id, MAX_ID_LENGTH)
+    require_json(event.payload, MAX_PAYLOAD_DEPTH)
+    return filters.parse_attributes(event.attributes)
+
+
 @lru_cache(maxsize=1)  # an event is validated, then matched against each filter in turn
 def validated_attributes(text: str) -> filters.Attributes:
     """Return a published event's attributes. Raises ValueError if any part of it is invalid."""
-    require_size("an event", text, MAX_EVENT_BYTES)
     if is_loss_report(text):
         raise UsageError("only brokers report lost events")
-    event = decode_event(text)
-    require_size("an event ID", event.id, MAX_ID_LENGTH)
-    require_depth(event.payload, MAX_PAYLOAD_DEPTH)
-    return filters.parse_attributes(event.attributes)
+    return validate_event(text)
 
 
 def loss_report(count: int) -> EventId:
     """Return a notice of `count` dropped events, which is routed like an event."""
-    return EventId(to_json([secrets.token_hex(8), {}, count, "lost"]))
+    return EventId(to_json([secrets.token_hex(8), {}, min(count, MAX_INTEGER), "lost"]))
 
 
 def is_loss_report(text: str) -> bool:
@@ -114,12 +122,18 @@ def require_size(subject: str, text: str, limit: int) -> None:
         raise UsageError(f"{subject} may have {limit:,} bytes as JSON, got {len(text):,}")
 
 
-def require_depth(value: Any, levels: int) -> None:
+def require_json(value: Any, levels: int) -> None:
+    """Refuse a payload that is too deep, or that JSON would alter."""
     if isinstance(value, (dict, list, tuple)):
         if not levels:
             raise UsageError(f"a payload may be nested at most {MAX_PAYLOAD_DEPTH} levels deep")
+        for key in value if isinstance(value, dict) else ():
+            if not isinstance(key, str):
+                raise UsageError(f"expected strings as the keys of a payload, got {show(key)}")
         for item in value.values() if isinstance(value, dict) else value:
-            require_depth(item, levels - 1)
+            require_json(item, levels - 1)
+    elif isinstance(value, float) and not isfinite(value):
+        raise UsageError(f"expected finite numbers in a payload, got {value}")
 
 
 class ContentRules(Rules):

@@ -8,8 +8,10 @@ from collections.abc import Callable
 from typing import Any
 
 from roamcheck.server import auth
+from roamcheck.server.peers_file import format_address
 from roamcheck.server.wire import MAX_LINE_BYTES, Connection
-from roamcheck.spec.messages import Pub, PubFor, Sub, SubscriberId, Turn
+from roamcheck.spec.algorithms.mftr_alg1_turns import greeted
+from roamcheck.spec.messages import BmigOnce, Pub, PubFor, Sub, SubscriberId, Turn
 from roamcheck.spec.quoting import show
 
 from . import codec
@@ -20,6 +22,7 @@ from .probes import Probes
 from .router import Router
 
 MAX_CLIENT_LINE_BYTES = 1 << 22
+QUIET_REDIALS = 10  # brokers that start together need a few
 NAME_TAKEN = "another client has connected with this name"
 
 
@@ -58,10 +61,16 @@ class BrokerService:
 
     async def stay_connected(self, parent: str) -> None:
         address, tree = self.peers.address(parent), self.peers.tree_digest()
+        failures = 0
         while True:
             link = AcknowledgedLink(self, parent)
             try:
                 await link.dial(address, self.secret, hello=self.name, tree=tree)
+                failures = failures + 1 if link.dial_failure else 0
+                if failures == QUIET_REDIALS:
+                    self.warn(
+                        f"{parent} at {format_address(address)}: {link.dial_failure}; retrying"
+                    )
                 await link.closed.wait()
             finally:
                 link.close()
@@ -113,14 +122,14 @@ class BrokerService:
 
     def on_message(self, link: AcknowledgedLink, message: Any) -> None:
         self.receivers.clear()
-        if isinstance(message, Pub | PubFor):
-            if link.is_to_client:
-                validated_attributes(message.event)
+        if link.is_to_client:
+            self.validate_request(link, message)
+        else:
+            self.validate_control(link, message)
+        if isinstance(message, (Pub, PubFor)):
             self.router.receive(link.peer, message)
         elif isinstance(message, codec.Requeue):
             link.requeued.append(message.event)
-        elif link.is_to_client and message.subscriber != link.peer:
-            raise ValueError(f"expected the subscriber {link.peer}, got {message.subscriber}")
         elif isinstance(message, codec.Probe):
             self.probes.on_probe(link.peer, message)
         elif isinstance(message, codec.Echo):
@@ -130,6 +139,23 @@ class BrokerService:
         else:
             self.on_control(link, message)
         self.downstream.setdefault(link, set()).update(self.receivers)
+
+    def validate_request(self, link: AcknowledgedLink, message: Any) -> None:
+        """Reject a client's message before it can reach the protocol or another client."""
+        if isinstance(message, Pub):
+            validated_attributes(message.event)
+        elif getattr(message, "subscriber", link.peer) != link.peer:
+            raise ValueError(f"expected the subscriber {link.peer}, got {message.subscriber}")
+        elif getattr(message, "t", None) == 0:
+            raise ValueError("sequence numbers start at 1, got 0")
+
+    def validate_control(self, link: AcknowledgedLink, message: Any) -> None:
+        """Reject a broker's message that the protocol's handlers do not expect."""
+        if isinstance(message, BmigOnce) == (link.peer in greeted(self.router.state)):
+            raise ValueError("expected BmigOnce as a child's first message, and only then")
+        for subscriber in codec.subscribers(message):
+            if subscriber in self.peers.addresses:
+                raise ValueError(f"expected a subscriber, got the broker {subscriber}")
 
     def on_request(self, link: AcknowledgedLink, message: Any) -> None:
         """Handle a client's SUB, UNS or MIG."""

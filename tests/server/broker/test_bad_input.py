@@ -7,13 +7,15 @@ from unittest.mock import Mock
 import pytest
 
 from roamcheck import UsageError
-from roamcheck.server.broker import BrokerError
+from roamcheck.server.broker import BrokerError, Client
 from roamcheck.server.broker.link import FORMAT
 from roamcheck.server.wire import json_line
 from support.brokers import in_event_loop, publish, take, until
 from support.commands import roamcheck
 
 HELLO = json_line({"format": FORMAT, "hello": "raw", "to": "b1"})
+JOIN = ["BmigOnce", [], []]
+EVENT = '["e",{},0,"json"]'
 
 
 def frame(*message):
@@ -36,6 +38,11 @@ BAD_LINES = {
     "not a value": frame("Pub", '["e",{"a":[]},0,"json"]'),
     "base64": frame("Pub", '["e",{},"?","base64"]'),
     "only brokers": frame("Pub", '["e",{},1,"lost"]'),
+    "finite numbers": frame("Pub", '["e",{},[1e999],"json"]'),
+    "[ID, ATTRIBUTES": frame("Requeue", f'["e",{{}},{"9" * 4300},"lost"]'),
+    "an event ID": frame("Requeue", EVENT.replace("e", "e" * 100, 1)),
+    "start at 1": frame("Sub", "{}", "raw", 0),
+    "from 0 to": frame("Mig", "raw", "b2", 2**63),
     "no such operator": frame("Sub", '{"a":{"near":1}}', "raw", 1),
     "expected the subscriber raw": frame("Uns", "{}", "other", 1),
 }
@@ -54,13 +61,60 @@ async def test_bad_message_gets_an_error_and_affects_only_its_sender(brokers, er
     assert await take(client, 1) == ["next"]
 
 
+BAD_BROKER_MESSAGES = {
+    "invalid JSON": [JOIN, ["PubFor", "not json", ["s"]]],
+    "may have 262,144 bytes": [JOIN, ["PubFor", EVENT + " " * 300_000, ["s"]]],
+    "first message": [["Turn", [["s", 2**62]]]],
+    "only then": [JOIN, JOIN],
+    "got the broker b1": [JOIN, ["PubFor", EVENT, ["b1"]]],
+    "got the broker b2": [JOIN, ["BsubClaim", "b2", ["{}"], 1, True]],
+    "got the broker b3": [["BmigOnce", [["b3", 1]], []]],
+}
+
+
+@pytest.mark.parametrize("error", BAD_BROKER_MESSAGES)
+@in_event_loop
+async def test_bad_message_from_a_broker_affects_only_its_sender(brokers, error):
+    brokers.start("b1")
+    client = await brokers.client("b1", {}, name="s")
+    reader, writer = await asyncio.open_connection(*brokers.ports["b1"].getsockname())
+    tree = brokers.services["b1"].peers.tree_digest()
+    writer.write(json_line({"format": FORMAT, "hello": "b2", "to": "b1", "tree": tree}))
+    writer.write(json_line({"frame": 1, "messages": BAD_BROKER_MESSAGES[error]}))
+    assert error in json.loads((await reader.read()).splitlines()[-1])["$error"]
+    writer.close()
+    await publish(client, ["next"])
+    assert await take(client, 1) == ["next"]
+
+
+@pytest.mark.parametrize(
+    "argument",
+    [
+        {"peers": None},
+        {"broker": ["b1"]},
+        {"name": "b2"},
+        {"secret_file": 3},
+        {"timeout": "5"},
+        {"timeout": -1},
+    ],
+    ids=str,
+)
+def test_client_refuses_an_invalid_argument_before_it_connects(brokers, argument):
+    with pytest.raises(UsageError):
+        Client(**{"peers": brokers.path, "broker": "b1", **argument})
+
+
 @in_event_loop
 async def test_invalid_calls_leave_the_client_usable(brokers):
     brokers.start("b1")
     client = await brokers.client("b1", {})
-    payloads = object(), "x" * 300_000, float("nan"), json.loads("[" * 40 + "]" * 40)
+    payloads = object(), "x" * 300_000, float("nan"), {1: 2}, json.loads("[" * 40 + "]" * 40)
     calls = client.subscribe("a > 1"), client.unsubscribe({"a": 1}), client.migrate("b9")
-    for call in (*calls, *(client.publish({}, payload) for payload in payloads)):
+    for call in (
+        *calls,
+        client.resume("b2"),
+        *(client.publish({}, payload) for payload in payloads),
+    ):
         with pytest.raises(UsageError):
             await call
     await publish(client, [1])
@@ -71,6 +125,18 @@ async def test_invalid_calls_leave_the_client_usable(brokers):
 async def test_absent_broker_times_out(brokers):
     with pytest.raises(BrokerError, match=r"b1 at 127.*no answer"):
         await brokers.client("b1", timeout=0.02)
+    client = brokers.clients[0]
+    await until(lambda: client._dial_failure)
+    with pytest.raises(BrokerError, match="Connection refused"):
+        await client.wait_for_brokers()
+
+
+@in_event_loop
+async def test_broker_reports_that_its_parent_is_down(brokers):
+    brokers.start("b2")
+    await until(lambda: brokers.warnings)
+    port = brokers.ports["b1"].getsockname()[1]
+    assert brokers.warnings == [f"b1 at 127.0.0.1:{port}: Connection refused; retrying"]
 
 
 @in_event_loop

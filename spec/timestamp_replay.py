@@ -4,7 +4,8 @@ A migrating subscriber states "the timestamp of the last received message", and 
 was connected previously [...] will resend all the messages that are newer". No broker learns
 whether a delivery failed. These functions run before and after the handlers of TR19 Algorithms 1–2.
 
-The papers leave three points open, which are resolved so that a single hand-off is exact:
+The papers leave three points open, resolved so that a single hand-off replays no event twice
+and omits none:
 
 * A subscriber's broker stamps each event as it sends it, with a Lamport clock that MIG advances.
   Timestamps therefore increase in the order of reception. A queued event counts as newer than all.

@@ -1,6 +1,7 @@
 """Phoenix's original replay from the last received timestamp (TR19 §5)."""
 
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -13,6 +14,7 @@ from roamcheck.spec.pubsub import BrokerNode, SubscriberNode, family
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.state import Broker, Subscriber
 
+SHARED_FILTER = Path(__file__).parents[2] / "examples" / "shared_filter.toml"
 SINCE = {"replay": "since-timestamp"}
 EVENTS = dict.fromkeys(("e1", "e2", "e3"), frozenset({"f1"}))
 
@@ -86,6 +88,7 @@ def verdict(scenario, prop, reading, **options):
         ("unseen-at-hand-off", "no-duplicate", {"in-flight": "doubtful"}, Holds),
         ("overlap-queue", "no-stranded-event", {}, Holds),
         ("overlap-queue", "no-duplicate", {}, Violated),
+        pytest.param(SHARED_FILTER, "no-duplicate", {}, Violated, id="shared-filter"),
         ("client-there-and-back", "routing-converged", {}, Violated),
         ("client-migration-publish", "publisher-order", {}, Violated),
         ("loss-silent-control", "routing-converged", {}, Violated),

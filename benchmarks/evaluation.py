@@ -1,11 +1,11 @@
 """Summarize the output of `roamcheck evaluate` for the findings.
 
     roamcheck evaluate --set shadow=0 --out evaluation.d
-    roamcheck evaluate --set shadow=0 --set publisher_acks=1 --out acks.d
+    roamcheck evaluate --set shadow=0 --set publisher_acks=1 --set replay_acks=1 --out acks.d
     python benchmarks/evaluation.py evaluation.d acks.d [DIR…]
 
-Writes medians to benchmarks/results/evaluation.json and evaluation-publisher-acks.json, and
-figures to docs/pictures/.
+Writes medians to benchmarks/results/evaluation.json and evaluation-acks.json, and figures to
+docs/pictures/.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from roamcheck.checker.sweeps.report.migration import read_grid_lines
 
 ROOT = Path(__file__).parent.parent
 RESULTS = ROOT / "benchmarks" / "results"
+ACKS = ("publisher_acks", "replay_acks")
 SHOWN_SPEEDS = ("2", "10")  # m/s
 SHOWN = (
     "figure-5-delivery-rate",
@@ -54,10 +55,10 @@ def write_medians(file_name: str, records: Sequence[Mapping[str, Any]]) -> None:
 
 def main() -> None:
     runs = [record for folder in sys.argv[1:] for _, record in read_grid_lines(Path(folder))]
-    with_acks = [run for run in runs if run["world"].get("publisher_acks")]
-    records = [run for run in runs if not run["world"].get("publisher_acks")]
+    with_acks = [run for run in runs if all(map(run["world"].get, ACKS))]
+    records = [run for run in runs if not any(map(run["world"].get, ACKS))]
     write_medians("evaluation.json", records)
-    write_medians("evaluation-publisher-acks.json", with_acks)
+    write_medians("evaluation-acks.json", with_acks)
     with tempfile.TemporaryDirectory() as folder:
         save_figures(
             Path(folder),

@@ -45,7 +45,7 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "tools": performance.tool_table,
     "evaluation": evaluation.delivery_rate_table,
     "deliveries": evaluation.overall_rate_table,
-    "publisher-acks": evaluation.publisher_acks_table,
+    "equal-links": evaluation.equal_links_table,
     "radio-costs": evaluation.cost_table,
     "runs": evaluation.tcp_run_table,
     "listing": repaired.pseudocode,

@@ -6,6 +6,7 @@ from .tables import Record, code, load_results, table
 
 PUBLISHED_PROTOCOLS = ("mft-pubsub", "aodv")  # those that the papers measured
 SPEEDS = ("2", "10")  # m/s
+FAILURES = "{twice:.1f}, {rounds:.0f}"
 WINS = "seeds with `aodv` above `mft-pubsub-r`"
 
 
@@ -40,11 +41,11 @@ def delivery_rate_table() -> str:
         [
             label,
             *(format_rate(results[protocol]) for protocol in protocols),
-            "{twice:.0f}, {rounds:.0f}".format_map(results["mft-pubsub"]),
+            FAILURES.format_map(results["mft-pubsub"]),
         ]
         for label, results in settings.items()
     ]
-    return table(["", *code(protocols), "duplicated, looped"], rows, 1)
+    return table(["", *code(protocols), "duplicates, looped"], rows, 1)
 
 
 def overall_rate_table() -> str:
@@ -58,16 +59,17 @@ def overall_rate_table() -> str:
     return table(["", *code(protocols), WINS], rows, 1)
 
 
-def publisher_acks_table() -> str:
-    """Return the overall rates when publishers retransmit, and their distance from AODV's."""
+def equal_links_table() -> str:
+    """Return the overall rates when every hop is acknowledged, and their distance from AODV's."""
     baseline, protocols = results_by_setting(), ("mft-pubsub", "mft-pubsub-r")
     rows = []
-    for label, results in results_by_setting("evaluation-publisher-acks").items():
+    for label, results in results_by_setting("evaluation-acks").items():
         aodv = baseline[label]["aodv"]
         rates = (results[protocol]["overall_rate"] for protocol in protocols)
         cells = (f"{rate:.1%} ({100 * (rate - aodv['overall_rate']):+.1f})" for rate in rates)
-        rows.append([label, *cells, format_wins(aodv, results["mft-pubsub-r"])])
-    return table(["", *code(protocols), WINS], rows, 1)
+        failures = " / ".join(FAILURES.format_map(results[protocol]) for protocol in protocols)
+        rows.append([label, *cells, format_wins(aodv, results["mft-pubsub-r"]), failures])
+    return table(["", *code(protocols), WINS, "duplicates, looped: printed / repaired"], rows, 1)
 
 
 def cost_table() -> str:

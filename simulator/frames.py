@@ -1,4 +1,4 @@
-"""What a mote transmits: the link layer's frames, their sizes, and the hop counts of events."""
+"""The link-layer frames of the radio simulation, their sizes, and the hop counts of events."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class EventCopy(str):
 
 
 def after_hop(message: Any) -> Any:
-    """Return a message of `EVENT_CARRIERS` as it arrives: its event has made one more hop."""
+    """Return a copy of an event-carrying message, with the event's hop count increased by one."""
     event = EventCopy(message.event)
     event.hops = getattr(message.event, "hops", 0) + 1
     if isinstance(message, Packet):

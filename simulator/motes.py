@@ -101,7 +101,7 @@ class Mote:
 
     wants_acks = True
 
-    def is_acknowledged(self, message: Any) -> bool:
+    def needs_ack(self, message: Any) -> bool:
         """Return whether the receiver of `message` acknowledges it."""
         return bool(self.env.world.replay_acks) or not isinstance(message, Rep)
 
@@ -117,7 +117,7 @@ class Mote:
             and self.unacknowledged.get(to)
             and self.unacknowledged[to][0] is payload
         ):
-            if not (self.wants_acks and self.is_acknowledged(payload.message)):
+            if not (self.wants_acks and self.needs_ack(payload.message)):
                 self.send_next(to)
             else:
                 timeout = self.env.rng.uniform(0.5, 1.5) * self.env.world.patience
@@ -162,7 +162,7 @@ class Mote:
         """Acknowledge a data frame and deliver its message, unless it is stale or a duplicate."""
         if not self.accept_link(sender, data.link_epoch):
             return
-        if self.is_acknowledged(data.message):
+        if self.needs_ack(data.message):
             self.env.send(self.name, sender, Ack(data.sequence))
         if data.sequence <= self.last_received.get(sender, 0):
             return

@@ -69,6 +69,7 @@ PUBSUB_ONLY = frozenset({"period", "spreads", "joins", "misses", "publisher_acks
 SCENARIO_READINGS = frozenset({"reroot", "merges", "losses-left", "old-link", "short-break"})
 POSITIVE = frozenset({"cell", "bits", "width", "period"})
 DECIBELS = frozenset({"near", "noise", "hears", "joins"})
+SWITCHES = frozenset({"publisher_acks", "replay_acks"})
 MAX_DECIBELS = 1_000
 
 
@@ -76,6 +77,8 @@ def unmet_requirement(name: str, value: float) -> str | None:
     """Describe the values that a parameter accepts, or return None if `value` is one of them."""
     if name in DECIBELS:
         return None if abs(value) <= MAX_DECIBELS else f"-{MAX_DECIBELS} to {MAX_DECIBELS} dB"
+    if name in SWITCHES:
+        return None if value in (0, 1) else "0 or 1"
     if name in POSITIVE:
         return None if 0 < value < inf else "a finite number above 0"
     return None if 0 <= value < inf else "a finite number of at least 0"

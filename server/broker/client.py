@@ -29,7 +29,7 @@ from .session import ClientSession
 
 LOGGER = logging.getLogger(__name__)
 PROBE_SECONDS = 0.02
-GRACE_SECONDS = 1.0  # for a client that leaves on an exception to reconnect
+GRACE_SECONDS = 1.0  # after an exception, how long closing waits for a lost connection
 
 
 class BrokerError(RoamcheckError, ConnectionError):
@@ -288,5 +288,5 @@ class Client:
         except TimeoutError:
             address = format_address(self._peers.address(self.broker))
             message = f"{self.broker} at {address}: {problem} after {self.timeout} s"
-            hint = self._dial_failure if self._dialler else "disconnected, so call resume()"
+            hint = self._dial_failure if self._dialler else "call resume() to reconnect"
             raise BrokerError(f"{message}; {hint}" if hint else message) from None

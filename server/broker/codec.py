@@ -108,7 +108,7 @@ TO_CLIENT = frozenset[type]({m.Pub, m.Filters, Echo})
 BETWEEN_BROKERS = frozenset(PARSERS) - {m.Pub, m.Sub, m.Uns, m.Mig, m.Filters, Requeue}
 
 
-def subscribers(message: Any) -> Sequence[str]:
+def named_subscribers(message: Any) -> Sequence[str]:
     """Return the subscribers that a message of `BETWEEN_BROKERS` names."""
     if isinstance(message, m.PubFor):
         return message.targets

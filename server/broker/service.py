@@ -123,9 +123,9 @@ class BrokerService:
     def on_message(self, link: AcknowledgedLink, message: Any) -> None:
         self.receivers.clear()
         if link.is_to_client:
-            self.validate_request(link, message)
+            self.validate_client_message(link, message)
         else:
-            self.validate_control(link, message)
+            self.validate_broker_message(link, message)
         if isinstance(message, (Pub, PubFor)):
             self.router.receive(link.peer, message)
         elif isinstance(message, codec.Requeue):
@@ -140,7 +140,7 @@ class BrokerService:
             self.on_control(link, message)
         self.downstream.setdefault(link, set()).update(self.receivers)
 
-    def validate_request(self, link: AcknowledgedLink, message: Any) -> None:
+    def validate_client_message(self, link: AcknowledgedLink, message: Any) -> None:
         """Reject a client's message before it can reach the protocol or another client."""
         if isinstance(message, Pub):
             validated_attributes(message.event)
@@ -149,11 +149,11 @@ class BrokerService:
         elif getattr(message, "t", None) == 0:
             raise ValueError("sequence numbers start at 1, got 0")
 
-    def validate_control(self, link: AcknowledgedLink, message: Any) -> None:
+    def validate_broker_message(self, link: AcknowledgedLink, message: Any) -> None:
         """Reject a broker's message that the protocol's handlers do not expect."""
         if isinstance(message, BmigOnce) == (link.peer in greeted(self.router.state)):
             raise ValueError("expected BmigOnce as a child's first message, and only then")
-        for subscriber in codec.subscribers(message):
+        for subscriber in codec.named_subscribers(message):
             if subscriber in self.peers.addresses:
                 raise ValueError(f"expected a subscriber, got the broker {subscriber}")
 

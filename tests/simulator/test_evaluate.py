@@ -74,6 +74,7 @@ def test_evaluate_command_rejects_bad_input_before_simulating(tmp_path: Path) ->
     for args, message in (
         (("C2", "--protocols=phoenix", "--reading=replay=since-timestamp"), "static brokers"),
         (("C2", "--reading=acknowledged-links=on"), "acknowledges frames itself"),
+        (("C2", "--set=replay_acks=2"), "0 or 1"),
         (("C2", "--set=period=0"), "above 0"),
         (("C2", "--speeds=nan"), "finite"),
         (("C2", "--set=noise=1e9"), "1000 dB"),

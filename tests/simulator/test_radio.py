@@ -208,4 +208,5 @@ def test_subscriber_declines_the_replay_under_that_reading(replay) -> None:
     run.motes["s1"].enqueue = lambda _, message: sent.append(message)
     run.motes["s1"].disconnect(broker.name)
     run.advance(5)
-    assert {m.anew for m in sent if isinstance(m, Mig)} == {replay == "unwanted"}
+    declines_replay = {message.anew for message in sent if isinstance(message, Mig)}
+    assert declines_replay == {replay == "unwanted"}
